@@ -158,17 +158,23 @@ function missedThrough(task: Task, dueAtMs: number, passing: PassingContext): nu
 }
 
 /**
- * Whether the task wants only the latest of its missed runs, and that is a later one. This is about a run that a node had
- * ahead of its time. One that waited for its target was not missed.
+ * Whether the task has missed as many later runs as it wants to be sent. This is about a run that a node had ahead of its
+ * time. One that waited for its target was not missed.
  */
 function isMadeUpFor(task: Task, { scheduledAtMs: dueAtMs, attempts }: Execution, passing: PassingContext): boolean {
-  const { definition, nextAtMs, lastScheduledAtMs } = task;
-  if (definition.misfire !== 'latest' || !wasMissed(dueAtMs, passing)) return false;
+  if (!wasMissed(dueAtMs, passing)) return false;
   const hasWaited = attempts.some(
     ({ claimedAtMs, endedAtMs, result }) =>
       claimedAtMs >= dueAtMs || (result === 'withheld' && (endedAtMs ?? 0) >= dueAtMs + GIVEN_BACK_MS),
   );
-  return !hasWaited && ((lastScheduledAtMs ?? 0) > dueAtMs || (nextAtMs !== null && wasMissed(nextAtMs, passing)));
+  if (hasWaited) return false;
+  const { misfire, misfireMax = MISFIRE_MAX_DEFAULT } = task.definition;
+  let laterMs: number | null = dueAtMs;
+  for (let wanted = misfire === 'all' ? misfireMax : 1; wanted > 0; wanted -= 1) {
+    laterMs = nextDueMs(task, laterMs, passing.planner);
+    if (laterMs === null || !wasMissed(laterMs, passing)) return false;
+  }
+  return true;
 }
 
 /**

@@ -98,7 +98,8 @@ function outcomeEvent(
       // The target may have accepted the run and work on it for hours, so it must not get it again at once.
       if (task.definition.completion === 'report') return awaited(task, execution, nowMs, {});
       if (delivery === 'at_most_once') return { type: 'ExecutionDoubted', ...where, error: 'node_lost' };
-      return { type: 'AttemptLost', ...where, nextAttemptAtMs: Math.max(nowMs, notBeforeMs) };
+      // A held run keeps its due time, so that it goes out before later ones that were missed with it.
+      return { type: 'AttemptLost', ...where, nextAttemptAtMs: isHeld(execution) ? notBeforeMs : nowMs };
     case 'response': {
       const { status, excerpt, startedAtMs, endedAtMs, retryAfterMs } = outcome;
       if (outcome.isAccepted === true) return awaited(task, execution, nowMs, { accepted: { startedAtMs, status } });

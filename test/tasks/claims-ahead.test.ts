@@ -103,11 +103,19 @@ describe('a run that is held', () => {
     );
   });
 
-  test('is sent after an outage if it is not too late, or if its task wants all that was missed', () => {
-    for (const given of [afterOutage('skip', MISFIRE_AFTER_MS), afterOutage('all', 3_600_000)]) {
+  test('is sent after an outage if it is not too late, or among the newest 100 of a task that wants all', () => {
+    const withLater = (missed: number): Scenario => afterOutage('all', (missed + 1) * SECOND + MISFIRE_AFTER_MS);
+    for (const given of [afterOutage('skip', MISFIRE_AFTER_MS), withLater(99)]) {
       assert.equal(given.leaveOut(1), null);
       assert.ok(given.claimAttempt(1));
     }
+    assert.ok(withLater(100).leaveOut(1));
+  });
+
+  test('is due before the later times that were missed with it', () => {
+    const given = afterOutage('all', 60_000);
+    assert.equal(given.run(1).nextAttemptAtMs, at(SECOND));
+    assert.equal(given.task.nextAtMs, at(3 * SECOND));
   });
 
   test('is sent after an outage in which no later one was missed, and otherwise only the latest is', () => {

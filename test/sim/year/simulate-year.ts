@@ -175,8 +175,12 @@ export async function simulateYear({ seed, tasks, days }: YearOptions): Promise<
   }
   assert.deepEqual(cluster.failures, []);
   const sent = new Map<string, number[]>();
-  for (const { request } of cluster.sent)
-    if (request.attempt === 1) sent.set(request.taskId, [...(sent.get(request.taskId) ?? []), request.scheduledAtMs]);
+  for (const { request } of cluster.sent) {
+    const { taskId, attempt, scheduledAtMs } = request;
+    const before = sent.get(taskId) ?? [];
+    // A run that the node held when it was killed goes out as attempt 2: nobody knows that the first never left.
+    if (attempt === 1 || !before.includes(scheduledAtMs)) sent.set(taskId, [...before, scheduledAtMs]);
+  }
   const wrong: string[] = [];
   for (const [taskId, plan] of byId) {
     const expected = naiveRuns(plan.draft, plan.off, plan.dueMs, plan.tookMs, moments);
