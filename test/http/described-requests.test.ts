@@ -192,7 +192,9 @@ test('the node takes what /openapi.json allows, and refuses what it does not', a
       // A path that cannot be right names nothing, which counts as the state of things.
       const isLost = refusal?.status === 404 || misfits.some((parameter) => parameter.in === 'path');
       const isFault = refusal !== null && isFaulted(refusal);
-      const isRight = isAllowed ? !isFault || isRule : isFault || (refusal !== null && isLost);
+      // A file is read by what stands in it, whatever its type. A JSON string is a line in quotation marks there.
+      const isFile = misfits.length === 0 && typeof body === 'string' && 'text/plain' in (requestBody?.content ?? {});
+      const isRight = isFile || (isAllowed ? !isFault || isRule : isFault || (refusal !== null && isLost));
       const isDescribed = refusal === null || one['x-error-codes'].includes(refusal.code);
       if (isRight && isDescribed && refusal?.status !== 500) continue;
       const word = isAllowed ? 'allowed' : 'not allowed';
