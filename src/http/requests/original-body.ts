@@ -17,9 +17,18 @@ export function parseOriginalBody(bytes: Buffer): Result<JsonBody, ApiError> {
   const whole = parsed.ok ? parsed : withoutRest(bytes);
   if (!whole.ok) return parsed;
   const { text, value } = whole.value;
+  if (hasOnly(value, NAMES)) return whole;
   const plain = withNames(text, value, [], NAMES);
-  return plain === text ? whole : ok({ text: plain, value: JSON.parse(plain) });
+  return ok({ text: plain, value: JSON.parse(plain) });
 }
+
+const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
+
+/** Nearly all requests are written as the API describes them, and need not be taken apart. */
+const hasOnly = (value: unknown, names: readonly string[]): boolean =>
+  !isObject(value) ||
+  Object.keys(value).every((key) => names.includes(key) && (key !== 'callback' || hasOnly(value[key], CALLBACK_NAMES)));
 
 function withoutRest(bytes: Buffer): Result<JsonBody, ApiError> {
   const text = bytes.toString('utf8');
@@ -28,18 +37,12 @@ function withoutRest(bytes: Buffer): Result<JsonBody, ApiError> {
 
 /** The text of the object at this path with only these names, and its values as they are written. */
 function withNames(text: string, value: unknown, path: readonly string[], names: readonly string[]): string {
-  const written = path.length === 0 ? text : (cutAt(text, path) ?? '');
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return written;
-  const members = Object.entries(value);
-  let isPlain = true;
+  if (!isObject(value)) return cutAt(text, path) ?? '';
   const kept = names.flatMap((name) => {
-    const own = Object.hasOwn(value, name) ? name : members.findLast(([key]) => key.toLowerCase() === name)?.[0];
+    const own = Object.hasOwn(value, name) ? name : Object.keys(value).findLast((key) => key.toLowerCase() === name);
     if (own === undefined) return [];
     const at = [...path, own];
-    const inner =
-      name === 'callback' ? withNames(text, members.find(([key]) => key === own)?.[1], at, CALLBACK_NAMES) : null;
-    if (own !== name || (inner !== null && inner !== cutAt(text, at))) isPlain = false;
-    return [`${JSON.stringify(name)}:${inner ?? cutAt(text, at)}`];
+    return `${JSON.stringify(name)}:${name === 'callback' ? withNames(text, value[own], at, CALLBACK_NAMES) : cutAt(text, at)}`;
   });
-  return isPlain && kept.length === members.length ? written : `{${kept.join(',')}}`;
+  return `{${kept.join(',')}}`;
 }
