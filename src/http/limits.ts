@@ -137,10 +137,10 @@ export const CONNECTION_LIMITS: ConnectionLimits = {
 };
 
 /**
- * How long requests that may write are gathered while connections arrive. This is enough for some fifty connections on
- * one core of 2 GHz.
+ * How long requests that may write are gathered while connections arrive. This is enough for some 250 connections on
+ * one core of 2 GHz. Those that come later wait for a turn of all the others first.
  */
-export const GATHERED_MS_MAX = 5;
+export const GATHERED_MS_MAX = 40;
 /** How often the node looks whether the files of its certificate have changed. */
 export const CERTIFICATE_LOOK_MS = 2_000;
 /** How often the server looks for expired requests. */
