@@ -61,8 +61,13 @@ interface OverlayOptions {
   readonly cachedBytesMax: number;
 }
 
-/** New tasks that nobody has asked for are not put into the cache, because that would create their objects again. */
-const isCached = (change: Change<Task, TaskNote>): boolean => !(change instanceof CreatedTask) || change.isObject;
+/**
+ * Whether a task is put into the cache when it is in the file. One that is over is hardly needed again, and a new one
+ * that nobody has asked for would have to be made an object for that.
+ */
+const isTaskCached = (change: Change<Task, TaskNote>): boolean =>
+  change instanceof CreatedTask ? change.isObject : (change.value?.finishedAtMs ?? null) === null;
+const isRunCached = ({ value }: Change<Execution, ExecutionNote>): boolean => (value?.endedAtMs ?? null) === null;
 
 /**
  * How the cache is divided. Executions are mostly needed only while they are in the overlay,
@@ -77,8 +82,13 @@ export function createOverlay(options: OverlayOptions): Overlay {
     entriesMax: Math.max(1, Math.floor(options.cachedEntitiesMax * share)),
     weightMax: options.cachedBytesMax * share,
   });
-  const tasks = createCollection<Task, TaskNote>('task', taskWeight, bounds(TASK_SHARE), isCached);
-  const executions = createCollection<Execution, ExecutionNote>('execution', executionWeight, bounds(EXECUTION_SHARE));
+  const tasks = createCollection<Task, TaskNote>('task', taskWeight, bounds(TASK_SHARE), isTaskCached);
+  const executions = createCollection<Execution, ExecutionNote>(
+    'execution',
+    executionWeight,
+    bounds(EXECUTION_SHARE),
+    isRunCached,
+  );
   const keys = createCollection<IdempotencyRecord, null>('key', keyWeight, bounds(KEY_SHARE));
   let meta = options.meta;
   let appliedIndex = options.appliedIndex;
@@ -308,14 +318,27 @@ function createCollection<V, N>(
   let overlayWeight = 0;
 
   const shadow = (key: string): Change<V, N> | undefined => overlay.get(key) ?? flushing.get(key);
-  const known = (key: string): { readonly value: V | undefined; readonly weight: number } | undefined =>
-    shadow(key) ?? cache.get(key) ?? pinned.get(key);
+  /**
+   * The key that was asked for last, and what is known of it. A decision or an event asks for the same one many times in
+   * a row. Whatever adds or drops other keys resets this.
+   */
+  let lastKey: string | null = null;
+  let last: Clean<V> | undefined;
+
+  function known(key: string): Clean<V> | undefined {
+    if (key !== lastKey) last = shadow(key) ?? cache.get(key) ?? pinned.get(key);
+    lastKey = key;
+    return last;
+  }
 
   function set(key: string, change: Change<V, N>): void {
     const before = overlay.get(key);
     overlayWeight += change.weight - (before?.weight ?? 0);
     overlay.set(key, change);
-    cache.delete(key);
+    lastKey = key;
+    last = change;
+    // The first change has removed it from the cache already.
+    if (before === undefined) cache.delete(key);
     pinned.delete(key);
   }
 
@@ -329,7 +352,7 @@ function createCollection<V, N>(
     get cacheSize() {
       return cache.size;
     },
-    has: (key) => overlay.has(key) || flushing.has(key) || cache.has(key) || pinned.has(key),
+    has: (key) => known(key) !== undefined,
     get(key) {
       const entry = known(key);
       if (entry === undefined) throw new InvariantBroken('I4', `${kind} ${key} is used before it was loaded`);
@@ -342,6 +365,7 @@ function createCollection<V, N>(
     set,
     remember(key, entry, pin) {
       const current = known(key) ?? entry;
+      lastKey = null;
       if (pin) pinned.set(key, current);
       if (current === entry) cache.set(key, { value: entry.value, weight: ENTRY_WEIGHT + entry.weight });
     },
@@ -349,7 +373,10 @@ function createCollection<V, N>(
       const entry = known(key);
       if (entry !== undefined) pinned.set(key, entry);
     },
-    unpin: () => pinned.clear(),
+    unpin() {
+      lastKey = null;
+      pinned.clear();
+    },
     freeze() {
       if (flushing.size > 0) throw new Error('a flush begins while another runs');
       flushing = overlay;
@@ -358,6 +385,7 @@ function createCollection<V, N>(
       return flushing;
     },
     settle(enough) {
+      lastKey = null;
       for (const [key, change] of flushing) {
         if (enough()) return false;
         flushing.delete(key);
@@ -372,6 +400,7 @@ function createCollection<V, N>(
       for (const [key, change] of flushing) if (!overlay.has(key)) visit(key, change);
     },
     clear() {
+      lastKey = null;
       overlay = new Map();
       flushing = new Map();
       overlayWeight = 0;
@@ -490,7 +519,6 @@ interface CacheBounds {
  */
 interface Cache<V> {
   readonly size: number;
-  has(key: string): boolean;
   get(key: string): Clean<V> | undefined;
   set(key: string, entry: Clean<V>): void;
   delete(key: string): void;
@@ -520,7 +548,6 @@ function createCache<V>({ entriesMax, weightMax }: CacheBounds): Cache<V> {
     get size() {
       return young.size + old.size;
     },
-    has: (key) => young.has(key) || old.has(key),
     get(key) {
       const entry = young.get(key);
       if (entry !== undefined) return entry;

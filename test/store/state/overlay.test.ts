@@ -8,7 +8,7 @@ import { applyEntry, type EntryContent } from '../../../src/tasks/entry.ts';
 import { encodeEntry } from '../../../src/tasks/entry-text.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
 import { applyTo, referenceHash } from '../../contract/projection.ts';
-import { Scenario } from '../../tasks/scenario.ts';
+import { answered, Scenario } from '../../tasks/scenario.ts';
 import { openQuietly, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
 
 /** The shared tests compare state hashes, which are right either way. These tests cover what they cannot see. */
@@ -65,6 +65,24 @@ describe('tasks that wait as the text of the entry that created them', () => {
     assert.deepEqual(await projection.readTask(task.taskId), task);
     assert.equal(projection.cachedEntities, 1);
   });
+
+  for (const [schedule, cached] of [
+    ['in 1 second', 0],
+    ['* * * * * *', 1],
+  ] as const)
+    test(`what is over leaves the memory when it is in the file, and is read from there: ${schedule}`, async () => {
+      const scenario = new Scenario().create({ schedule }).after(1_000);
+      assert.ok(scenario.claim());
+      scenario.outcome(1, answered(200));
+      for (const [at, entry] of scenario.entries.entries()) await applyTo(projection, at + 1, entry);
+      const run = { kind: 'execution', taskId: scenario.taskId, run: 1 } as const;
+      assert.deepEqual(projection.missing([run]), []);
+      await projection.flush();
+      assert.deepEqual(projection.missing([run]), [run]);
+      assert.equal(projection.cachedEntities, cached);
+      assert.deepEqual(await projection.readExecution(scenario.taskId, 1), scenario.run(1));
+      assert.deepEqual(await projection.readTask(scenario.taskId), scenario.task);
+    });
 
   test('a creation whose pair did not hold is in the text, and not in the state', async () => {
     const { entry } = created('0 0 1 1 *');
