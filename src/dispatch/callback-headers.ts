@@ -100,6 +100,9 @@ export const REPORT_TOKEN = 'xcron-report-token';
 
 export const unixSeconds = (ms: number): string => String(Math.floor(ms / 1000));
 
+/** Thousands of runs can have the same due time. */
+let lastDue = { atMs: Number.NaN, text: '' };
+
 /**
  * The headers to send, as name, value, name, value and so on. Headers of the task that are not allowed are left out,
  * because a stored task may be older than a rule. xcron's own headers come last.
@@ -119,7 +122,9 @@ export function requestHeaders(request: CallbackRequest, startedAtMs: number, us
   if (!typed && request.body !== null && request.body !== '') wire.push('content-type', 'application/json');
   // It is no callback, but asks whether somebody is there.
   if (request.taskId === '') return [...wire, 'user-agent', userAgent];
-  const scheduledAt = new Date(request.scheduledAtMs).toISOString();
+  if (request.scheduledAtMs !== lastDue.atMs)
+    lastDue = { atMs: request.scheduledAtMs, text: new Date(request.scheduledAtMs).toISOString() };
+  const scheduledAt = lastDue.text;
   wire.push(
     'user-agent',
     userAgent,

@@ -1,6 +1,7 @@
 import type { Clock, Timer } from '../clock.ts';
 import { invariant } from '../invariant.ts';
 import type { StateMeta } from '../tasks/entities.ts';
+import { YoungMap } from '../young-map.ts';
 import type { AddressGuard } from './address-guard.ts';
 import { Attempt, type AttemptTransition } from './attempt.ts';
 import { BusiestTargets, type TargetRequests } from './busiest-targets.ts';
@@ -94,8 +95,8 @@ interface Accepted {
   readonly settled: (outcome: CallbackOutcome) => void;
   /** Which line of its target it is in. Undefined for the one that all share. */
   line: string | undefined;
-  /** The timer that ends the waiting. Null once the attempt has a place. */
-  waitingUntil: Timer | null;
+  /** When it has waited for a place too long, by the monotonic clock. */
+  waitsUntilMs: number;
   /** Null while the attempt waits. */
   attempt: Attempt | null;
 }
@@ -131,15 +132,16 @@ export function createSender(options: SenderOptions): Sender {
     return Math.min(limits.inFlightMax, Math.floor(more / sharedBy()));
   }
   const parseUrl = rememberingUrlParser();
-  const accepted = new Map<string, Accepted>();
+  const accepted = new YoungMap<string, Accepted>();
   const speeds = new PathSpeeds();
   const busiest = new BusiestTargets();
+  const look: { atMs: number; timer: Timer | null } = { atMs: Number.POSITIVE_INFINITY, timer: null };
   let closed: Promise<void> | null = null;
   let drained: (() => void) | null = null;
 
   function settle(item: Accepted, outcome: CallbackOutcome): void {
-    item.waitingUntil?.cancel();
     accepted.delete(item.request.key);
+    if (accepted.size === 0) lookAt(Number.POSITIVE_INFINITY);
     try {
       item.settled(outcome);
     } finally {
@@ -175,8 +177,6 @@ export function createSender(options: SenderOptions): Sender {
 
   function start(item: Accepted): void {
     const { request, url } = item;
-    item.waitingUntil?.cancel();
-    item.waitingUntil = null;
     const lender = url.protocol === 'xcron:' ? receivers : pools;
     // A retry also gets a new connection, because a kept one may have been the reason for the failure.
     const connection =
@@ -244,7 +244,23 @@ export function createSender(options: SenderOptions): Sender {
     if (item.attempt !== null) return;
     const isShort = request.atMostOnce || request.report !== undefined || url.protocol === 'xcron:';
     const waitMs = isShort ? limits.onceWaitMsMax : limits.waitMsMax;
-    item.waitingUntil = clock.setTimer(waitMs, () => withhold(item, 'waited_too_long'));
+    item.waitsUntilMs = clock.monotonicMs() + waitMs;
+    if (item.waitsUntilMs < look.atMs) lookAt(item.waitsUntilMs);
+  }
+
+  /** One timer serves all that wait. */
+  function lookAt(atMs: number): void {
+    look.timer?.cancel();
+    look.atMs = atMs;
+    look.timer = clock.setTimer(atMs - clock.monotonicMs(), () => {
+      let nextMs = Number.POSITIVE_INFINITY;
+      for (const item of accepted.values()) {
+        if (item.attempt !== null) continue;
+        if (item.waitsUntilMs <= Math.max(atMs, clock.monotonicMs())) withhold(item, 'waited_too_long');
+        else nextMs = Math.min(nextMs, item.waitsUntilMs);
+      }
+      lookAt(nextMs);
+    });
   }
 
   function cancel(item: Accepted, reason: WithheldReason): void {
@@ -282,7 +298,7 @@ export function createSender(options: SenderOptions): Sender {
         mayStillSend,
         settled,
         line,
-        waitingUntil: null,
+        waitsUntilMs: Number.POSITIVE_INFINITY,
         attempt: null,
       };
       accepted.set(request.key, item);

@@ -104,4 +104,6 @@ function removeFirst(paths: Map<string, number> | Set<string>): void {
 }
 
 /** The query often says what the request is about. */
-const pathOf = (url: string): string => /^[^?#]*/.exec(url)?.[0] ?? url;
+function pathOf(url: string): string {
+  return url.includes('?') || url.includes('#') ? url.slice(0, url.search(/[?#]/)) : url;
+}

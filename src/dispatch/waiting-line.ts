@@ -1,3 +1,4 @@
+import { YoungMap } from '../young-map.ts';
 import { fairShare, roomAtTarget } from './target-places.ts';
 
 /**
@@ -29,7 +30,7 @@ interface WaitingLines<T> {
 }
 
 interface Line<T> {
-  readonly waiting: Map<string, T>;
+  readonly waiting: YoungMap<string, T>;
   inFlight: number;
 }
 
@@ -81,7 +82,7 @@ export function createWaitingLines<T>(limits: {
       }
       let line = target.lines.get(limit);
       if (line === undefined) {
-        line = { waiting: new Map(), inFlight: 0 };
+        line = { waiting: new YoungMap(), inFlight: 0 };
         target.lines.set(limit, line);
       }
       line.waiting.set(key, item);

@@ -134,6 +134,23 @@ for (const [limits, changes] of [
     assert.equal(target.received.length, 1);
   });
 
+test('each one in a line waits for its own time, whatever came before it', async (t) => {
+  const target = await heldTarget(t);
+  const sender = senderFor(t, { limits: { perTargetMax: 1, waitMsMax: 400, onceWaitMsMax: 20 } });
+  const first = outcomeOf(sender, callback(target.url));
+  const order: string[] = [];
+  const waited = async (name: string, atMostOnce: boolean): Promise<void> => {
+    const outcome = await outcomeOf(sender, callback(target.url, { atMostOnce }));
+    order.push(`${name}: ${outcome.kind === 'withheld' && outcome.reason}`);
+  };
+  await Promise.all([waited('long', false), waited('short', true)]);
+  await waited('later', true);
+  assert.deepEqual(order, ['short: waited_too_long', 'long: waited_too_long', 'later: waited_too_long']);
+  await until('the first is there', () => target.held.length === 1);
+  target.held[0]?.end();
+  assert.equal((await first).kind, 'response');
+});
+
 test('withheld by its caller: what waits, and nothing else', async (t) => {
   const target = await heldTarget(t);
   const sender = senderFor(t, { limits: { perTargetMax: 1 } });

@@ -1,6 +1,7 @@
 import { flushCompileCache } from 'node:module';
 import { resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
 import type { Logger } from 'pino';
 import { readCertificate } from '../../http/connections/certificates.ts';
 import { InvariantBroken } from '../../invariant.ts';
@@ -26,6 +27,9 @@ const STOPPED_START_MS = 3_000;
  * and then the port is closed.
  */
 export async function runNode(...about: Parameters<typeof run>): Promise<ExitCode> {
+  // V8 would put objects straight into its old generation where some of their kind once lived long, as in a burst, and
+  // they would keep all young ones alive that they point to (0005). It is set here, so that service files need not.
+  setFlagsFromString('--no-allocation-site-pretenuring');
   const code = await run(...about);
   endWhateverIsOpen(code);
   return code;

@@ -2,6 +2,7 @@ import type { Clock, Timer } from '../../clock.ts';
 import { invariant } from '../../invariant.ts';
 import { type Execution, hasOpenAttempt } from '../../tasks/execution.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
+import { YoungMap } from '../../young-map.ts';
 import { CLAIMS_HELD_MAX, HELD_LOOK_MS } from '../limits.ts';
 import { Heap } from '../queues.ts';
 
@@ -50,8 +51,8 @@ export const keyOf = ({ taskId, run, attempt }: Place): string => `${taskId}/${r
 
 /** The attempts that this node has to make and that are not settled yet. They can be found by attempt and by task. */
 export class AttemptsInHand {
-  readonly #byKey = new Map<string, InHand>();
-  readonly #byTask = new Map<TaskId, Set<InHand>>();
+  readonly #byKey = new YoungMap<string, InHand>();
+  readonly #byTask = new YoungMap<TaskId, Set<InHand>>();
 
   get size(): number {
     return this.#byKey.size;
