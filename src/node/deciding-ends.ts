@@ -69,10 +69,12 @@ export function createWithNotices(
 export function createDecideEnd(options: DecidingOptions, withNotices: WithNotices): DecideEnd {
   const { core, clock, random, outages } = options;
   return (task, execution, outcome) => {
-    const deciding = { nowMs: clock.nowMs(), random: random() };
+    const [nowMs, chance] = [clock.nowMs(), random()];
     // Until all members know of outages, runs have only their retries.
-    const outage = { outage: outages.of(task.definition) };
-    const context = featureLevelOf(core.configuration) < OUTAGES_LEVEL ? deciding : { ...deciding, ...outage };
+    const context =
+      featureLevelOf(core.configuration) < OUTAGES_LEVEL
+        ? { nowMs, random: chance }
+        : { nowMs, random: chance, outage: outages.of(task.definition) };
     const pairs =
       outcome.kind === 'job' || outcome.kind === 'silent'
         ? [decideJob(task, execution, outcome, context)]

@@ -160,6 +160,8 @@ export const TARGET_CLAIMS_MAX = 64;
  * leader (0023).
  */
 export const TARGET_LINE_MAX = 192;
+/** A longer line is filled up only in turns that happen anyway, such as those for results. */
+export const TARGET_LINE_SHORT = 64;
 /** How many of them one task may have in any case, so that it waits in line like all others if the target is full. */
 export const TASK_PLACES_MIN = 2;
 /** How long a node gets fewer claims for a target after a request of it had no answer. */

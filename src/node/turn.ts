@@ -42,6 +42,8 @@ export function takeTurn(node: TurnParts, time: Input): void {
 
   // 2. Decisions: requests have left theirs at the replica. Claims of runs that are due join them.
   if (replica.takesDecisions && node.time.look(nowMs)) due.firing.gather(nowMs);
+  // Results that wait for others need no flush of their own if there is one anyway.
+  if (replica.isAboutToWrite) callbacks.sending.tellNow();
 
   // 3. Entry: the leader puts all of these decisions into it.
   inputs.push(...replica.gather(nowMs));

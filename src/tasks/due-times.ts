@@ -72,11 +72,11 @@ export function latestDueMs(task: Scheduled, knownMs: number, throughMs: number,
 export function sinceChanged(task: Task): Task {
   const { records, nextAtMs, openRuns, sentEarly } = task;
   const last = records.findLastIndex(({ before }) => before !== undefined);
-  const throughMs = records[last]?.atMs;
+  const throughMs = last < 0 ? undefined : records[last]?.atMs;
+  if (throughMs === undefined) return task;
   // A wrong clock was set right since then, which decided what is due, and corrected the time of the change.
   const isCorrected = records.slice(last + 1).some(({ type, atMs }) => type === 'TaskReplanned' && atMs === throughMs);
-  if (throughMs === undefined || isCorrected || (openRuns.length === 0 && (nextAtMs ?? throughMs) >= throughMs))
-    return task;
+  if (isCorrected || (openRuns.length === 0 && (nextAtMs ?? throughMs) >= throughMs)) return task;
   return { ...task, sentEarly: [{ fromMs: 0, throughMs }, ...(sentAfter(sentEarly, throughMs).sentEarly ?? [])] };
 }
 

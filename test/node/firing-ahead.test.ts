@@ -12,6 +12,7 @@ import {
   SEND_LEASE_MS,
   TARGET_CLAIMS_MAX,
   TARGET_LINE_MAX,
+  TARGET_LINE_SHORT,
 } from '../../src/node/limits.ts';
 import type { ProposeOutcome } from '../../src/node/log/proposal-queue.ts';
 import type { Replica } from '../../src/node/log/replica.ts';
@@ -33,6 +34,8 @@ interface Leading {
   readonly scenario: Scenario;
   readonly clock: ReturnType<typeof steppedClock>;
   readonly firing: Firing;
+  /** How often it has asked for a turn. */
+  wakes(): number;
   create(changes: Partial<TaskDraft>): void;
   /** Runs one turn. Its claims are committed and announced. */
   turn(): ExecutionClaimed[];
@@ -61,6 +64,7 @@ function leading(t: TestContext, featureLevel = LOOK_AHEAD_LEVEL): Leading {
     commitIndex: 0,
   } as unknown as RaftCore;
   let proposed: { readonly pair: Pair; readonly settle: (outcome: ProposeOutcome) => void }[] = [];
+  let wakes = 0;
   const firing = new Firing({
     projection: {
       entities: scenario.state,
@@ -70,7 +74,9 @@ function leading(t: TestContext, featureLevel = LOOK_AHEAD_LEVEL): Leading {
     } as unknown as Projection,
     replica: {
       core,
-      wake() {},
+      wake() {
+        wakes += 1;
+      },
       propose: (pair: Pair, settle: (outcome: ProposeOutcome) => void) => proposed.push({ pair, settle }),
     } as unknown as Replica,
     planner: schedulePlanner,
@@ -102,6 +108,7 @@ function leading(t: TestContext, featureLevel = LOOK_AHEAD_LEVEL): Leading {
     scenario,
     clock,
     firing,
+    wakes: () => wakes,
     create(changes) {
       scenario.create(changes);
       firing.applied(scenario.entries.at(-1) as never, [{ applied: true }]);
@@ -303,4 +310,34 @@ const callbackAt = (count: number) => ({
   method: 'POST' as const,
   headers: {},
   body: '{}',
+});
+
+/** A thousand tasks of one target fall due at one instant, and after them one of another target. */
+async function inBurst(t: TestContext) {
+  const node = leading(t);
+  await new Promise(setImmediate);
+  const schedule = once(START_MS + 1_000);
+  for (let count = 0; count < 1_000; count += 1) node.create({ schedule });
+  node.create({ schedule, callback: { url: 'https://other.example/', method: 'POST', headers: {}, body: null } });
+  node.clock.pass(1_000);
+  return { ...node, last: node.scenario.taskId };
+}
+
+test('a task of another target does not wait for many turns behind a burst', async (t) => {
+  const { turn, last, firing } = await inBurst(t);
+  const claims = [turn(), turn(), turn()].flat();
+  assert.equal(claims.at(-1)?.taskId, last);
+  assert.equal(firing.parked, 1_001 - claims.length);
+});
+
+test('a line at the nodes gets a turn of its own only when it has become short', async (t) => {
+  const { turn, firing, wakes } = await inBurst(t);
+  const claims = [turn(), turn(), turn()].flat();
+  const before = wakes();
+  const ended = claims.findIndex(({ taskId, run, nodeId }) => {
+    firing.ended(taskId, run, true, nodeId);
+    return wakes() > before;
+  });
+  assert.equal(ended + 1, TARGET_LINE_MAX - TARGET_LINE_SHORT);
+  assert.equal(turn().length, ended + 1);
 });

@@ -152,7 +152,8 @@ async function live(names: readonly string[], teamNames: readonly string[]): Pro
   for (const team of teams) await register(at, team);
   at.cluster.targetsAnswer(404);
   await at.until(TEN_MS);
-  await at.until(TEN_MS + 10_000);
+  // With a leap, several runs would be due at once, and end in any order.
+  await at.clock.pass(10_000);
   await at.loseLeader();
   // Nothing is sent for an hour and a half, and the tasks that repeat miss their runs.
   await at.until(TEN_MS + 1.5 * HOUR_MS);

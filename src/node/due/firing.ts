@@ -265,7 +265,7 @@ export class Firing {
     const level = featureLevelOf(this.#replica.core.configuration);
     const sinceMs = this.#clock.monotonicMs();
     let looked = 0;
-    for (; looked < CLAIM_BATCH; looked += 1) {
+    while (looked < CLAIM_BATCH) {
       // After an outage, tasks with many missed due times take longer to decide on. The rest then waits for the next
       // turn.
       if (this.#clock.monotonicMs() - sinceMs > CLAIMING_MS) {
@@ -281,6 +281,7 @@ export class Firing {
       if (sender === null) break;
       const position = this.#takeParked() ?? (isBack ? this.#outages.take(nowMs) : null) ?? this.#due.take(nowMs);
       if (position === null) break;
+      const { parked } = this.#targets;
       if (!this.#window.isAbsent(position))
         this.claiming.decide(position, {
           nowMs,
@@ -290,6 +291,8 @@ export class Firing {
           sender,
           level,
         });
+      // Parking costs little and writes nothing. Tasks of other targets may stand behind thousands that are parked.
+      if (this.#targets.parked <= parked) looked += 1;
     }
     this.#window.bringIn();
     return looked;
@@ -339,7 +342,8 @@ export class Firing {
   /** The request of this attempt has ended, or was never sent. Its place at the target is free now. */
   ended(taskId: TaskId, run: number, isAnswer: boolean, nodeId: string = this.#self.nodeId): void {
     if (!this.#counting) return;
-    this.#targets.release(taskId, run, nodeId, isAnswer);
+    const target = this.#targets.release(taskId, run, nodeId, isAnswer);
+    if (target === null || this.#targets.hasLongLine(target)) return;
     this.#noHands = false;
     this.#noHandsAhead = false;
     this.#arm();

@@ -29,8 +29,9 @@ export function targetOf(definition: Pick<TaskDefinition, 'namespace' | 'callbac
 }
 
 /** The program without an address that a task calls if the task counts for a limit. Its places are looked at as well. */
-export function programOf({ limit, ...definition }: TaskDefinition): string | null {
-  return limit !== undefined && isReceiver(definition.callback.url) ? targetOf(definition) : null;
+export function programOf({ limit, namespace, callback }: TaskDefinition): string | null {
+  if (limit === undefined || !isReceiver(callback.url)) return null;
+  return targetOf(namespace === undefined ? { callback } : { namespace, callback });
 }
 
 /** The paths of a target that wait in a line of their own count as another one: see `PathSpeeds`. */

@@ -4,6 +4,7 @@ import type { StateMeta } from '../../tasks/entities.ts';
 import type { ClaimHolder } from '../../tasks/event.ts';
 import { isReceiver, receiverOf } from '../../tasks/receiver.ts';
 import type { TaskId } from '../../tasks/task.ts';
+import { YoungMap } from '../../young-map.ts';
 import {
   CLAIMS_IN_HAND_MAX,
   FAILED_LATELY_MS,
@@ -11,6 +12,7 @@ import {
   HELD_UP_TOLD_MS,
   TARGET_CLAIMS_MAX,
   TARGET_LINE_MAX,
+  TARGET_LINE_SHORT,
   TARGET_PARKED_MAX,
   TASK_PLACES_MIN,
 } from '../limits.ts';
@@ -40,7 +42,7 @@ export class Targets {
   readonly #limited = new Map<string, Target>();
   /** Targets that have room and something parked. */
   readonly #ready = new Set<string>();
-  readonly #claims = new Map<TaskId, Map<number, Claim>>();
+  readonly #claims = new YoungMap<TaskId, Map<number, Claim>>();
   readonly #holders = new ClaimHolders();
   #nowMs = 0;
   /** Durations are measured with this one, because the other clock can be set. */
@@ -74,6 +76,7 @@ export class Targets {
 
   /** When the next task that waits for a rate may continue, by the monotonic clock. Null if none waits for one. */
   get nextRoomAtMs(): number | null {
+    if (this.#limited.size === 0) return null;
     const waiting = [...this.#limited].filter(([, { waiting }]) => waiting.size > 0);
     const atMs = waiting.flatMap(
       ([name, { open, jobs }]) => this.#limits.nextAtMs(nameOfLimit(name), open + jobs) ?? [],
@@ -249,18 +252,19 @@ export class Targets {
   /**
    * The attempt has ended or was never made, so its place is free. If `nodeId` is given, only a claim of that node is
    * released: the node may have counted as lost, and then the next attempt has the place, perhaps on another node.
+   * Returns the target of the claim, or null if there was none.
    */
-  release(taskId: TaskId, run: number, nodeId: string | null = null, isAnswer = false): void {
+  release(taskId: TaskId, run: number, nodeId: string | null = null, isAnswer = false): string | null {
     const runs = this.#claims.get(taskId);
     const place = run > 0 && runs?.has(run) === false ? -run : run;
     const claim = runs?.get(place);
-    if (runs === undefined || claim === undefined) return;
-    if (nodeId !== null && (claim.isJob || claim.holder.nodeId !== nodeId)) return;
+    if (runs === undefined || claim === undefined) return null;
+    if (nodeId !== null && (claim.isJob || claim.holder.nodeId !== nodeId)) return null;
     runs.delete(place);
     if (runs.size === 0) this.#claims.delete(taskId);
     if (claim.isJob) {
       this.#countJob(claim, -1);
-      return;
+      return claim.target;
     }
     this.#holders.letGo(claim.holder);
     if (!claim.isAhead) {
@@ -269,6 +273,12 @@ export class Targets {
     }
     claim.isAhead = false;
     this.#tellFreed(claim);
+    return claim.target;
+  }
+
+  /** Whether so many claims of the target wait at the nodes that they need no more for a moment. */
+  hasLongLine(name: string): boolean {
+    return (this.#targets.get(name)?.inLine.size ?? 0) > TARGET_LINE_SHORT;
   }
 
   #tellFreed({ target, program }: Claim): void {

@@ -285,6 +285,11 @@ export class Replica {
     return this.#ended === null && this.#hasRoom;
   }
 
+  /** Whether this turn makes an entry. */
+  get isAboutToWrite(): boolean {
+    return this.isLeading && this.#hasRoom && this.#proposals.waiting > 0;
+  }
+
   /** Makes an entry of the decisions that wait, and takes the reads that wait for the leader's word. */
   gather(nowMs: number): readonly Input[] {
     const inputs: Input[] = [];

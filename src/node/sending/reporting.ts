@@ -2,7 +2,7 @@ import type { Clock, Timer } from '../../clock.ts';
 import type { CallbackOutcome, WithheldReason } from '../../dispatch/callback.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import type { CommandId } from '../../tasks/command.ts';
-import { type Precondition, refsOfRun } from '../../tasks/entry.ts';
+import { refsOfRun } from '../../tasks/entry.ts';
 import { type Execution, hasOpenAttempt } from '../../tasks/execution.ts';
 import { pauseOfWordMs } from '../../tasks/job.ts';
 import type { AttemptOutcome } from '../../tasks/outcome.ts';
@@ -12,7 +12,7 @@ import { REPORT_AGAIN_MS, RESULTS_GATHERED_MS } from '../limits.ts';
 import type { AskingLeader } from '../log/asking.ts';
 import type { Leadership } from '../log/leadership.ts';
 import type { AttemptReport } from '../log/peer-notes.ts';
-import { proposed } from '../log/proposal-queue.ts';
+import type { ProposeOutcome } from '../log/proposal-queue.ts';
 import type { Replica } from '../log/replica.ts';
 import { type InHand, isOpen, keyOf } from './attempts-in-hand.ts';
 
@@ -154,7 +154,9 @@ export interface ReportingOptions {
   readonly ended: (taskId: TaskId, run: number, isAnswer: boolean, nodeId: string) => void;
 }
 
-const ABOUT_NOTICES: readonly Precondition['type'][] = ['failure-untold', 'failure-told'];
+const isAboutNotices = (outcome: ProposeOutcome): boolean =>
+  outcome.kind === 'not-applied' &&
+  (outcome.failed.type === 'failure-untold' || outcome.failed.type === 'failure-told');
 
 /** Brings the result of an attempt to the leader, which decides what follows from it (I3). */
 export class Reporting {
@@ -192,29 +194,35 @@ export class Reporting {
    * Decides, as the leader, what follows from a result. Resolves to whether that is committed, now or before. False
    * means that this node cannot decide any more.
    */
-  async decide(report: AttemptReport): Promise<boolean> {
+  decide(report: AttemptReport): Promise<boolean> {
     const { outcome } = report;
     const isOfJob = outcome.kind === 'job' || (outcome.kind === 'response' && outcome.isAccepted === true);
-    if (isOfJob) this.jobsHeard += 1;
-    const isDecided = await this.#decide(report);
-    if (isOfJob) this.jobsHeard += 1;
-    return isDecided;
+    if (!isOfJob) return this.#decide(report);
+    this.jobsHeard += 1;
+    return this.#decide(report).finally(() => {
+      this.jobsHeard += 1;
+    });
   }
 
-  async #decide(report: AttemptReport): Promise<boolean> {
-    const { replica, decideEnd } = this.#options;
-    const found = await this.#find(report);
-    if (found === null) return true;
-    const { task, execution } = found;
-    if (report.outcome.kind === 'job' && this.#isHeld(report, task, execution)) return true;
-    const outcomes = await Promise.all(
-      decideEnd(task, execution, report.outcome).map((pair) => proposed(replica, pair)),
-    );
-    // Another execution of the task ended at the same time, and was told first. So it is decided again what is told of
-    // this one.
-    if (outcomes.some((one) => one.kind === 'not-applied' && ABOUT_NOTICES.includes(one.failed.type)))
-      return this.#decide(report);
-    return outcomes.every(({ kind }) => kind === 'applied' || kind === 'not-applied');
+  /** Makes one promise and no more, because this happens for each run (0019). */
+  #decide(report: AttemptReport): Promise<boolean> {
+    const { projection, replica, decideEnd } = this.#options;
+    const refs = refsOfRun(report.taskId, report.run);
+    if (projection.missing(refs).length > 0) return projection.load(refs).then(() => this.#decide(report));
+    return new Promise((resolve) => {
+      const found = this.#find(report);
+      if (found === null || this.#isHeld(report, found.task, found.execution)) return resolve(true);
+      const pairs = decideEnd(found.task, found.execution, report.outcome);
+      const outcomes: ProposeOutcome[] = [];
+      const settle = (outcome: ProposeOutcome): void => {
+        if (outcomes.push(outcome) < pairs.length) return;
+        // Another execution of the task ended at the same time, and was told first. So it is decided again what is told
+        // of this one, when the whole entry is applied.
+        if (outcomes.some(isAboutNotices)) resolve(Promise.resolve().then(() => this.#decide(report)));
+        else resolve(outcomes.every(({ kind }) => kind === 'applied' || kind === 'not-applied'));
+      };
+      for (const pair of pairs) replica.propose(pair, settle);
+    });
   }
 
   /** Progress soon after the last report is written later, unless there is a newer report by then. */
@@ -233,10 +241,8 @@ export class Reporting {
    * Finds the attempt that the report is about, and frees its place at the target. Returns null if the attempt is
    * settled already.
    */
-  async #find({ taskId, run, attempt, outcome }: AttemptReport): Promise<{ task: Task; execution: Execution } | null> {
+  #find({ taskId, run, attempt, outcome }: AttemptReport): { task: Task; execution: Execution } | null {
     const { projection, replica, ended } = this.#options;
-    const refs = refsOfRun(taskId, run);
-    while (projection.missing(refs).length > 0) await projection.load(refs);
     const task = projection.entities.task(taskId);
     const execution = projection.entities.execution(taskId, run);
     // The task was cancelled or removed in the meantime, or the attempt was settled as lost.
@@ -301,22 +307,20 @@ export class ResultsTogether {
 
   add(report: () => void): void {
     this.#waiting.push(report);
-    if (this.#timer === null) this.#next();
+    if (this.#timer === null) this.release();
   }
 
-  /** Reports what waits, without waiting longer. */
+  /** Reports what waits, without waiting longer. Later results wait for their full time again. */
   release(): void {
     const waiting = this.#waiting;
+    if (waiting.length === 0) return;
     this.#waiting = [];
-    for (const report of waiting) report();
-  }
-
-  #next(): void {
+    this.#timer?.cancel();
     this.#timer = this.#clock.setTimer(RESULTS_GATHERED_MS, () => {
       this.#timer = null;
-      if (this.#waiting.length > 0) this.#next();
+      this.release();
     });
-    this.release();
+    for (const report of waiting) report();
   }
 }
 

@@ -35,3 +35,15 @@ test('a node that ends, and a clock that is moved by hand, wait for no further r
   together.release();
   assert.deepEqual(reported, ['a', 'b', 'c']);
 });
+
+test('results that went along with another write let the next ones wait for their full time', () => {
+  const { clock, together, reported, add } = gathering();
+  for (const name of ['a', 'b']) add(name);
+  clock.pass(RESULTS_GATHERED_MS - 1);
+  together.release();
+  add('c');
+  clock.pass(RESULTS_GATHERED_MS - 1);
+  assert.deepEqual(reported, ['a', 'b']);
+  clock.pass(1);
+  assert.deepEqual(reported, ['a', 'b', 'c']);
+});
