@@ -1,18 +1,59 @@
+import { execFile } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { freePort } from '../scripts/free-port.ts';
+import type { LoadResult } from './load.ts';
 import { folderUntil, serverUntil } from './own-servers.ts';
 
 /** Three etcd members on this machine, with default settings: what another product reaches with the same promise. */
+const KEY = Buffer.from('task');
+const VALUE = Buffer.from('{"type":1,"format":"0 0 1 1 *","callback":{"url":"http://127.0.0.1:9/run"}}');
+
 export const PUT = {
   path: '/v3/kv/put',
-  body: JSON.stringify({
-    key: Buffer.from('task').toString('base64'),
-    value: Buffer.from('{"type":1,"format":"0 0 1 1 *","callback":{"url":"http://127.0.0.1:9/run"}}').toString(
-      'base64',
-    ),
-  }),
+  body: JSON.stringify({ key: KEY.toString('base64'), value: VALUE.toString('base64') }),
   expect: '"revision"',
 };
+
+/** A `PutRequest` of etcd's rpc.proto has the key in field 1 and the value in field 2. Both are shorter than 128 bytes. */
+const PUT_REQUEST = Buffer.from([0x0a, KEY.length, ...KEY, 0x12, VALUE.length, ...VALUE]);
+/** gRPC puts a flag for compression and four bytes of length before each message. */
+const GRPC_PUT = Buffer.from([0, 0, 0, 0, PUT_REQUEST.length, ...PUT_REQUEST]);
+
+async function revisionAt(port: number): Promise<number> {
+  const answer = await fetch(`http://127.0.0.1:${port}${PUT.path}`, { method: 'POST', body: PUT.body });
+  return Number(((await answer.json()) as { header: { revision: string } }).header.revision);
+}
+
+/**
+ * Puts over gRPC, all on one connection as etcd's own client does it. The load comes from h2load, which is written in C
+ * like wrk.
+ */
+export async function putsByGrpc(
+  h2load: string,
+  port: number,
+  atOnce: number,
+  seconds: number,
+): Promise<Pick<LoadResult, 'perSecond' | 'p99Ms'>> {
+  await using end = new AsyncDisposableStack();
+  const folder = folderUntil(end, 'h2load');
+  const [data, log] = [join(folder, 'put'), join(folder, 'log')];
+  writeFileSync(data, GRPC_PUT);
+  const before = await revisionAt(port);
+  await promisify(execFile)(h2load, [
+    ...['--clients=1', `--max-concurrent-streams=${atOnce}`, '--warm-up-time=1', `--duration=${seconds}`],
+    ...['--header=content-type: application/grpc', '--header=te: trailers', `--data=${data}`, `--log-file=${log}`],
+    `http://127.0.0.1:${port}/etcdserverpb.KV/Put`,
+  ]);
+  // Each line has the start, the status, and the microseconds until the answer.
+  const lines = readFileSync(log, 'utf8').trim().split('\n');
+  const tookUs = Float64Array.from(lines, (line) => Number(line.split('\t')[2])).sort();
+  // gRPC reports errors with status 200.
+  const written = (await revisionAt(port)) - before;
+  if (written < tookUs.length) throw new Error(`${tookUs.length} answers, and ${written} puts in etcd`);
+  return { perSecond: tookUs.length / seconds, p99Ms: (tookUs[Math.floor(tookUs.length * 0.99)] ?? 0) / 1_000 };
+}
 
 async function leads(port: number): Promise<boolean> {
   try {

@@ -1,11 +1,12 @@
 import { setTimeout as pause } from 'node:timers/promises';
+import { removeOwn } from '../scripts/remove-own.mjs';
 import { ensureSystemTools, NATS_SERVER, thisMachine } from '../scripts/system-tools.ts';
 import { type Target, targetUntil } from './calls.ts';
 import { createMany, dueSoon, YEAR_MS } from './falling-due.ts';
-import type { Running } from './measuring.ts';
+import { metric, type Running } from './measuring.ts';
 import { clusterUntil, nodeUntil } from './own-servers.ts';
 
-/** How late callbacks are on an ordinary day, while many tasks are imported, and while a leader is killed. */
+/** How late callbacks are on an ordinary day, while many tasks are imported or backed up, and while a leader is killed. */
 const PER_SECOND = 500;
 const SECONDS = 60;
 /** One node creates a million tasks in that time. */
@@ -22,6 +23,19 @@ async function importTasks(nodes: readonly Running[], target: Target, over: Abor
     imported += 1_000;
   }
   return `while ${imported.toLocaleString('en')} tasks were imported`;
+}
+
+/** Makes one backup after the other. The last one may end after the callbacks. */
+async function backUp([node]: readonly Running[], _target: Target, over: AbortSignal): Promise<string> {
+  const port = node?.port ?? 0;
+  const tasks = await metric(port, 'xcron_tasks\\{state="scheduled"\\}');
+  while (!over.aborted) {
+    const answer = await fetch(`http://127.0.0.1:${port}/v1/cluster/backup`, { method: 'POST' });
+    const text = await answer.text();
+    if (!answer.ok) throw new Error(`no backup was made: ${text}`);
+    removeOwn((JSON.parse(text) as { readonly file: string }).file);
+  }
+  return `while ${tasks.toLocaleString('en')} tasks were backed up`;
 }
 
 async function killLeader([leader]: readonly Running[]): Promise<string> {
@@ -62,6 +76,6 @@ export async function benchLateness(): Promise<void> {
     const nodes = await start(end);
     await measure(nodes, target, undisturbed);
     await measure(nodes, target, importTasks, IMPORT_SECONDS);
-    if (nodes.length > 1) await measure(nodes, target, killLeader);
+    await measure(nodes, target, nodes.length > 1 ? killLeader : backUp);
   }
 }

@@ -4,8 +4,9 @@ import { Pool } from 'undici';
 import { ensureSystemTools, NATS_SERVER, programPath, thisMachine } from '../scripts/system-tools.ts';
 import { bullMqUntil } from './bullmq.ts';
 import { type Target, targetUntil } from './calls.ts';
-import { etcdUntil, PUT } from './etcd.ts';
+import { etcdUntil, PUT, putsByGrpc } from './etcd.ts';
 import { BODY, createMany, dueSoon, YEAR_MS } from './falling-due.ts';
+import type { LoadResult } from './load.ts';
 import { load, median, metric, type Running } from './measuring.ts';
 import { clusterUntil, nodeUntil } from './own-servers.ts';
 import { initdbPath, pgBossUntil } from './pg-boss.ts';
@@ -24,6 +25,7 @@ const FULL: Sizes = { rounds: 3, seconds: 2, tasks: 10_000 };
 
 const XCRON = 'xcron';
 const CONNECTIONS = 64;
+const MANY_CONNECTIONS = 256;
 const STEADY_PER_SECOND = 500;
 const STEADY_SHARE = 0.3;
 /** No round begins after this time, so that the bench also ends on a busy machine. */
@@ -35,6 +37,7 @@ type Round<T> = Readonly<Record<string, T>>;
 
 export const MISSING = {
   etcd: 'etcd: "apt-get install etcd-server", or a release from its project',
+  h2load: 'etcd over gRPC, which needs h2load: "apt-get install nghttp2-client", or "brew install nghttp2"',
   redis: 'Redis with BullMQ: "apt-get install redis-server", or "brew install redis"',
   postgres: 'PostgreSQL with pg-boss: "apt-get install postgresql", or "brew install postgresql"',
 };
@@ -68,30 +71,45 @@ function print(work: string, unit: string, rounds: readonly Round<number>[]): vo
   }
 }
 
-async function creations(nodes: readonly Running[], connections: number, seconds: number): Promise<number> {
+/** One figure of what each side has measured. */
+const only = <Name extends string>(
+  name: Name,
+  rounds: readonly Round<Record<Name, number>>[],
+): readonly Round<number>[] =>
+  rounds.map((round) => Object.fromEntries(Object.entries(round).map(([side, figures]) => [side, figures[name]])));
+
+async function creations(nodes: readonly Running[], connections: number, seconds: number): Promise<LoadResult> {
   const decisions = async (): Promise<number> =>
     (await Promise.all(nodes.map(({ port }) => metric(port, 'xcron_proposals_total')))).reduce((a, b) => a + b, 0);
   const before = await decisions();
-  const { perSecond, answered } = await load(nodes[0]?.port ?? 0, connections, seconds);
+  const result = await load(nodes[0]?.port ?? 0, connections, seconds);
   // createTask reports errors with status 200, and wrk only looks at statuses.
   const decided = (await decisions()) - before;
-  if (decided < answered) throw new Error(`${answered} answers, and ${decided} decisions in the log`);
-  return perSecond;
+  if (decided < result.answered) throw new Error(`${result.answered} answers, and ${decided} decisions in the log`);
+  return result;
 }
 
-async function besideEtcd({ rounds, seconds }: Sizes, program: string): Promise<void> {
+async function besideEtcd({ rounds, seconds }: Sizes, program: string, h2load: string | null): Promise<void> {
   await using end = new AsyncDisposableStack();
   const port = await etcdUntil(end, program);
   const nodes = await clusterUntil(end);
-  for (const connections of [1, CONNECTIONS, 256]) {
-    const put = async (): Promise<number> => {
-      const { perSecond, errors } = await load(port, connections, seconds, PUT);
-      if (errors > 0) console.error(`etcd: ${errors} puts failed or were answered too late`);
-      return perSecond;
+  for (const connections of [1, CONNECTIONS, MANY_CONNECTIONS]) {
+    const put = async (): Promise<LoadResult> => {
+      const result = await load(port, connections, seconds, PUT);
+      if (result.errors > 0) console.error(`etcd: ${result.errors} puts failed or were answered too late`);
+      return result;
     };
-    const create = (): Promise<number> => creations(nodes, connections, seconds);
-    const reached = await inTurns(rounds, { 'etcd put': put, [XCRON]: create });
-    print(`createTask, 3 nodes, ${connections} at once`, '/s', reached);
+    const isMany = connections === MANY_CONNECTIONS;
+    const reached = await inTurns<Pick<LoadResult, 'perSecond' | 'p99Ms'>>(rounds, {
+      'etcd put': put,
+      ...(isMany && h2load !== null
+        ? { 'etcd put by gRPC': () => putsByGrpc(h2load, port, connections, seconds) }
+        : {}),
+      [XCRON]: () => creations(nodes, connections, seconds),
+    });
+    const work = `createTask, 3 nodes, ${connections} at once`;
+    print(work, '/s', only('perSecond', reached));
+    if (isMany) print(`${work}: 99 of 100 answered within`, ' ms', only('p99Ms', reached));
   }
 }
 
@@ -150,7 +168,7 @@ async function besideQueues(
   if (bullMq !== null) {
     const single = await inTurns(rounds, {
       'BullMQ add': () => bullMq.ask({ kind: 'single', atOnce: CONNECTIONS, seconds }),
-      [XCRON]: () => creations(nodes, CONNECTIONS, seconds),
+      [XCRON]: async () => (await creations(nodes, CONNECTIONS, seconds)).perSecond,
     });
     print(`createTask, 1 node, ${CONNECTIONS} at once`, '/s', single);
   }
@@ -202,26 +220,26 @@ async function steady({ rounds, tasks }: Sizes): Promise<void> {
     '1 node': () => steadily(count, one, target),
     [XCRON]: () => steadily(count, three, target),
   });
-  const only = (name: keyof Steady): readonly Round<number>[] =>
-    reached.map((round) => Object.fromEntries(Object.entries(round).map(([side, figures]) => [side, figures[name]])));
   const work = `at a steady ${STEADY_PER_SECOND} a second, 3 nodes`;
-  print(`median lateness ${work}`, ' ms', only('lateMs'));
-  print(`processor time of a run ${work}`, ' ms', only('cpuMs'));
+  print(`median lateness ${work}`, ' ms', only('lateMs', reached));
+  print(`processor time of a run ${work}`, ' ms', only('cpuMs', reached));
 }
 
 /** With `onlyBulk`, it prints the rows about tasks that are created in bulk, and no others. */
 export async function benchPeers(onlyBulk: boolean, sizes = FULL): Promise<void> {
   if (!(await ensureSystemTools([NATS_SERVER], thisMachine, 'the bench needs'))) throw new Error('no nats-server');
   const [etcd, redis, initdb] = [programPath('etcd'), programPath('redis-server'), initdbPath()];
+  const h2load = programPath('h2load');
   const busy = (): string => `${cpus().length} cores, load ${loadavg()[0]?.toFixed(1)}`;
   console.log(`before: ${busy()}\n`);
   console.log('| work | xcron | beside it | ratio, median | its range in how many rounds |\n|---|---|---|---|---|');
-  if (etcd !== null && !onlyBulk) await besideEtcd(sizes, etcd);
+  if (etcd !== null && !onlyBulk) await besideEtcd(sizes, etcd, h2load);
   await besideQueues(sizes, redis, initdb, onlyBulk);
   await throughFollower(sizes);
   if (!onlyBulk) await steady(sizes);
   console.log(`\nafter: ${busy()}`);
   if (etcd === null && !onlyBulk) console.log(`left out ${MISSING.etcd}`);
+  if (h2load === null && !onlyBulk) console.log(`left out ${MISSING.h2load}`);
   if (redis === null) console.log(`left out ${MISSING.redis}`);
   if (initdb === null) console.log(`left out ${MISSING.postgres}`);
 }

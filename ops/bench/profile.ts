@@ -4,8 +4,8 @@ import { pathToFileURL } from 'node:url';
 
 /**
  * Where the processor time of one creation and one run on three nodes goes. The nodes share this process and a clock that
- * passes with its turns, so a busy machine changes how long the work takes, and not what is done. Disks, sockets and
- * targets are left out. Give it the folder of another version, with its packages installed, to compare the two:
+ * passes with its turns, so a busy machine changes how long the work takes, and not what is done. Disks, the network
+ * and targets are left out. Give it the folder of another version, with its packages installed, to compare the two:
  *
  *   node ops/bench/profile.ts [FOLDER]
  */
@@ -19,9 +19,9 @@ const SAMPLE_US = 200;
 
 /** The first part whose files are in the stack, from the inside out. Folders had other names in earlier versions. */
 const PARTS: readonly (readonly [part: string, files: RegExp])[] = [
-  ['', /bench\/profile|stepped-clock|memory-cluster|src\/sim\/|src\/clock/],
+  ['', /bench\/profile|stepped-clock|memory-cluster|memory-network|src\/sim\/|src\/clock/],
   ['consensus', /src\/raft|machines\/|xstate/],
-  ['messages', /src\/transport|node\/members|node\/log\/peer-notes|node\/peers|node\/batches|js_transferable/],
+  ['messages', /src\/transport|node\/members|node\/log\/peer-notes|node\/peers|node\/batches/],
   ['decisions and events', /src\/tasks|immer/],
   ['claims and results', /node\/(due|sending|firing|claiming|targets|senders|reporting|telling)/],
   ['turns, requests, log and state', /src\/(node|store)/],
