@@ -9,7 +9,7 @@ export type ExecutionLifeEvent =
   | { type: 'CLAIM' }
   /** The same, before the due time. */
   | { type: 'HOLD' }
-  /** Clocks were ahead and are set back now. The due time has come by the wrong one, so it counts as used. */
+  /** The due time has come, and no result soon after it. Or it has come by clocks that were ahead and are set back. */
   | { type: 'FALL_DUE' }
   /** A person asked for this run; it does not come from the schedule. */
   | { type: 'REQUEST' }

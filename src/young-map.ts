@@ -1,4 +1,4 @@
-/** A map is copied after this many additions, or after as many as it has entries. */
+/** A map is copied after this many additions, or as many as it has entries, whichever is more. */
 export const RENEWED_AFTER = 256;
 
 /**

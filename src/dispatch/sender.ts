@@ -135,13 +135,14 @@ export function createSender(options: SenderOptions): Sender {
   const accepted = new YoungMap<string, Accepted>();
   const speeds = new PathSpeeds();
   const busiest = new BusiestTargets();
-  const look: { atMs: number; timer: Timer | null } = { atMs: Number.POSITIVE_INFINITY, timer: null };
+  /** The one timer that ends waits for a place, and when it runs. */
+  let waitEnd: { readonly atMs: number; readonly timer: Timer } | null = null;
   let closed: Promise<void> | null = null;
   let drained: (() => void) | null = null;
 
   function settle(item: Accepted, outcome: CallbackOutcome): void {
     accepted.delete(item.request.key);
-    if (accepted.size === 0) lookAt(Number.POSITIVE_INFINITY);
+    if (accepted.size === 0) endWaitsAt(null);
     try {
       item.settled(outcome);
     } finally {
@@ -245,22 +246,24 @@ export function createSender(options: SenderOptions): Sender {
     const isShort = request.atMostOnce || request.report !== undefined || url.protocol === 'xcron:';
     const waitMs = isShort ? limits.onceWaitMsMax : limits.waitMsMax;
     item.waitsUntilMs = clock.monotonicMs() + waitMs;
-    if (item.waitsUntilMs < look.atMs) lookAt(item.waitsUntilMs);
+    if (waitEnd === null || item.waitsUntilMs < waitEnd.atMs) endWaitsAt(item.waitsUntilMs);
   }
 
-  /** One timer serves all that wait. */
-  function lookAt(atMs: number): void {
-    look.timer?.cancel();
-    look.atMs = atMs;
-    look.timer = clock.setTimer(atMs - clock.monotonicMs(), () => {
-      let nextMs = Number.POSITIVE_INFINITY;
+  /** Null means that nothing waits. */
+  function endWaitsAt(atMs: number | null): void {
+    waitEnd?.timer.cancel();
+    waitEnd = null;
+    if (atMs === null) return;
+    const timer = clock.setTimer(Math.max(0, atMs - clock.monotonicMs()), () => {
+      let nextMs: number | null = null;
       for (const item of accepted.values()) {
         if (item.attempt !== null) continue;
         if (item.waitsUntilMs <= Math.max(atMs, clock.monotonicMs())) withhold(item, 'waited_too_long');
-        else nextMs = Math.min(nextMs, item.waitsUntilMs);
+        else nextMs = Math.min(nextMs ?? item.waitsUntilMs, item.waitsUntilMs);
       }
-      lookAt(nextMs);
+      endWaitsAt(nextMs);
     });
+    waitEnd = { atMs, timer };
   }
 
   function cancel(item: Accepted, reason: WithheldReason): void {

@@ -138,7 +138,7 @@ export const CONNECTION_LIMITS: ConnectionLimits = {
 
 /**
  * How long requests that may write are gathered while connections arrive. This is enough for some 250 connections on
- * one core of 2 GHz. Those that come later wait for a turn of all the others first.
+ * one core of 2 GHz. Further ones are accepted only after these requests have run.
  */
 export const GATHERED_MS_MAX = 40;
 /** How often the node looks whether the files of its certificate have changed. */

@@ -69,7 +69,8 @@ export function createWithNotices(
 export function createDecideEnd(options: DecidingOptions, withNotices: WithNotices): DecideEnd {
   const { core, clock, random, outages } = options;
   return (task, execution, outcome) => {
-    const [nowMs, chance] = [clock.nowMs(), random()];
+    const nowMs = clock.nowMs();
+    const chance = random();
     // Until all members know of outages, runs have only their retries.
     const context =
       featureLevelOf(core.configuration) < OUTAGES_LEVEL

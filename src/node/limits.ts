@@ -233,6 +233,8 @@ export const DUE_LOOK_MS = 500;
  * node stood still, and others may have its claims by now (NODE_LOST_MS).
  */
 export const HELD_LOOK_MS = 200;
+/** If a held run has no result this long after its due time, the log is told that it has begun. Most are over sooner. */
+export const FALLEN_DUE_AFTER_MS = 1_000;
 
 /** How often a decision is repeated if the state has changed in the meantime. */
 export const DECISIONS_MAX = 8;

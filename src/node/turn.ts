@@ -34,7 +34,7 @@ export interface TurnParts {
  */
 export function takeTurn(node: TurnParts, time: Input): void {
   const { clock, replica, due, callbacks, requests, members, observing } = node;
-  // The clock is read once. What this turn decides, it decides at this time.
+  // The clock is read once. This is the time of the entry, and what is due by then is claimed.
   const nowMs = clock.read();
 
   // 1. Input: messages of other nodes, and news of work that the disk has finished.

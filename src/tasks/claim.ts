@@ -8,7 +8,7 @@ import type { Pair, Precondition } from './entry.ts';
 import { HELD_LEVEL } from './entry-version.ts';
 import type { ClaimHolder, ExecutionClaimed, TaskEvent } from './event.ts';
 import { type Attempt, type Execution, scheduledExecutionId } from './execution.ts';
-import { GIVEN_BACK_MS, MISFIRE_AFTER_MS, MISFIRE_MAX_DEFAULT, OPEN_RUNS_MAX, WAITED_MAX_MS } from './limits.ts';
+import { MISFIRE_AFTER_MS, MISFIRE_MAX_DEFAULT, OPEN_RUNS_MAX, WAITED_MAX_MS } from './limits.ts';
 import type { SkipReason, Task } from './task.ts';
 
 /** The leader's decision at a due time: which node sends the callback, and when the task is due next. */
@@ -157,17 +157,26 @@ function missedThrough(task: Task, dueAtMs: number, passing: PassingContext): nu
   return dueAtMs < oldestKeptMs ? oldestKeptMs - 1 : null;
 }
 
+/** Null unless a node holds the run, and it has fallen due just now. If that is long ago, its node may have slept. */
+export function decideFallenDue({ taskId, run, state, scheduledAtMs }: Execution, nowMs: number): Pair | null {
+  if (state !== 'held' || nowMs < scheduledAtMs || nowMs - scheduledAtMs > MISFIRE_AFTER_MS) return null;
+  return {
+    requires: [
+      { type: 'task-scheduled', taskId },
+      { type: 'attempt-open', taskId, run, attempt: 1 },
+    ],
+    events: [{ type: 'ExecutionFellDue', taskId, run }],
+    by: 'schedule',
+  };
+}
+
 /**
- * Whether the task has missed as many later runs as it wants to be sent. This is about a run that a node had ahead of its
- * time. One that waited for its target was not missed.
+ * Whether a run that a node had ahead of its time was missed together with as many later ones as `latest` or `all` send.
+ * One that has fallen due at its node was not missed. Older entries cannot tell that.
  */
 function isMadeUpFor(task: Task, { scheduledAtMs: dueAtMs, attempts }: Execution, passing: PassingContext): boolean {
-  if (!wasMissed(dueAtMs, passing)) return false;
-  const hasWaited = attempts.some(
-    ({ claimedAtMs, endedAtMs, result }) =>
-      claimedAtMs >= dueAtMs || (result === 'withheld' && (endedAtMs ?? 0) >= dueAtMs + GIVEN_BACK_MS),
-  );
-  if (hasWaited) return false;
+  if ((passing.level ?? 0) < HELD_LEVEL || !wasMissed(dueAtMs, passing)) return false;
+  if (attempts.some(({ claimedAtMs }) => claimedAtMs >= dueAtMs)) return false;
   const { misfire, misfireMax = MISFIRE_MAX_DEFAULT } = task.definition;
   let laterMs: number | null = dueAtMs;
   for (let wanted = misfire === 'all' ? misfireMax : 1; wanted > 0; wanted -= 1) {

@@ -72,7 +72,7 @@ export function latestDueMs(task: Scheduled, knownMs: number, throughMs: number,
 export function sinceChanged(task: Task): Task {
   const { records, nextAtMs, openRuns, sentEarly } = task;
   const last = records.findLastIndex(({ before }) => before !== undefined);
-  const throughMs = last < 0 ? undefined : records[last]?.atMs;
+  const throughMs = records[last]?.atMs;
   if (throughMs === undefined) return task;
   // A wrong clock was set right since then, which decided what is due, and corrected the time of the change.
   const isCorrected = records.slice(last + 1).some(({ type, atMs }) => type === 'TaskReplanned' && atMs === throughMs);

@@ -102,6 +102,15 @@ export interface RunPutOff {
   readonly run?: number;
   readonly untilMs: number;
 }
+/**
+ * A node had the run ahead of its time, and was there when it fell due. From now on, it is like a run that was claimed at
+ * that time. Since entry version 9.
+ */
+export interface ExecutionFellDue {
+  readonly type: 'ExecutionFellDue';
+  readonly taskId: TaskId;
+  readonly run: number;
+}
 /** The task is due and waits for its target, and somebody wants it to be sent now. Since entry version 9. */
 export interface DueTimeHurried {
   readonly type: 'DueTimeHurried';
@@ -436,6 +445,7 @@ export type TaskEvent =
   | SuccessMissed
   | DueTimeHurried
   | RunPutOff
+  | ExecutionFellDue
   | RunsReplaced
   | RunsRemembered
   | DueTimesSkipped

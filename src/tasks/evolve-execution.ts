@@ -56,6 +56,18 @@ export function beginExecution(
   };
 }
 
+/** A held run becomes what it would be if it had been claimed at its due time. */
+export function fallDue(execution: Execution): Execution {
+  const { state, scheduledAtMs, attempts } = execution;
+  if (state !== 'held') return execution;
+  return {
+    ...execution,
+    state: moveExecution(state, 'FALL_DUE'),
+    attempts: attempts.map((attempt) => ({ ...attempt, claimedAtMs: scheduledAtMs })),
+    createdAtMs: scheduledAtMs,
+  };
+}
+
 export function requestExecution(task: Task, requested: ExecutionRequested, atMs: number): Execution {
   const { run, executionId, own, backfill, trace } = requested;
   return {

@@ -25,6 +25,7 @@ import {
   claimAttempt,
   closeExecution,
   endAttempt,
+  fallDue,
   isEnded,
   reopen,
   requestExecution,
@@ -163,6 +164,9 @@ export function evolve(state: Entities, event: TaskEvent, by: string, atMs: numb
       state.putTask(openRun(task, event.run, event, version < HELD_LEVEL ? undefined : atMs));
       return;
     }
+    case 'ExecutionFellDue':
+      state.putExecution(fallDue(knownRun(state, event.taskId, event.run)));
+      return;
     case 'AttemptClaimed': {
       const task = known(state, event.taskId);
       const execution = knownRun(state, event.taskId, event.run);

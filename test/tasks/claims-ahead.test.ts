@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { isSeen } from '../../src/tasks/ahead.ts';
+import { decideFallenDue } from '../../src/tasks/claim.ts';
 import type { TaskDraft } from '../../src/tasks/command.ts';
 import { ENTRY_VERSION, HELD_LEVEL } from '../../src/tasks/entry-version.ts';
 import { LATE_AFTER_MS, MISFIRE_AFTER_MS } from '../../src/tasks/limits.ts';
@@ -138,8 +139,31 @@ describe('a run that is held', () => {
       }
   });
 
+  /** The leader writes that the first run has fallen due. */
+  function fallenDue(given: Scenario): Scenario {
+    const pair = decideFallenDue(given.run(1), at(2 * SECOND));
+    assert.ok(pair);
+    assert.deepEqual(given.at(at(2 * SECOND)).apply(pair), [{ applied: true }]);
+    return given;
+  }
+
+  test('is noted as fallen due only from its due time on, and not after a sleep', () => {
+    const isNoted = (ms: number): boolean => decideFallenDue(holdingTwo().run(1), at(SECOND + ms)) !== null;
+    assert.deepEqual([-1, 0, MISFIRE_AFTER_MS, MISFIRE_AFTER_MS + 1].map(isNoted), [false, true, true, false]);
+    assert.equal(decideFallenDue(fallenDue(holdingTwo()).run(1), at(3 * SECOND)), null);
+  });
+
+  test('was under way when all nodes were lost: it is sent again, whatever misfire says', () => {
+    for (const misfire of ['skip', 'latest', 'all'] as const) {
+      const given = fallenDue(holdingTwo(ENTRY_VERSION, { misfire })).after(3_600_000);
+      given.outcome(1, { kind: 'lost' });
+      assert.equal(given.leaveOut(1), null);
+      assert.ok(given.claimAttempt(1));
+    }
+  });
+
   test('waited for a busy target when the leader changed: it was not missed', () => {
-    const given = holdingTwo().at(at(20 * SECOND));
+    const given = fallenDue(holdingTwo()).at(at(20 * SECOND));
     given.outcome(1, { kind: 'withheld', changed: false });
     assert.equal(given.after(SECOND).leaveOut(1), null);
   });

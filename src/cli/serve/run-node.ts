@@ -27,9 +27,6 @@ const STOPPED_START_MS = 3_000;
  * and then the port is closed.
  */
 export async function runNode(...about: Parameters<typeof run>): Promise<ExitCode> {
-  // V8 would put objects straight into its old generation where some of their kind once lived long, as in a burst, and
-  // they would keep all young ones alive that they point to (0005). It is set here, so that service files need not.
-  setFlagsFromString('--no-allocation-site-pretenuring');
   const code = await run(...about);
   endWhateverIsOpen(code);
   return code;
@@ -102,6 +99,9 @@ async function run(
     // Otherwise Node writes the compile cache at the end of the process. A killed process never gets there, and the next
     // start would have to compile everything again.
     flushCompileCache();
+    // This keeps what a burst makes out of V8's old generation (0005). It comes last, because cached code is only taken
+    // with the flags that it was compiled with.
+    setFlagsFromString('--no-allocation-site-pretenuring');
     const signal = await Promise.race([stopping, anew.promise]);
     const code = node.health().state === 'storageFailed' ? EXIT.storage : EXIT.done;
     if (signal !== undefined) log.info({ signal }, 'stopping');

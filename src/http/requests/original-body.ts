@@ -37,7 +37,7 @@ function withoutRest(bytes: Buffer): Result<JsonBody, ApiError> {
 
 /** The text of the object at this path with only these names, and its values as they are written. */
 function withNames(text: string, value: unknown, path: readonly string[], names: readonly string[]): string {
-  if (!isObject(value)) return cutAt(text, path) ?? '';
+  if (!isObject(value) || hasOnly(value, names)) return cutAt(text, path) ?? '';
   const kept = names.flatMap((name) => {
     const own = Object.hasOwn(value, name) ? name : Object.keys(value).findLast((key) => key.toLowerCase() === name);
     if (own === undefined) return [];

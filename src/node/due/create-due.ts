@@ -6,6 +6,7 @@ import { Firing } from './firing.ts';
 import { Heartbeat } from './heartbeat.ts';
 import { KeepingHistory } from './keeping-history.ts';
 import { LeaderDuties } from './leader-duties.ts';
+import { NotingDueRuns } from './noting-due-runs.ts';
 import type { ReceivingPlaces } from './receiving-places.ts';
 import { Senders } from './senders.ts';
 import { TellingOutages } from './telling-outages.ts';
@@ -42,7 +43,13 @@ export function createDue(options: DueOptions) {
   const telling = new TellingOutages(options);
   const heartbeat = new Heartbeat({ ...options, senders: firing.senders });
   const expecting = new ExpectingSuccess(options);
-  const others = [new KeepingHistory(options), telling, heartbeat, expecting];
+  const others = [
+    new KeepingHistory(options),
+    telling,
+    heartbeat,
+    expecting,
+    new NotingDueRuns({ ...options, firing }),
+  ];
   const settled = (count: number): void => events.settled(count);
   const duties = new LeaderDuties({ ...options, firing, expecting, others, settled });
   return { firing, duties, telling, expecting };

@@ -3,12 +3,12 @@ import type { ConnectedPrograms } from '../../dispatch/receivers.ts';
 import { invariant } from '../../invariant.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
 import type { Configuration } from '../../raft/types.ts';
-import type { DuePosition, Projection } from '../../store/state/projection.ts';
+import type { DuePosition, Projection, RunRef } from '../../store/state/projection.ts';
 import { isHeld } from '../../tasks/ahead.ts';
 import type { SchedulePlanner } from '../../tasks/due-times.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import type { EntryContent, PairResult } from '../../tasks/entry.ts';
-import { LOOK_AHEAD_LEVEL } from '../../tasks/entry-version.ts';
+import { HELD_LEVEL, LOOK_AHEAD_LEVEL } from '../../tasks/entry-version.ts';
 import type { AttemptLost, ClaimHolder, ExecutionDoubted, JobAwaited, TaskEvent } from '../../tasks/event.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import { NOT_CONNECTED, receiverOf } from '../../tasks/receiver.ts';
@@ -42,7 +42,7 @@ interface FiringOptions extends DecidingJobs {
   readonly planner: SchedulePlanner;
   readonly clock: Clock;
   readonly self: ClaimHolder;
-  /** How long before its due time a cluster claims a task, where that is allowed. 0 means never. */
+  /** How long before its due time a task is claimed, where that is allowed. 0 means never. */
   readonly lookAheadMs: number;
   /** Creates the list of nodes that may get claims. `openOf` tells how many a node has. */
   readonly senders: (openOf: (nodeId: string) => number) => Senders;
@@ -170,6 +170,11 @@ export class Firing {
     const nowMs = this.#clock.monotonicMs();
     if (!this.#active || taskId === null || this.#firingSinceMs > nowMs - SEND_LEASE_OVER_MS) return null;
     return [...this.#former.of(taskId, nowMs)].filter((nodeId) => nodeId !== this.#self.nodeId);
+  }
+
+  /** See `Targets`. Null until the claims of earlier leaders are counted. */
+  claimsBetween(afterMs: number, throughMs: number): readonly RunRef[] | null {
+    return this.#active ? this.#targets.claimsBetween(afterMs, throughMs) : null;
   }
 
   /** The programs without an address that get callbacks now. */
@@ -329,7 +334,10 @@ export class Firing {
   get #aheadMs(): number {
     if (this.#lookAheadMs === 0) return 0;
     if (!mayLookAhead(this.#replica.core.configuration, this.#projection.entities.meta())) return 0;
-    return this.#senders.count === 1 ? Math.min(this.#lookAheadMs, ALONE_AHEAD_MS) : this.#lookAheadMs;
+    if (this.#senders.count !== 1) return this.#lookAheadMs;
+    // Older entries cannot say that a held run has begun.
+    const isKnown = featureLevelOf(this.#replica.core.configuration) >= HELD_LEVEL;
+    return isKnown ? Math.min(this.#lookAheadMs, ALONE_AHEAD_MS) : 0;
   }
 
   #takeParked(): DuePosition | null {
@@ -343,6 +351,7 @@ export class Firing {
   ended(taskId: TaskId, run: number, isAnswer: boolean, nodeId: string = this.#self.nodeId): void {
     if (!this.#counting) return;
     const target = this.#targets.release(taskId, run, nodeId, isAnswer);
+    // A long line needs no turn of its own. The results of its requests bring one soon, and that fills it up.
     if (target === null || this.#targets.hasLongLine(target)) return;
     this.#noHands = false;
     this.#noHandsAhead = false;

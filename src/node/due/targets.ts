@@ -1,5 +1,5 @@
 import { placesOfEach, roomAtTarget } from '../../dispatch/target-places.ts';
-import type { DuePosition } from '../../store/state/projection.ts';
+import type { DuePosition, RunRef } from '../../store/state/projection.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import type { ClaimHolder } from '../../tasks/event.ts';
 import { isReceiver, receiverOf } from '../../tasks/receiver.ts';
@@ -337,6 +337,15 @@ export class Targets {
   underWaySince(ms: number): readonly TaskId[] {
     const isOld = ({ isAhead, isJob, sinceMs }: Claim): boolean => !isAhead && !isJob && sinceMs <= ms;
     return [...this.#claims].filter(([, runs]) => [...runs.values()].some(isOld)).map(([taskId]) => taskId);
+  }
+
+  /** Open claims that may be sent since a time in this span, by the monotonic clock. */
+  claimsBetween(afterMs: number, throughMs: number): readonly RunRef[] {
+    const found: RunRef[] = [];
+    for (const [taskId, runs] of this.#claims)
+      for (const [run, { sinceMs }] of runs)
+        if (afterMs < sinceMs && sinceMs <= throughMs) found.push({ taskId, run: Math.abs(run) });
+    return found;
   }
 
   /** How many claims a node has. */

@@ -234,6 +234,7 @@ function detailsOf(event: TaskEvent): EventDetails | null {
     case 'TasksLookedThrough':
     case 'WaitingTold':
     case 'RunsRemembered':
+    case 'ExecutionFellDue':
     case 'CalendarFollowed':
     case 'SuccessExpected':
       return null;
@@ -284,6 +285,7 @@ const UNTOLD = [
   'TasksLookedThrough',
   'WaitingTold',
   'RunsRemembered',
+  'ExecutionFellDue',
   'CalendarFollowed',
   'SuccessExpected',
 ] as const;

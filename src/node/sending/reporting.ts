@@ -204,7 +204,7 @@ export class Reporting {
     });
   }
 
-  /** Makes one promise and no more, because this happens for each run (0019). */
+  /** This happens for each run, so it gets by with as few promises as it can (0019). */
   #decide(report: AttemptReport): Promise<boolean> {
     const { projection, replica, decideEnd } = this.#options;
     const refs = refsOfRun(report.taskId, report.run);

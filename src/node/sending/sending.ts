@@ -12,7 +12,7 @@ import { type EntryContent, type PairResult, refsOfRun } from '../../tasks/entry
 import type { ClaimHolder, TaskEvent } from '../../tasks/event.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import { deadlineOf } from '../../tasks/job.ts';
-import { DEFAULT_TIMEOUT_MS } from '../../tasks/limits.ts';
+import { DEFAULT_TIMEOUT_MS, MISFIRE_AFTER_MS } from '../../tasks/limits.ts';
 import { calledUrl, isReceiver } from '../../tasks/receiver.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import type { Firing } from '../due/firing.ts';
@@ -209,9 +209,14 @@ export class Sending {
    * leader to ask for one.
    */
   #hold(task: Task, execution: Execution, inHand: InHand): void {
-    const { lease, failed } = this.#options;
+    const { lease, clock, failed } = this.#options;
     const send = (): void => this.#sendUnderLease(task, execution, inHand);
-    const takeBack = this.#held.hold(execution.scheduledAtMs, send);
+    const takeBack = this.#held.hold(execution.scheduledAtMs, () => {
+      if (clock.nowMs() - execution.scheduledAtMs <= MISFIRE_AFTER_MS) return send();
+      // The machine has slept, or its clock was set. So the run was missed, and the leader decides by `misfire`.
+      inHand.takeBack = () => !inHand.isGivenBack;
+      this.#giveBack(inHand);
+    });
     inHand.takeBack = takeBack;
     inHand.fallDue = () => {
       if (takeBack()) send();
