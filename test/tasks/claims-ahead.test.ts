@@ -252,6 +252,21 @@ describe('an update', () => {
     assert.equal(given.task.nextAtMs, at(2 * SECOND), 'a due time of before may come again');
   });
 
+  test('that leaves the time of a held run in the schedule keeps that run', () => {
+    for (const changes of [
+      { schedule: '* * * * *' },
+      { schedule: '*/1 * * * *' },
+      { timezone: 'Europe/Berlin' },
+      { endsAtMs: at(3_600_000) },
+      { startsAtMs: at(SECOND) },
+    ]) {
+      const given = new Scenario().create({ schedule: '* * * * *' }).at(at(59_600));
+      assert.ok(given.claim(500));
+      assert.equal(given.when({ type: 'UpdateTask', version: null, changes }), null);
+      assert.deepEqual([given.task.openRuns, given.task.nextAtMs], [[], at(60 * SECOND)], JSON.stringify(changes));
+    }
+  });
+
   test('to an instant before the one that is held fires that', () => {
     const given = new Scenario().create({ schedule: once(at(1_500)) });
     assert.ok(given.claim(AHEAD_MS));
