@@ -61,10 +61,10 @@ export const CHECKPOINT_FORCED_FRAMES = 1024;
 /** `read` stops after this many entries. It reads 300,000 rows per second, so this takes 14 ms. */
 export const READ_ENTRIES_MAX = 4096;
 /**
- * Limits the data that is deleted at once. A row may have 256 KiB, and its pages are freed one by one. Measured: 9 to
- * 24 ms for 8 MiB, and 245 ms for 150 MiB.
+ * Limits the data that is deleted at once. A row may have 256 KiB, and its pages are read and freed one by one, at 3 to
+ * 6 ms for a MiB. One slice follows the other, and a callback needs several turns of the event loop between them.
  */
-export const FORGET_BYTES = 4 * 1_024 * 1_024;
+export const FORGET_BYTES = 512 * 1_024;
 
 export interface SqliteLogStoreOptions {
   /** Earlier entries are only checked when they are read, because the projection already has them durably. */
