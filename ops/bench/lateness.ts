@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import { removeOwn } from '../scripts/remove-own.mjs';
+import { BACKUPS_KEPT_MAX } from '../../src/node/limits.ts';
 import { ensureSystemTools, NATS_SERVER, thisMachine } from '../scripts/system-tools.ts';
 import { type Target, targetUntil } from './calls.ts';
 import { createMany, dueSoon, YEAR_MS } from './falling-due.ts';
@@ -29,11 +29,10 @@ async function importTasks(nodes: readonly Running[], target: Target, over: Abor
 async function backUp([node]: readonly Running[], _target: Target, over: AbortSignal): Promise<string> {
   const port = node?.port ?? 0;
   const tasks = await metric(port, 'xcron_tasks\\{state="scheduled"\\}');
-  while (!over.aborted) {
+  for (let made = 0; made < BACKUPS_KEPT_MAX && !over.aborted; made += 1) {
     const answer = await fetch(`http://127.0.0.1:${port}/v1/cluster/backup`, { method: 'POST' });
     const text = await answer.text();
     if (!answer.ok) throw new Error(`no backup was made: ${text}`);
-    removeOwn((JSON.parse(text) as { readonly file: string }).file);
   }
   return `while ${tasks.toLocaleString('en')} tasks were backed up`;
 }
@@ -70,9 +69,9 @@ export async function benchLateness(): Promise<void> {
   console.log(`${PER_SECOND} callbacks a second for ${SECONDS} s, or ${IMPORT_SECONDS} while tasks are imported\n`);
   console.log('| nodes | | late in the median | 99 of 100 at most |\n|---|---|---|---|');
   const undisturbed: Disturb = async () => 'undisturbed';
-  await using end = new AsyncDisposableStack();
-  const target = await targetUntil(end);
   for (const start of [nodeUntil, clusterUntil]) {
+    await using end = new AsyncDisposableStack();
+    const target = await targetUntil(end);
     const nodes = await start(end);
     await measure(nodes, target, undisturbed);
     await measure(nodes, target, importTasks, IMPORT_SECONDS);
