@@ -267,6 +267,20 @@ describe('an update', () => {
     }
   });
 
+  test('to the very instant that is held, or was given back, fires it once', () => {
+    const schedule = once(at(1_500));
+    for (const changes of [{ schedule }, { schedule, timezone: 'Europe/Berlin' }, { timezone: 'UTC' }])
+      for (const isGivenBack of [false, true]) {
+        const given = new Scenario().create({ schedule });
+        assert.ok(given.claim(AHEAD_MS));
+        if (isGivenBack) given.outcome(1, withheld);
+        assert.equal(given.when({ type: 'UpdateTask', version: null, changes }), null);
+        assert.deepEqual([given.task.state, given.task.nextAtMs], ['scheduled', at(1_500)], JSON.stringify(changes));
+        assert.ok(given.at(at(1_500)).claim());
+        assert.deepEqual([given.task.openRuns, given.task.nextAtMs], [[2], null]);
+      }
+  });
+
   test('to an instant before the one that is held fires that', () => {
     const given = new Scenario().create({ schedule: once(at(1_500)) });
     assert.ok(given.claim(AHEAD_MS));
