@@ -172,7 +172,7 @@ export function decideFallenDue({ taskId, run, state, scheduledAtMs }: Execution
 
 /**
  * Whether a run that a node had ahead of its time was missed together with as many later ones as `latest` or `all` send.
- * One that has fallen due at its node was not missed. Older entries cannot tell that.
+ * A run that has fallen due at its node was not missed. Older entries cannot tell that.
  */
 function isMadeUpFor(task: Task, { scheduledAtMs: dueAtMs, attempts }: Execution, passing: PassingContext): boolean {
   if ((passing.level ?? 0) < HELD_LEVEL || !wasMissed(dueAtMs, passing)) return false;

@@ -8,7 +8,7 @@ import { draft } from '../tasks/scenario.ts';
 import { by, taskIdOf } from './cluster-steps.ts';
 import { startMemoryCluster } from './memory-cluster.ts';
 
-/** What becomes of a run that was claimed ahead of its time, if all nodes are lost or sleep around that time. */
+/** Runs that were claimed ahead of their time, when all nodes are lost or sleep around that time. */
 
 const MINUTE_MS = 60_000;
 const DUE_MS = Date.UTC(2027, 0, 1, 10);
@@ -55,7 +55,7 @@ async function withTask(names: readonly string[], changes: Partial<TaskDraft>, l
   };
 }
 
-/** What is sent if the first three runs are missed. */
+/** The runs that each policy sends if the first three are missed. */
 const POLICIES: readonly (readonly [Partial<TaskDraft>, readonly number[]])[] = [
   [{ misfire: 'skip' }, []],
   [{ misfire: 'latest' }, [2]],

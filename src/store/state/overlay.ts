@@ -62,8 +62,8 @@ interface OverlayOptions {
 }
 
 /**
- * What is put into the cache when it is in the file. Tasks and runs that are over are hardly needed again. New tasks
- * that nobody has asked for are only text, and are not worth turning into objects.
+ * The cache leaves out tasks and runs that are over, because they are hardly needed again. It also leaves out new tasks
+ * that nobody has asked for: they are only text, and are not worth turning into objects.
  */
 const isTaskCached = (change: Change<Task, TaskNote>): boolean =>
   change instanceof CreatedTask ? change.isObject : (change.value?.finishedAtMs ?? null) === null;
@@ -389,7 +389,7 @@ function createCollection<V, N>(
       for (const [key, change] of flushing) {
         if (enough()) return false;
         flushing.delete(key);
-        // What is pinned is still read when its entry is applied.
+        // A pinned entity is still read when its entry is applied.
         if (!(isCached(change) || pinned.has(key)) || overlay.has(key)) continue;
         cache.set(key, { value: change.value, weight: change.weight });
       }
