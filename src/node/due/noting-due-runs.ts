@@ -40,8 +40,9 @@ export class NotingDueRuns {
     const { projection, replica, clock, firing, failed } = this.#options;
     const throughMs = replica.core.monotonicMs - FALLEN_DUE_AFTER_MS;
     if (this.#throughMs === null || throughMs < this.#throughMs + HELD_LOOK_MS) return;
+    if (featureLevelOf(replica.core.configuration) < HELD_LEVEL) return;
     const claims = firing.claimsBetween(this.#throughMs, throughMs);
-    if (claims === null || featureLevelOf(replica.core.configuration) < HELD_LEVEL) return;
+    if (claims === null) return;
     this.#throughMs = throughMs;
     for (const { taskId, run } of claims)
       projection
