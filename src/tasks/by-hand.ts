@@ -10,7 +10,7 @@ import {
   refusal,
   type SkipRun,
 } from './command.ts';
-import { lookAtMs, nextDueMs, type SchedulePlanner } from './due-times.ts';
+import { lookAtMs, nextDueMs, type SchedulePlanner, sinceChanged } from './due-times.ts';
 import type { Precondition } from './entry.ts';
 import { DAYS_OFF_LEVEL } from './entry-version.ts';
 import type { TaskEvent } from './event.ts';
@@ -142,7 +142,7 @@ function skipRun({ dueAtMs }: SkipRun, task: Task, open: readonly Execution[], c
     const next = shownMs === null ? 'there is none' : `that is the one of ${new Date(shownMs).toISOString()}`;
     return refused(refusal('run_not_next', `only the next run can be skipped, and ${next}`, '/at'));
   }
-  const events = [{ ...skipped, fromMs: nextAtMs, nextAtMs: nextDueMs(task, dueAtMs, context.planner) }];
+  const events = [{ ...skipped, fromMs: nextAtMs, nextAtMs: nextDueMs(sinceChanged(task), dueAtMs, context.planner) }];
   return ok({ requires: isNext, events });
 }
 

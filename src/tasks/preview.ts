@@ -1,6 +1,6 @@
 import { begunRuns } from './backfill.ts';
 import { decideClaim, decidePassingOver } from './claim.ts';
-import { lookAtMs, type SchedulePlanner } from './due-times.ts';
+import { lookAtMs, type SchedulePlanner, sinceChanged } from './due-times.ts';
 import { openRun, recordSkip } from './evolve.ts';
 import { MAX_RUNS_MAX } from './limits.ts';
 import type { Task } from './task.ts';
@@ -18,7 +18,7 @@ export interface Upcoming {
  * else. Every run is assumed to end before the next one is due.
  */
 export function* upcomingRuns(task: Task, nowMs: number, planner: SchedulePlanner): Generator<Upcoming, void> {
-  let after: Task = { ...task, openRuns: [] };
+  let after: Task = { ...sinceChanged(task), openRuns: [] };
   let notes: readonly string[] = overlapNotes(task);
   while (after.state === 'scheduled' && after.nextAtMs !== null) {
     const atMs = Math.max(nowMs, lookAtMs(after) ?? nowMs);
