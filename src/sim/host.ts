@@ -26,6 +26,8 @@ export class Host<Disk extends FailingDisk = SimulatedDisk, Process extends Host
   isOutdated = false;
   /** The node runs the released version. */
   isReleased = false;
+  /** How often the process has continued after a pause. */
+  resumeCount = 0;
   readonly #queue: EventQueue;
   #pauses = 0;
   /** Timers that ran out while the process was paused, and everything else that it has to do. */
@@ -88,6 +90,7 @@ export class Host<Disk extends FailingDisk = SimulatedDisk, Process extends Host
   resume(): void {
     this.#pauses = Math.max(0, this.#pauses - 1);
     if (this.#pauses > 0) return;
+    this.resumeCount += 1;
     const incarnation = this.incarnation;
     for (const run of [...this.#timers.splice(0), ...this.#postponed.splice(0)])
       if (incarnation === this.incarnation && this.process !== null) run();

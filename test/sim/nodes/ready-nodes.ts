@@ -27,7 +27,8 @@ interface Known {
   committed: number;
   /** The last time at which a leader answered the node, or the node was not ready or stood still. */
   answeredAtMs: number;
-  pausedSinceMs: number | null;
+  /** The pause that the last poll found. Two polls saw the same pause only if `resumeCount` is the same. */
+  pause: { readonly sinceMs: number; readonly resumeCount: number } | null;
 }
 
 export function watchReadiness(world: NodeWorld): void {
@@ -41,18 +42,21 @@ export function watchReadiness(world: NodeWorld): void {
   world.queue.after(LOOK_EVERY_MS, look);
 
   function judge(host: NodeHost): void {
-    const { nodeId, process, incarnation, isPaused } = host;
+    const { nodeId, process, incarnation, isPaused, resumeCount } = host;
     const { nowMs } = world.queue;
     let its = known.get(host);
     if (process === null) return;
     if (its?.incarnation !== incarnation) {
-      its = { incarnation, committed, answeredAtMs: nowMs, pausedSinceMs: null };
+      its = { incarnation, committed, answeredAtMs: nowMs, pause: null };
       known.set(host, its);
     }
-    if (isPaused || its.pausedSinceMs !== null) {
-      // When it goes on, it finds out with its next turn.
-      if (!isPaused && nowMs - (its.pausedSinceMs ?? nowMs) > AWAY_MS) its.committed = committed;
-      its.pausedSinceMs = isPaused ? (its.pausedSinceMs ?? nowMs) : null;
+    if (isPaused || its.pause !== null) {
+      // The node detects a long pause only in its next turn, so this poll does not check it.
+      if (its.pause !== null && its.pause.resumeCount !== resumeCount) {
+        if (nowMs - its.pause.sinceMs > AWAY_MS) its.committed = committed;
+        its.pause = null;
+      }
+      if (isPaused) its.pause ??= { sinceMs: nowMs, resumeCount };
       its.answeredAtMs = nowMs;
       return;
     }
