@@ -78,7 +78,8 @@ async function runOn(
       environment: settings.secrets,
       broken,
       startingAnew: {
-        full: () => void waitForRoom(dataDir, log, lookEveryMs).then(startAnew),
+        full: (mayRestart) =>
+          void waitForRoom(dataDir, log, mayRestart, lookEveryMs).then((restarts) => restarts && startAnew()),
         outrun: startAnew,
       },
       ...(inside === undefined ? {} : { clock: inside.clock }),

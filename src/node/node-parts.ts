@@ -190,6 +190,11 @@ export interface NodeEvents {
    * the other one still runs, this one waits until it has ended. Then the node has to start anew.
    */
   otherProcess(isRunning: boolean): void;
+  /**
+   * Replaces `otherProcess` if the disk has failed, so that the node could not mark its log as stale. The node must not
+   * restart on this data directory, because it would vote.
+   */
+  fencingFailed(): void;
   /** Another node has sent something impossible. It was ignored. */
   dropped(from: MemberId, cause: string): void;
   /** With `storage`, reads still work. With `invariant`, the process must end (exit code 70). */

@@ -278,21 +278,25 @@ export class Node implements SchedulerNode {
 
   /**
    * Another process has run as this member and has promised things in its name, such as votes, that are not on this
-   * disk. So this process promises nothing more, and the next start has no vote until it has caught up.
+   * disk. So this process promises nothing more, and the next start has no vote until it has caught up. Returns
+   * false if the log could not persist that: a restart would then vote with a stale log.
    */
-  #outrun(incarnation: number): void {
+  #outrun(incarnation: number): boolean {
     const { core, log, startAbove } = this.#shared;
     this.#isOutrun = true;
     // Others have by now what this node holds, and it will not hear of that.
     this.#callbacks.sending.giveBackAhead(false);
     this.#cease();
     if (this.#state === 'serving') this.#life.send({ type: 'LEADER_LOST' });
+    let mayRestart = false;
     try {
       if (!areAllNeeded(core.voters)) log.tailLost();
+      mayRestart = true;
       startAbove(incarnation);
     } catch (error) {
       this.fail(error instanceof Error ? error : new Error(String(error)));
     }
+    return mayRestart;
   }
 
   #cease(): void {

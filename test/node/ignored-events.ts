@@ -21,6 +21,7 @@ export const IGNORED_EVENTS: Omit<NodeEvents, 'dropped' | 'failed'> = {
   membersChanged: () => {},
   notTakenIn: () => {},
   otherProcess: () => {},
+  fencingFailed: () => {},
 };
 
 /** Listens to a node, and only keeps its failures. */

@@ -34,14 +34,15 @@ export function natsEvents(log: Logger, servers: readonly string[], broken: Brok
 
 /** Why a node has to start anew, though its process can go on. */
 export interface StartingAnew {
-  /** The disk is full, so the node has stopped writing. It can start once there is room. */
-  readonly full: () => void;
+  /** The disk is full, so the node has stopped writing. It can start once there is space, if `mayRestart` then allows it. */
+  readonly full: (mayRestart: () => boolean) => void;
   /** Another process has run as this node, and has ended. */
   readonly outrun: () => void;
 }
 
 export function nodeEvents(log: Logger, dataDir: string, broken: Broken, { full, outrun }: StartingAnew): NodeEvents {
   const oncePerCause = createOnce();
+  let mayRestart = true;
   return {
     lifeChanged({ state, ready, reason }) {
       if (ready) log.info('ready');
@@ -106,6 +107,10 @@ export function nodeEvents(log: Logger, dataDir: string, broken: Broken, { full,
       log.error(`another process ${isRunning ? RUNS : HAS_RUN}. ${ONE_EACH}`);
       if (!isRunning) outrun();
     },
+    fencingFailed() {
+      mayRestart = false;
+      log.error({ remedy: 'Repair the disk and empty the data directory: the node then joins again.' }, FENCING_FAILED);
+    },
     dropped: (from, cause) =>
       oncePerCause(`${from} ${cause}`, () =>
         log.warn({ from, cause }, 'dropped an impossible message from another node; logged once'),
@@ -145,7 +150,7 @@ export function nodeEvents(log: Logger, dataDir: string, broken: Broken, { full,
             ? 'the disk failed, because it is full: writes are refused, and the node starts again by itself once there is room'
             : 'the disk failed: writes are refused until it is repaired and the node restarted',
         );
-        if (isFull(error)) full();
+        if (isFull(error)) full(() => mayRestart);
       }
     },
   };
@@ -158,6 +163,9 @@ const RUNS =
 const HAS_RUN =
   'has run as this node, on a copy of its data directory, or this directory is an older copy: the node starts anew, and has no vote ' +
   'until it has caught up';
+const FENCING_FAILED =
+  'this data directory is a stale copy, and the disk failed before the node could record that: the node does not restart. ' +
+  'Do not start it on this directory, because its vote could lose committed writes';
 const MISREAD = 'an earlier version misread the schedules of some tasks; they keep those times until you update them';
 
 /**

@@ -71,7 +71,8 @@ async function run(
   for (let [starts, port] = [1, values.httpPort]; ; starts += 1) {
     isStarting = true;
     const anew = Promise.withResolvers<void>();
-    const full = (): void => void waitForRoom(values.dataDir, log, lookEveryMs).then(anew.resolve);
+    const full = (mayRestart: () => boolean): void =>
+      void waitForRoom(values.dataDir, log, mayRestart, lookEveryMs).then((restarts) => restarts && anew.resolve());
     let opened: Awaited<ReturnType<typeof assemble>>;
     try {
       opened = await assemble({

@@ -87,12 +87,19 @@ export function isFull(error: unknown): boolean {
   return false;
 }
 
-/** Resolves once the disk has room again, so that the node can start anew. It does not keep the process alive. */
-export async function waitForRoom(directory: string, log: Logger, lookEveryMs = LOOK_EVERY_MS): Promise<void> {
+/** Resolves once the disk has free space again, to whether the node should restart. It does not keep the process alive. */
+export async function waitForRoom(
+  directory: string,
+  log: Logger,
+  mayRestart: () => boolean,
+  lookEveryMs = LOOK_EVERY_MS,
+): Promise<boolean> {
   for (;;) {
     await pause(lookEveryMs, undefined, { ref: false });
     const { bavail, blocks, bsize } = await statfs(directory).catch(() => NONE);
     if (bavail * bsize >= Math.min(ROOM_BYTES, blocks * bsize * ROOM_PART)) break;
   }
+  if (!mayRestart()) return false;
   log.info('the disk has room again: the node starts anew');
+  return true;
 }

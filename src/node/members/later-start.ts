@@ -16,9 +16,10 @@ export interface LaterStartOptions {
   readonly clock: Clock;
   /**
    * Called once. From now on this process must promise nothing, and the next start needs a number above this one (I8).
+   * Returns false if the node could not persist that its next start must not vote.
    */
-  readonly outrun: (incarnation: number) => void;
-  readonly events: Pick<NodeEvents, 'otherProcess'>;
+  readonly outrun: (incarnation: number) => boolean;
+  readonly events: Pick<NodeEvents, 'otherProcess' | 'fencingFailed'>;
 }
 
 export class LaterStart {
@@ -50,8 +51,8 @@ export class LaterStart {
   heard(incarnation: number): void {
     if (this.#isRunning !== null) return;
     this.#isRunning = false;
-    this.#options.outrun(incarnation);
-    void this.#look();
+    if (this.#options.outrun(incarnation)) void this.#look();
+    else this.#options.events.fencingFailed();
   }
 
   stop(): void {

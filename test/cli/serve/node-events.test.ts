@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { pino } from 'pino';
 import { nodeEvents, operationLog } from '../../../src/cli/serve/node-events.ts';
 import type { InstanceId, NodeId } from '../../../src/raft/types.ts';
+import { StorageFailed } from '../../../src/store/log/log-store.ts';
 
 test('a member whose disk lost entries of its log says so loudly, and no other one does', () => {
   const loud: string[] = [];
@@ -44,4 +45,19 @@ test('who asked for which change of the cluster is logged, and what came of it: 
     assert.deepEqual([operation, details, by], ['promote-member', { nodeId: 'n4' }, 'token']);
   assert.equal(lines[4]?.member, 'n5');
   assert.deepEqual([lines[5]?.members, lines[5]?.feature_level], [['n1 voter'], 5]);
+});
+
+test('failed fencing cancels the restart after a full disk, and logs the remedy', () => {
+  const remedies: string[] = [];
+  const log = pino({ level: 'error' }, { write: (line: string) => remedies.push(String(JSON.parse(line).remedy)) });
+  let mayRestart = (): boolean => assert.fail('no restart is pending');
+  const full = (check: () => boolean): void => {
+    mayRestart = check;
+  };
+  const events = nodeEvents(log, '/var/lib/xcron', assert.fail, { full, outrun: assert.fail });
+  events.failed('storage', new StorageFailed('persist', Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' })));
+  assert.equal(mayRestart(), true);
+  events.fencingFailed();
+  assert.equal(mayRestart(), false);
+  assert.match(remedies.at(-1) ?? '', /empty the data directory/);
 });

@@ -12,6 +12,7 @@ type Nodes = { n2?: { instance: string; incarnation: number; startedAtMs: number
 function thirdStart(...others: boolean[]) {
   const told: string[] = [];
   const nodes: Nodes = {};
+  const disk = { isWritable: true };
   const clock = steppedClock(0);
   const laterStart = new LaterStart({
     identity: {
@@ -23,15 +24,21 @@ function thirdStart(...others: boolean[]) {
     meta: () => ({ nodes }) as unknown as StateMeta,
     transport: { isTaken: async () => others.shift() ?? false },
     clock,
-    outrun: (incarnation) => told.push(`above ${incarnation}`),
-    events: { otherProcess: (isRunning) => told.push(isRunning ? 'wait' : 'start anew') },
+    outrun(incarnation) {
+      told.push(`above ${incarnation}`);
+      return disk.isWritable;
+    },
+    events: {
+      otherProcess: (isRunning) => told.push(isRunning ? 'wait' : 'start anew'),
+      fencingFailed: () => told.push('fencing failed'),
+    },
   });
   /** Lets the time pass until the next look, and the answer arrive. */
   async function look(): Promise<void> {
     clock.pass(OTHER_PROCESS_LOOK_MS);
     await new Promise((answered) => setImmediate(answered));
   }
-  return { laterStart, told, nodes, look };
+  return { laterStart, told, nodes, disk, look };
 }
 
 test('a node whose state knows a later start of its directory starts anew, above it', async () => {
@@ -70,4 +77,12 @@ test('a node that is stopped does not start anew', async () => {
   laterStart.stop();
   await look();
   assert.deepEqual(told, ['above 7', 'wait']);
+});
+
+test('a node that cannot mark its log as stale does not restart', async () => {
+  const { laterStart, told: events, disk, look: poll } = thirdStart();
+  disk.isWritable = false;
+  laterStart.heard(7);
+  await poll();
+  assert.deepEqual(events, ['above 7', 'fencing failed']);
 });

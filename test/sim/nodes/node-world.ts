@@ -235,6 +235,8 @@ export class NodeWorld implements FaultyWorld {
       if (incarnation !== host.incarnation) return;
       this.stop(host);
       this.start(host);
+      // The failed process could not record that it is stale, so its peers notify the new one.
+      this.outrun(host);
     });
   }
 
