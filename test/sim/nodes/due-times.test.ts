@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { TaskEvent } from '../../../src/tasks/event.ts';
+import { scheduledExecutionId } from '../../../src/tasks/execution.ts';
 import { Scenario, START_MS } from '../../tasks/scenario.ts';
 import { DueTimes } from './due-times.ts';
 
@@ -26,4 +28,89 @@ test('what a policy passed over by a wrong clock is due again when that is set r
 
 test('what somebody skipped is not due again when clocks are set back', () => {
   assert.throws(() => dueAgainAfterSkipBy('client'), /No Due Time Lost: .* is its next/);
+});
+
+const minute = (count: number): number => START_MS + count * MINUTE;
+
+/** Feeds the checker the events of one task. All times are minutes after the start. */
+function checkedTask(schedule: string, first: number) {
+  const { taskId, definition } = new Scenario().create({ schedule }).task;
+  const checker = new DueTimes();
+  const apply = (event: TaskEvent): void => checker.follow(event, 'schedule', START_MS, START_MS + HOUR);
+  const execution = (at: number) => ({ taskId, executionId: scheduledExecutionId(taskId, minute(at)) });
+  let run = 0;
+  apply({ type: 'TaskCreated', taskId, definition, nextAtMs: minute(first) });
+  return {
+    claim(at: number, next: number): void {
+      run += 1;
+      const times = { scheduledAtMs: minute(at), nextAtMs: minute(next) };
+      apply({ type: 'ExecutionClaimed', ...execution(at), run, ...times, attempt: 1, nodeId: 'n1', incarnation: 1 });
+      apply({ type: 'ExecutionDoubted', taskId, run, attempt: 1, error: 'node_lost' });
+    },
+    backfill(at: number): void {
+      run += 1;
+      const backfill = { sinceMs: minute(at), scheduledAtMs: minute(at), left: [] };
+      apply({ type: 'ExecutionRequested', ...execution(at), run, backfill });
+    },
+    cancelBackfill: () => apply({ type: 'ExecutionsWithdrawn', taskId, runs: [run], takenThroughMs: null }),
+    correctClock(next: number, sentFrom: number, sentThrough: number): void {
+      const sentEarly = [{ fromMs: minute(sentFrom), throughMs: minute(sentThrough) }];
+      const setRight = { takenThroughMs: START_MS, sentEarly, runs: [], byMs: HOUR };
+      apply({ type: 'TaskReplanned', taskId, nextAtMs: minute(next), setRight });
+    },
+    update(changed: string, next: number): void {
+      const { definition } = new Scenario().create({ schedule: changed }).task;
+      apply({ type: 'TaskUpdated', taskId, definition, nextAtMs: minute(next) });
+    },
+  };
+}
+
+/** Minutes 4 and 6 were sent early. After the clock correction, the task changes to every minute. */
+function changedAfterCorrection() {
+  const task = checkedTask('*/2 * * * *', 4);
+  task.claim(4, 6);
+  task.claim(6, 8);
+  task.correctClock(2, 4, 6);
+  task.update('* * * * *', 2);
+  return task;
+}
+
+test('a new schedule may omit or send its due times within a range that was sent early', () => {
+  for (const next of [7, 5]) {
+    const task = changedAfterCorrection();
+    task.claim(2, 3);
+    task.claim(3, next);
+  }
+});
+
+test('a new schedule must not omit due times before or after that range, or repeat one', () => {
+  assert.throws(() => changedAfterCorrection().claim(2, 7), /No Due Time Lost/);
+  for (const next of [8, 6]) {
+    const task = changedAfterCorrection();
+    task.claim(2, 3);
+    assert.throws(() => task.claim(3, next), /No Due Time Lost/);
+  }
+});
+
+test('an unchanged schedule must not omit unsent due times, even if a clock correction records them as sent', () => {
+  const task = checkedTask('* * * * *', 1);
+  task.correctClock(1, 2, 3);
+  task.update('* * * * *', 1);
+  assert.throws(() => task.claim(1, 4), /No Due Time Lost/);
+});
+
+/** A backfill of minute 2 is cancelled before or after a clock correction that records minutes 2 and 3 as sent. */
+function cancelledBackfill(when: 'before' | 'after') {
+  const task = checkedTask('* * * * *', 10);
+  task.backfill(2);
+  if (when === 'before') task.cancelBackfill();
+  task.correctClock(1, 2, 3);
+  if (when === 'after') task.cancelBackfill();
+  return task;
+}
+
+test('the due time of a backfill may be omitted only if it is cancelled after the clock correction', () => {
+  cancelledBackfill('after').claim(1, 3);
+  assert.throws(() => cancelledBackfill('after').claim(1, 4), /No Due Time Lost/);
+  assert.throws(() => cancelledBackfill('before').claim(1, 3), /No Due Time Lost/);
 });

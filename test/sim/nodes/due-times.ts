@@ -22,6 +22,13 @@ interface Followed {
   skippedThroughMs: number | null;
   /** Due times that a policy passed over. If a wrong clock was the reason, they are due again once it is set right. */
   readonly passedOver: Set<number>;
+  /** The ranges that the last clock correction recorded as sent. They exempt nothing while the schedule is the same. */
+  sentEarly: readonly DueSpan[];
+  /**
+   * Due times that the task may omit, because of two limits in ops/open-ends.md: the ranges in `sentEarly` after a
+   * schedule change, and the time of a backfill run that was queued during a clock correction.
+   */
+  exempt: readonly DueSpan[];
   state: 'scheduled' | 'paused' | 'cancelled';
   pausedAtMs: number;
 }
@@ -46,6 +53,8 @@ interface OpenExecution {
   attempt: number;
   /** What is left of a backfill after this run. */
   left?: readonly DueSpan[];
+  /** The due time that this run of a backfill is for. */
+  backfillAtMs?: number;
 }
 
 /** How far back a schedule is searched for due times that were missed. */
@@ -73,6 +82,8 @@ export class DueTimes {
           nextAtMs: event.nextAtMs,
           skippedThroughMs: null,
           passedOver: new Set(),
+          sentEarly: [],
+          exempt: [],
           state: 'scheduled',
           pausedAtMs: 0,
         });
@@ -114,7 +125,7 @@ export class DueTimes {
         task.skippedThroughMs = event.throughMs;
         if (event.nextAtMs === undefined) return;
         // Nothing is sent in place of what was passed over.
-        const expectedMs = this.#next(event.taskId, event.throughMs);
+        const expectedMs = this.#next(event.taskId, event.throughMs, event.nextAtMs);
         holds(
           event.nextAtMs === expectedMs,
           'No Due Time Lost',
@@ -134,7 +145,10 @@ export class DueTimes {
         // It was completed while it was paused. A task that is paused cannot be run.
         if (this.#task(event.taskId).nextAtMs === null) this.#task(event.taskId).state = 'scheduled';
         this.#begin(event.taskId, event.run, event.executionId, atMs, 0, null);
-        Object.assign(this.#open.get(keyOf(event)) ?? {}, { left: event.backfill?.left });
+        Object.assign(this.#open.get(keyOf(event)) ?? {}, {
+          left: event.backfill?.left,
+          backfillAtMs: event.backfill?.scheduledAtMs,
+        });
         return;
       case 'ExecutionRevived':
         this.#open.set(keyOf(event), {
@@ -217,8 +231,11 @@ export class DueTimes {
 
   #updated({ taskId, definition, nextAtMs, changed }: TaskUpdated, atMs: number): void {
     const task = this.#task(taskId);
-    if (!isDeepStrictEqual(task.definition.schedule, definition.schedule))
+    if (!isDeepStrictEqual(task.definition.schedule, definition.schedule)) {
       task.changed = { atMs, nextAtMs: task.nextAtMs, isRecorded: changed !== undefined };
+      task.exempt = [...task.exempt, ...task.sentEarly];
+      task.sentEarly = [];
+    }
     // It was completed while it was paused.
     const isOver = task.nextAtMs === null && ![...this.#open.values()].some((one) => one.taskId === taskId);
     Object.assign(task, { definition, nextAtMs, ...(isOver ? { state: 'scheduled' } : {}) });
@@ -248,7 +265,9 @@ export class DueTimes {
         execution.waitsUntilMs = Math.max(atMs, (execution.waitsUntilMs ?? 0) - setRight.byMs);
     }
     this.#leaveToBackfills(taskId);
-    const expectedMs = task.definition.schedule.kind === 'once' ? task.nextAtMs : this.#unbegun(taskId, setRight);
+    this.#updateExemptions(taskId, setRight);
+    const expectedMs =
+      task.definition.schedule.kind === 'once' ? task.nextAtMs : this.#unbegun(taskId, setRight, nextAtMs);
     // If the task's next due time was already claimed ahead of time, that claim is withdrawn together with this event.
     // If not, the execution would begin twice, which another check finds.
     const openIds = [...this.#open.values()].map(({ executionId }) => executionId);
@@ -274,17 +293,48 @@ export class DueTimes {
     }
   }
 
-  #unbegun(taskId: TaskId, { takenThroughMs, anchorMs }: SetRight): number | null {
+  /** An exemption ends when a clock correction no longer records its range as sent. */
+  #updateExemptions(taskId: TaskId, { sentEarly }: SetRight): void {
+    const task = this.#task(taskId);
+    const queued = [...this.#open.values()].flatMap(({ backfillAtMs, attempt, ...open }) =>
+      open.taskId === taskId && attempt === 0 && backfillAtMs !== undefined
+        ? [{ fromMs: backfillAtMs, throughMs: backfillAtMs }]
+        : [],
+    );
+    task.exempt = [...task.exempt, ...queued].filter(({ fromMs, throughMs }) =>
+      sentEarly.some((sent) => sent.fromMs <= fromMs && throughMs <= sent.throughMs),
+    );
+    task.sentEarly = sentEarly;
+  }
+
+  #unbegun(taskId: TaskId, { takenThroughMs, anchorMs }: SetRight, chosenMs: number | null): number | null {
     const task = this.#task(taskId);
     for (const dueAtMs of task.passedOver) if (dueAtMs > takenThroughMs) task.passedOver.delete(dueAtMs);
     const { schedule } = task.definition;
     if (schedule.kind === 'every' && anchorMs !== undefined)
       task.definition = { ...task.definition, schedule: { ...schedule, anchorMs } };
-    return this.#next(taskId, takenThroughMs);
+    return this.#next(taskId, takenThroughMs, chosenMs);
+  }
+
+  /**
+   * The first unsent due time after `afterMs` that is not exempt. If the leader chose an exempt one before that
+   * (`chosenMs`), its choice is valid too.
+   */
+  #next(taskId: TaskId, afterMs: number, chosenMs: number | null = null): number | null {
+    const { exempt } = this.#task(taskId);
+    let nextMs = this.#nextUnsent(taskId, afterMs);
+    while (nextMs !== null && nextMs !== chosenMs) {
+      const dueAtMs = nextMs;
+      const span = exempt.find(({ fromMs, throughMs }) => fromMs <= dueAtMs && dueAtMs <= throughMs);
+      if (span === undefined) break;
+      const beforeChosenMs = chosenMs !== null && chosenMs > dueAtMs ? chosenMs - 1 : Number.POSITIVE_INFINITY;
+      nextMs = this.#nextUnsent(taskId, Math.min(span.throughMs, beforeChosenMs));
+    }
+    return nextMs;
   }
 
   /** The first due time after this one for which nothing was sent. */
-  #next(taskId: TaskId, afterMs: number): number | null {
+  #nextUnsent(taskId: TaskId, afterMs: number): number | null {
     const { definition, passedOver, changed } = this.#task(taskId);
     let nextMs = schedulePlanner.nextFireMs(
       definition.schedule,
@@ -314,13 +364,14 @@ export class DueTimes {
     const skipped = task.skippedThroughMs;
     // After an hour's outage, one run fails for all that were missed.
     const isLastMissed = skipped === scheduledAtMs;
-    const expectedMs = skipped === null || isLastMissed ? (skipped ?? task.nextAtMs) : this.#next(taskId, skipped);
+    const expectedMs =
+      skipped === null || isLastMissed ? (skipped ?? task.nextAtMs) : this.#next(taskId, skipped, scheduledAtMs);
     holds(
       scheduledAtMs === expectedMs,
       'No Due Time Lost',
       () => `task ${taskId} fires for ${scheduledAtMs}, and ${expectedMs} was its next`,
     );
-    const followsMs = this.#next(taskId, scheduledAtMs);
+    const followsMs = this.#next(taskId, scheduledAtMs, nextAtMs);
     holds(
       nextAtMs === followsMs,
       'No Due Time Lost',
