@@ -92,8 +92,11 @@ export function replanFromBehind(task: Task, { setBack, leaps }: StateMeta, plan
   const { nextAtMs, updatedAtMs, definition } = task;
   const leap = leaps?.find(({ fromMs }) => fromMs >= updatedAtMs);
   if (leap === undefined || nextAtMs === null || definition.schedule.kind === 'once') return null;
-  const sinceMs = changedWhileBehind(task, leap, setBack);
-  if (sinceMs === null || nextAtMs > sinceMs) return null;
+  const estimatedMs = changedWhileBehind(task, leap, setBack);
+  if (estimatedMs === null) return null;
+  // The change preceded the forward step. If that step was shorter than the step back, the estimate can lie after it.
+  const sinceMs = Math.min(estimatedMs, leap.toMs);
+  if (nextAtMs > sinceMs) return null;
   const laterMs = nextDueMs(task, sinceMs, planner);
   return laterMs === null ? null : replanned(task, laterMs);
 }

@@ -420,3 +420,11 @@ test('a schedule that is changed while a clock is ahead has the due times of the
   assert.ok(putRight(scenario));
   assert.deepEqual(minutesOf(scenario.fireUntil(START_MS + 6 * 60 * SECOND)), [2, 4, 6]);
 });
+
+test('a forward step that is shorter than the step back skips no due time in the future', () => {
+  const scenario = new Scenario();
+  clockJumps(scenario, START_MS + MINUTE, START_MS);
+  scenario.after(10 * SECOND).create({ schedule: '* * * * * *' });
+  clockJumps(scenario, START_MS + 10_500, START_MS + 65_500);
+  assert.deepEqual(scenario.fireUntil(START_MS + 67 * SECOND), [START_MS + 66 * SECOND, START_MS + 67 * SECOND]);
+});
