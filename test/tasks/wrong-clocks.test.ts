@@ -428,3 +428,14 @@ test('a forward step that is shorter than the step back skips no due time in the
   clockJumps(scenario, START_MS + 10_500, START_MS + 65_500);
   assert.deepEqual(scenario.fireUntil(START_MS + 67 * SECOND), [START_MS + 66 * SECOND, START_MS + 67 * SECOND]);
 });
+
+test('a schedule that is changed after a small step back has no gap after its first run', () => {
+  const scenario = new Scenario()
+    .at(START_MS + 8 * SECOND)
+    .create({ schedule: '@hourly' })
+    .at(START_MS);
+  assert.equal(scenario.when({ type: 'UpdateTask', version: null, changes: { schedule: '* * * * * *' } }), null);
+  const firstMs = scenario.task.nextAtMs ?? 0;
+  assert.equal(firstMs, scenario.task.updatedAtMs + SECOND);
+  assert.equal(nextDueMs(sinceChanged(scenario.task), firstMs, schedulePlanner), firstMs + SECOND);
+});

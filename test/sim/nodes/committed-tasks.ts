@@ -32,6 +32,9 @@ export class CommittedTasks {
   get index(): LogIndex {
     return this.#entries.length;
   }
+  get logTimeMs(): number {
+    return this.#state.entities.meta().logTimeMs;
+  }
   task(taskId: TaskId): Task | undefined {
     return this.#state.entities.task(taskId);
   }

@@ -114,3 +114,20 @@ test('the due time of a backfill may be omitted only if it is cancelled after th
   assert.throws(() => cancelledBackfill('after').claim(1, 4), /No Due Time Lost/);
   assert.throws(() => cancelledBackfill('before').claim(1, 3), /No Due Time Lost/);
 });
+
+test('a schedule change takes effect at log time, if that is ahead of the clock', () => {
+  const { taskId, definition } = new Scenario().create({ schedule: '* * * * * *' }).task;
+  const hourly = new Scenario().create({ schedule: '@hourly' }).task.definition;
+  const checker = new DueTimes();
+  const created = { type: 'TaskCreated', taskId, definition: hourly, nextAtMs: START_MS + HOUR } as const;
+  const updated = {
+    type: 'TaskUpdated',
+    taskId,
+    definition,
+    nextAtMs: START_MS + 9_000,
+    changed: ['schedule'],
+  } as const;
+  for (const event of [created, updated]) checker.follow(event, 'client', START_MS, START_MS, START_MS + 8_000);
+  assert.equal(checker.overdue(START_MS + 9_000), null);
+  assert.match(checker.overdue(START_MS + 9_001) ?? '', /has not fired/);
+});

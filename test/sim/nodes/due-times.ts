@@ -17,7 +17,12 @@ interface Followed {
    * Only after a change of the schedule: when that was, and the due time before it. Of all that waited then, the latest
    * stays, and the new schedule has no due times that lie before the change. Older members do not record when it was.
    */
-  changed?: { readonly atMs: number; readonly nextAtMs: number | null; readonly isRecorded: boolean };
+  changed?: {
+    readonly atMs: number;
+    readonly logTimeMs: number;
+    readonly nextAtMs: number | null;
+    readonly isRecorded: boolean;
+  };
   /** The last skipped due time. Null if the next claim has no skipped ones before it. */
   skippedThroughMs: number | null;
   /** Due times that a policy passed over. If a wrong clock was the reason, they are due again once it is set right. */
@@ -73,8 +78,11 @@ export class DueTimes {
   /** How many attempts the runs had that failed for good: they may be tried again. */
   readonly #failed = new Map<string, number>();
 
-  /** `by` is who decided it, and `latestMs` the latest time that any correct clock can show. */
-  follow(event: TaskEvent, by: string, atMs: number, latestMs: number): void {
+  /**
+   * `by` is who decided it, and `latestMs` the latest time that any correct clock can show. `logTimeMs` is later than
+   * `atMs` after a small clock step back. A schedule change takes effect at that time.
+   */
+  follow(event: TaskEvent, by: string, atMs: number, latestMs: number, logTimeMs = atMs): void {
     switch (event.type) {
       case 'TaskCreated':
         this.#tasks.set(event.taskId, {
@@ -89,7 +97,7 @@ export class DueTimes {
         });
         return;
       case 'TaskUpdated':
-        this.#updated(event, atMs);
+        this.#updated(event, atMs, logTimeMs);
         return;
       case 'TaskReplanned':
         this.#replanned(event, atMs);
@@ -229,10 +237,10 @@ export class DueTimes {
     }
   }
 
-  #updated({ taskId, definition, nextAtMs, changed }: TaskUpdated, atMs: number): void {
+  #updated({ taskId, definition, nextAtMs, changed }: TaskUpdated, atMs: number, logTimeMs: number): void {
     const task = this.#task(taskId);
     if (!isDeepStrictEqual(task.definition.schedule, definition.schedule)) {
-      task.changed = { atMs, nextAtMs: task.nextAtMs, isRecorded: changed !== undefined };
+      task.changed = { atMs, logTimeMs, nextAtMs: task.nextAtMs, isRecorded: changed !== undefined };
       task.exempt = [...task.exempt, ...task.sentEarly];
       task.sentEarly = [];
     }
@@ -338,7 +346,7 @@ export class DueTimes {
     const { definition, passedOver, changed } = this.#task(taskId);
     let nextMs = schedulePlanner.nextFireMs(
       definition.schedule,
-      Math.max(afterMs, changed?.isRecorded === true ? changed.atMs : 0),
+      Math.max(afterMs, changed?.isRecorded === true ? changed.logTimeMs : 0),
     );
     const isOver = (dueAtMs: number): boolean => {
       const id = scheduledExecutionId(taskId, dueAtMs);

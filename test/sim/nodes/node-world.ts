@@ -318,7 +318,7 @@ export class NodeWorld implements FaultyWorld {
   }
 
   #told(event: TaskEvent, atMs: number, by: string): void {
-    this.dueTimes.follow(event, by, atMs, this.latestMs + this.shape.lookAheadMs);
+    this.dueTimes.follow(event, by, atMs, this.latestMs + this.shape.lookAheadMs, this.committed.logTimeMs);
     this.sendings.follow(event);
     this.onCommitted(event);
     if (!this.isCalm) return;
