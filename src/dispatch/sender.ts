@@ -137,10 +137,19 @@ export function createSender(options: SenderOptions): Sender {
   const busiest = new BusiestTargets();
   /** The one timer that ends waits for a place, and when it runs. */
   let waitEnd: { readonly atMs: number; readonly timer: Timer } | null = null;
+  /** The waiting attempts, by the length of their timeout. Each map is therefore in deadline order. */
+  const shortWaits = new YoungMap<string, Accepted>();
+  const longWaits = new YoungMap<string, Accepted>();
   let closed: Promise<void> | null = null;
   let drained: (() => void) | null = null;
 
+  function clearDeadline({ request }: Accepted): void {
+    shortWaits.delete(request.key);
+    longWaits.delete(request.key);
+  }
+
   function settle(item: Accepted, outcome: CallbackOutcome): void {
+    clearDeadline(item);
     accepted.delete(item.request.key);
     if (accepted.size === 0) endWaitsAt(null);
     try {
@@ -178,6 +187,7 @@ export function createSender(options: SenderOptions): Sender {
 
   function start(item: Accepted): void {
     const { request, url } = item;
+    clearDeadline(item);
     const lender = url.protocol === 'xcron:' ? receivers : pools;
     // A retry also gets a new connection, because a kept one may have been the reason for the failure.
     const connection =
@@ -246,6 +256,7 @@ export function createSender(options: SenderOptions): Sender {
     const isShort = request.atMostOnce || request.report !== undefined || url.protocol === 'xcron:';
     const waitMs = isShort ? limits.onceWaitMsMax : limits.waitMsMax;
     item.waitsUntilMs = clock.monotonicMs() + waitMs;
+    (isShort ? shortWaits : longWaits).set(request.key, item);
     if (waitEnd === null || item.waitsUntilMs < waitEnd.atMs) endWaitsAt(item.waitsUntilMs);
   }
 
@@ -256,11 +267,15 @@ export function createSender(options: SenderOptions): Sender {
     if (atMs === null) return;
     const timer = clock.setTimer(Math.max(0, atMs - clock.monotonicMs()), () => {
       let nextMs: number | null = null;
-      for (const item of accepted.values()) {
-        if (item.attempt !== null) continue;
-        if (item.waitsUntilMs <= Math.max(atMs, clock.monotonicMs())) withhold(item, 'waited_too_long');
-        else nextMs = Math.min(nextMs ?? item.waitsUntilMs, item.waitsUntilMs);
-      }
+      const nowMs = Math.max(atMs, clock.monotonicMs());
+      for (const waits of [shortWaits, longWaits])
+        for (const item of waits.values()) {
+          if (item.waitsUntilMs > nowMs) {
+            nextMs = Math.min(nextMs ?? item.waitsUntilMs, item.waitsUntilMs);
+            break;
+          }
+          withhold(item, 'waited_too_long');
+        }
       endWaitsAt(nextMs);
     });
     waitEnd = { atMs, timer };

@@ -393,3 +393,27 @@ test('names are looked up with half of the threads that the program has', () => 
   const lookups = [undefined, '32', '64', '1', '0', '5000'].map(lookupsOf);
   assert.deepEqual(lookups, [2, 16, 32, 1, 1, 512]);
 });
+
+test('the work per request does not grow with the number of origins at their fair share', () => {
+  const [origins, requests] = [3_000, 9_000];
+  let checks = 0;
+  const ownMax = (): undefined => {
+    checks += 1;
+  };
+  const queues = createWaitingLines<string>({ inFlightMax: 4_096, perTargetMax: 64, ownMax });
+  const started: string[] = [];
+  const startAll = (): void => {
+    for (let origin = queues.take(); origin !== null; origin = queues.take()) started.push(origin);
+  };
+  for (let n = 0; n < requests; n += 1) {
+    queues.add(`host${n % origins}`, String(n), `host${n % origins}`);
+    startAll();
+  }
+  assert.ok(queues.inFlight > origins && queues.inFlight < 4_096, `${queues.inFlight} in flight`);
+  for (const origin of started) {
+    queues.release(origin);
+    startAll();
+  }
+  assert.deepEqual([started.length, queues.targets], [requests, 0]);
+  assert.ok(checks < 50 * requests, `${checks} checks`);
+});
