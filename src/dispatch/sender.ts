@@ -112,10 +112,7 @@ export function createSender(options: SenderOptions): Sender {
     options.proxy,
   );
   const lines = createWaitingLines<Accepted>({
-    get inFlightMax() {
-      const own = targets();
-      return limits.inFlightMax + (own === undefined ? 0 : placesMore(own));
-    },
+    inFlightMax: limits.inFlightMax,
     get perTargetMax() {
       return placesOfEach(limits.perTargetMax, sharedBy());
     },
@@ -126,11 +123,6 @@ export function createSender(options: SenderOptions): Sender {
       return own && placesOfEach(own.concurrency, sharedBy());
     },
   });
-  /** The places of this node beyond the usual ones, so that targets that have more take none from the others. */
-  function placesMore(own: NonNullable<StateMeta['targets']>): number {
-    const more = Object.values(own).reduce((sum, one) => sum + Math.max(0, one.concurrency - limits.perTargetMax), 0);
-    return Math.min(limits.inFlightMax, Math.floor(more / sharedBy()));
-  }
   const parseUrl = rememberingUrlParser();
   const accepted = new YoungMap<string, Accepted>();
   const speeds = new PathSpeeds();

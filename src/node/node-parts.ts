@@ -60,6 +60,8 @@ export interface NodeParts {
    * are due.
    */
   readonly lookAheadMs?: number;
+  /** This node's limit of requests in flight. `sender` must have the same limit. Absent: BASE_IN_FLIGHT. */
+  readonly maxInFlight?: number;
   /** How long a stop waits for callbacks in flight. */
   readonly stopTimeoutMs?: number;
   /** The secrets that tasks may name. */

@@ -118,6 +118,7 @@ export class Node implements SchedulerNode {
       ...shared,
       isRetired: (member) => retiring.isRetired(member),
       startOf: (peer) => peers().hearing.startOf(peer),
+      maxInFlightOf: (member, incarnation) => this.#members.inFlightLimits.get(member, incarnation),
       places: this.#places,
       lost: () => {
         this.#callbacks.sending.attempts.lost += 1;

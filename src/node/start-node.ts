@@ -2,6 +2,7 @@ import { existsSync, statSync } from 'node:fs';
 import { systemClock } from '../clock.ts';
 import type { AddressGuard } from '../dispatch/address-guard.ts';
 import { createCallbackProxy, type ProxyOptions } from '../dispatch/callback-proxy.ts';
+import { scaleLimits } from '../dispatch/limits.ts';
 import { Receivers } from '../dispatch/receivers.ts';
 import type { Secrets } from '../dispatch/secrets.ts';
 import { createSender } from '../dispatch/sender.ts';
@@ -18,7 +19,7 @@ import type { NatsEvents } from '../transport/nats-transport.ts';
 import { noTransport, type Transport } from '../transport/transport.ts';
 import type { SchedulerNode } from './api.ts';
 import { schedulePlanner } from './due/schedule-planner.ts';
-import { HOUSEKEEPING_BEGINS_MS, STOP_TIMEOUT_MS } from './limits.ts';
+import { BASE_IN_FLIGHT, HOUSEKEEPING_BEGINS_MS, STOP_TIMEOUT_MS } from './limits.ts';
 import { writeAfterSends } from './log/disk-work.ts';
 import { Node } from './node.ts';
 import {
@@ -64,6 +65,8 @@ export interface StartNodeOptions extends OpenStoresOptions {
   readonly lookAheadMs?: number;
   /** The time that targets are told, if that is not the time of the cluster. */
   readonly timestampMs?: () => number;
+  /** This node's limit of requests in flight. Absent: BASE_IN_FLIGHT. */
+  readonly maxInFlight?: number;
   /** How long a stop waits for callbacks in flight. */
   readonly stopTimeoutMs?: number;
   /** The secret that signs the callbacks of tasks without a `signature`. */
@@ -166,6 +169,7 @@ async function connectOverNats(peering: Peering, { directory, clock }: Pick<Open
 function beginNode(options: StartNodeOptions, opened: Opened, transport: Transport): SchedulerNode {
   const { directory, log, projection, clock } = opened;
   const { events, guard, userAgent, secrets, httpUrl, peering, receivers, proxy = null } = options;
+  const { maxInFlight = BASE_IN_FLIGHT } = options;
   const { path, identity } = directory;
   const { state } = groupPaths(path, GROUP);
   const sender = createSender({
@@ -173,6 +177,7 @@ function beginNode(options: StartNodeOptions, opened: Opened, transport: Transpo
     // be wrong.
     clock: { ...clock, nowMs: () => node.nowMs },
     guard,
+    limits: scaleLimits(maxInFlight),
     userAgent,
     secrets,
     ...(receivers === undefined ? {} : { receivers }),
@@ -192,6 +197,7 @@ function beginNode(options: StartNodeOptions, opened: Opened, transport: Transpo
     wants: peering?.wants ?? 'found',
     featureLevel: options.featureLevel ?? ENTRY_VERSION,
     lookAheadMs: options.lookAheadMs ?? 0,
+    maxInFlight,
     stopTimeoutMs: options.stopTimeoutMs ?? STOP_TIMEOUT_MS,
     secrets,
     signature: options.signature ?? null,

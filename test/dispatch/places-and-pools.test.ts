@@ -3,11 +3,12 @@ import type { ServerResponse } from 'node:http';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import type { CallbackOutcome } from '../../src/dispatch/callback.ts';
-import { checkLimits, lookupsOf, SENDER_LIMITS } from '../../src/dispatch/limits.ts';
+import { checkLimits, lookupsOf, SENDER_LIMITS, scaleLimits } from '../../src/dispatch/limits.ts';
 import type { Sender } from '../../src/dispatch/sender.ts';
 import { fairShare } from '../../src/dispatch/target-places.ts';
 import { createWaitingLines } from '../../src/dispatch/waiting-line.ts';
 import { InvariantBroken } from '../../src/invariant.ts';
+import { IN_FLIGHT_MAX } from '../../src/node/limits.ts';
 import { TARGET_CONCURRENCY_MAX } from '../../src/tasks/named-limits.ts';
 import { callback, outcomeOf, senderFor, until } from './sending.ts';
 import { httpTarget, rawTarget } from './targets.ts';
@@ -264,7 +265,6 @@ test('the bounds fit together', () => {
   checkLimits(SENDER_LIMITS);
   for (const bad of [
     { inFlightMax: 0 },
-    { perTargetMax: 513 },
     { acceptedMax: 511 },
     { waitMsMax: Number.NaN },
     { perTargetAcceptedMax: 63 },
@@ -344,10 +344,10 @@ test('targets that hang, however many, leave places to all others', () => {
   }
 });
 
-test('a node alone sends as much to one target as an operator can ask for, and the usual number to others beside it', () => {
-  const { inFlightMax, perTargetMax } = SENDER_LIMITS;
+test('a single node with the highest limit sends as much to one target as an operator can ask for, and the usual number to others beside it', () => {
+  const { perTargetMax } = SENDER_LIMITS;
   const lines = createWaitingLines<string>({
-    inFlightMax: inFlightMax + TARGET_CONCURRENCY_MAX - perTargetMax,
+    inFlightMax: IN_FLIGHT_MAX,
     perTargetMax,
     ownMax: (origin) => (origin === 'gateway' ? TARGET_CONCURRENCY_MAX : undefined),
   });
@@ -416,4 +416,31 @@ test('the work per request does not grow with the number of origins at their fai
   }
   assert.deepEqual([started.length, queues.targets], [requests, 0]);
   assert.ok(checks < 50 * requests, `${checks} checks`);
+});
+
+test('dependent limits grow with the slots, and never shrink below what an older leader assumes', () => {
+  assert.deepEqual(scaleLimits(4), { ...SENDER_LIMITS, inFlightMax: 4 });
+  const { acceptedMax, perTargetAcceptedMax, idleConnectionsMax, perTargetMax } = scaleLimits(4_096);
+  assert.deepEqual([acceptedMax, perTargetAcceptedMax, idleConnectionsMax, perTargetMax], [32_768, 8_192, 4_096, 64]);
+  for (const slots of [4, 513, IN_FLIGHT_MAX]) checkLimits({ ...scaleLimits(slots), lookupsMax: 1 });
+});
+
+test("a target's concurrency does not raise the node's limit", async (t) => {
+  const target = await heldTarget(t);
+  const targets = () => ({ [new URL(target.url).origin]: { concurrency: 5_000 } });
+  const sender = senderFor(t, { limits: scaleLimits(4), targets });
+  const outcomes = sendMany(sender, target.url, 20);
+  assert.ok(sender.counts.sending > 0 && sender.counts.sending <= 4, `${sender.counts.sending} in flight`);
+  await sender.close(0);
+  await Promise.all(outcomes);
+});
+
+test('a target with a high concurrency may have more than 1,024 attempts on a node with enough slots', async (t) => {
+  const target = await heldTarget(t);
+  const targets = () => ({ [new URL(target.url).origin]: { concurrency: 5_000 } });
+  const sender = senderFor(t, { limits: scaleLimits(4_096), targets });
+  const outcomes = sendMany(sender, target.url, 1_100);
+  assert.equal(sender.counts.sending, 1_100);
+  await sender.close(0);
+  await Promise.all(outcomes);
 });

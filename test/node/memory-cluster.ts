@@ -103,7 +103,10 @@ export function startMemoryCluster(
   lookAheadMs = LOOK_AHEAD_MS,
   featureLevel: number = ENTRY_VERSION,
   knownLevel: number = featureLevel,
-  { random, writesAfterSends, deliver }: Reproducible = { random: Math.random, writesAfterSends: false },
+  { random, writesAfterSends, deliver, maxInFlight }: Reproducible & { readonly maxInFlight?: number } = {
+    random: Math.random,
+    writesAfterSends: false,
+  },
   tookMs: (request: CallbackRequest) => number = () => 0,
 ): MemoryCluster {
   const network = createMemoryNetwork(deliver);
@@ -181,6 +184,7 @@ export function startMemoryCluster(
       configurations: configurationsOf(log),
       wants: 'learner',
       lookAheadMs,
+      ...(maxInFlight === undefined ? {} : { maxInFlight }),
       featureLevel,
       log,
       write: hanging ? () => {} : writer,

@@ -10,6 +10,7 @@ import type { Certificate } from '../../http/connections/certificates.ts';
 import { createHttpServer } from '../../http/server.ts';
 import type { SchedulerNode } from '../../node/api.ts';
 import type { BegunAhead } from '../../node/begun-ahead.ts';
+import { DEFAULT_IN_FLIGHT } from '../../node/limits.ts';
 import { createCallbackGuard, createClusterAddresses, createSecrets } from '../../node/sending/callback-guard.ts';
 import { type Peering, Receivers, startNode } from '../../node/start-node.ts';
 import type { NodeId } from '../../raft/types.ts';
@@ -20,6 +21,7 @@ import { certificateOf, hasNatsLogin, hostOfUrl, isLoopbackHost } from './config
 import { isWildcard, urlOf } from './listening.ts';
 import { natsEvents, nodeEvents, type StartingAnew } from './node-events.ts';
 import { createOnce } from './node-log.ts';
+import { defaultMaxInFlight, readOpenFilesLimit } from './open-files.ts';
 import type { SettingValues } from './settings.ts';
 import { expectOriginalIn, takeOverOriginal } from './taking-over.ts';
 
@@ -121,6 +123,7 @@ async function open(options: AssemblingOptions, parts: OpenedParts): Promise<Res
     featureLevel: values.featureLevel,
     // A clock that is moved by hand stops at each due time.
     lookAheadMs: options.clock === undefined ? values.lookAhead : 0,
+    maxInFlight: values.maxInFlight ?? chooseMaxInFlight(log),
     stopTimeoutMs: values.stopTimeout,
     signature: values.signature,
     onFailureUrl: values.onFailureUrl,
@@ -182,6 +185,17 @@ async function open(options: AssemblingOptions, parts: OpenedParts): Promise<Res
   const takingOver = await takeOverOriginal({ node, clock, log, values, rules });
   parts.worker(() => takingOver?.stop());
   return ok({ node, receivers, bound, stop: parts.close });
+}
+
+function chooseMaxInFlight(log: Logger): number {
+  const filesMax = readOpenFilesLimit();
+  const maxInFlight = defaultMaxInFlight(filesMax);
+  if (maxInFlight < DEFAULT_IN_FLIGHT)
+    log.info(
+      { max_in_flight: maxInFlight, open_files_max: filesMax },
+      'the file descriptor limit (ulimit -n) lowers the default of max_in_flight',
+    );
+  return maxInFlight;
 }
 
 /**

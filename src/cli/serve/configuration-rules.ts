@@ -2,6 +2,7 @@ import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import type { CertificateFiles } from '../../http/connections/certificates.ts';
 import { isLoopback } from '../../node/sending/callback-guard.ts';
+import { checkMaxInFlight } from './open-files.ts';
 import { fileKey, type SettingName, type SettingValues } from './settings.ts';
 
 /** The files of the certificate, or null for plain HTTP. */
@@ -35,6 +36,8 @@ export function rulesBroken(values: SettingValues): string[] {
   }
   if (values.callbackProxy === null && (values.callbackProxyLogin !== null || values.callbackProxyExcept.length > 0))
     problems.push('callback_proxy_login and callback_proxy_except are about a proxy: also give --callback-proxy');
+  const tooFewFiles = values.maxInFlight === null ? null : checkMaxInFlight(values.maxInFlight);
+  if (tooFewFiles !== null) problems.push(tooFewFiles);
   const logins = LOGINS.filter((name) => values[name] !== null).map(fileKey);
   if (logins.length > 1)
     problems.push(`${logins.join(' and ')} are different ways to log in to NATS; give only one of them`);

@@ -2,7 +2,11 @@ import { isIP } from 'node:net';
 import { LOG_LEVELS, type LogLevel } from '../../control/verb.ts';
 import { parseDuration, printDuration } from '../../duration.ts';
 import {
+  BASE_IN_FLIGHT,
+  DEFAULT_IN_FLIGHT,
   HTTP_URL_CHARS_MAX,
+  IN_FLIGHT_MAX,
+  IN_FLIGHT_MIN,
   LOOK_AHEAD_MAX_MS,
   LOOK_AHEAD_MS,
   STOP_TIMEOUT_MAX_MS,
@@ -281,6 +285,10 @@ export const SETTINGS = {
     durationUpTo(LOOK_AHEAD_MAX_MS),
     LOOK_AHEAD_MS,
     'how long before its due time a cluster hands a task to the node that sends it, so that neither a commit nor an election delays it; 0s turns this off; a node alone looks at most half a second ahead',
+  ),
+  maxInFlight: optional(
+    wholeNumber('N', IN_FLIGHT_MIN, IN_FLIGHT_MAX),
+    `how many callback requests this node may have in flight; by default ${DEFAULT_IN_FLIGHT}, or as many as the file descriptor limit allows, but at least ${BASE_IN_FLIGHT}`,
   ),
   stopTimeout: setting(
     durationUpTo(STOP_TIMEOUT_MAX_MS),

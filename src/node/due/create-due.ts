@@ -16,6 +16,8 @@ interface DueOptions extends SharedParts {
   readonly isRetired: (member: Member) => boolean;
   /** Which start of another member was heard last. Undefined if nobody knows. */
   readonly startOf: (peer: MemberId) => number | undefined;
+  /** Returns the limit of requests in flight of one incarnation of a member. */
+  readonly maxInFlightOf: (member: MemberId, incarnation: number) => number;
   /** How many callbacks programs take that are connected to each node. */
   readonly places: ReceivingPlaces;
   /** Called for each attempt that was lost together with its node. */
@@ -31,12 +33,12 @@ export type Due = ReturnType<typeof createDue>;
  * besides.
  */
 export function createDue(options: DueOptions) {
-  const { identity, core, meta, events, lookAheadMs = 0, isRetired, startOf } = options;
+  const { identity, core, meta, events, lookAheadMs = 0, isRetired, startOf, maxInFlightOf } = options;
   const firing = new Firing({
     ...options,
     self: identity,
     lookAheadMs,
-    senders: (openOf) => new Senders({ core, meta, openOf, isRetired, startOf }),
+    senders: (openOf) => new Senders({ core, meta, openOf, isRetired, startOf, maxInFlightOf }),
     heldUp: (held) => events.heldUp(held),
     askTarget: askingTargets(options),
   });

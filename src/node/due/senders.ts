@@ -6,9 +6,9 @@ import type { StateMeta } from '../../tasks/entities.ts';
 import type { ClaimHolder } from '../../tasks/event.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import {
+  BASE_IN_FLIGHT,
   CLAIM_LAG_MS_MAX,
-  CLAIMS_AHEAD_MAX,
-  CLAIMS_IN_HAND_MAX,
+  CLAIMS_PER_SLOT,
   LAG_SAMPLE_MS,
   NODE_LOST_MS,
   PLAN_B_LOOK_MS,
@@ -24,12 +24,16 @@ interface SendersOptions {
   readonly isRetired: (member: Member) => boolean;
   /** Which start of another member was heard last. Undefined if nobody knows. */
   readonly startOf: (peer: MemberId) => number | undefined;
+  /** Returns the limit of requests in flight of one incarnation of a member. Absent: BASE_IN_FLIGHT for all. */
+  readonly maxInFlightOf?: (member: MemberId, incarnation: number) => number;
 }
 
 /** A member that may get claims, and how a claim names its present start. */
 interface Fit {
   readonly id: MemberId;
   readonly holder: ClaimHolder;
+  /** The member's limit of requests in flight. */
+  readonly slots: number;
 }
 
 /**
@@ -43,6 +47,8 @@ export class Senders {
   #counted: { readonly of: Configuration; readonly count: number } | null = null;
   /** Null until it was found out in this turn. */
   #fit: readonly Fit[] | null = null;
+  /** Null until it was computed in this turn. */
+  #slots: number | null = null;
 
   constructor(options: SendersOptions) {
     this.#options = options;
@@ -56,14 +62,16 @@ export class Senders {
   look(): void {
     this.#lag.look();
     this.#fit = null;
+    this.#slots = null;
   }
 
   /**
-   * Nodes take turns. Returns null if all of them have enough claims, or if nobody may send. It does not choose the
-   * node with the fewest claims, because that could be one that cannot reach the target and fails at once.
+   * Chooses a node by round robin, preferring nodes with a free slot. Returns null if all nodes have their maximum of
+   * claims, or if no node may send. It does not choose the node with the fewest claims, because that could be one that
+   * cannot reach the target and fails at once.
    */
   next(mayHave?: (nodeId: string) => boolean): ClaimHolder | null {
-    const holder = this.#next(CLAIMS_IN_HAND_MAX, false, mayHave);
+    const holder = this.#next(1, false, mayHave) ?? this.#next(CLAIMS_PER_SLOT, false, mayHave);
     if (holder !== null) this.hadTurn(holder);
     return holder;
   }
@@ -83,7 +91,7 @@ export class Senders {
     this.#fit ??= this.#whoIsFit();
     const { core, openOf } = this.#options;
     const able = this.#fit.filter(
-      ({ holder: { nodeId } }) => openOf(nodeId) < 2 * CLAIMS_IN_HAND_MAX && reaches(nodeId),
+      ({ holder: { nodeId }, slots }) => openOf(nodeId) < 2 * CLAIMS_PER_SLOT * slots && reaches(nodeId),
     );
     const same = able.find(({ holder }) => holder.nodeId === before);
     const others = able.filter((one) => one !== same && one.id !== core.self);
@@ -95,10 +103,10 @@ export class Senders {
   /**
    * Chooses a node for a claim ahead of its time. That is another node than this one if possible, because the claims of
    * a leader are lost with it. The node keeps its turn until `hadTurn` is called. Otherwise one node could get all
-   * tasks that come one at a time.
+   * tasks that come one at a time. A node gets one such claim per slot, which leaves half of its claims for due runs.
    */
   nextAhead(): ClaimHolder | null {
-    return this.#next(CLAIMS_AHEAD_MAX, true) ?? this.#next(CLAIMS_AHEAD_MAX, false);
+    return this.#next(1, true) ?? this.#next(1, false);
   }
 
   hadTurn({ nodeId }: ClaimHolder): void {
@@ -106,13 +114,14 @@ export class Senders {
     this.#turn = this.#fit.findIndex(({ holder }) => holder.nodeId === nodeId);
   }
 
-  #next(inHandMax: number, isOther: boolean, mayHave = (_nodeId: string): boolean => true): ClaimHolder | null {
+  #next(claimsPerSlot: number, isOther: boolean, mayHave = (_nodeId: string): boolean => true): ClaimHolder | null {
     const { core, openOf } = this.#options;
     this.#fit ??= this.#whoIsFit();
     const fit = this.#fit;
     for (let looked = 1; looked <= fit.length; looked += 1) {
       const one = fit[(this.#turn + looked) % fit.length];
-      if (one === undefined || openOf(one.holder.nodeId) >= inHandMax || !mayHave(one.holder.nodeId)) continue;
+      if (one === undefined || openOf(one.holder.nodeId) >= claimsPerSlot * one.slots || !mayHave(one.holder.nodeId))
+        continue;
       if (!isOther || one.id !== core.self) return one.holder;
     }
     return null;
@@ -126,6 +135,13 @@ export class Senders {
   get there(): number {
     this.#fit ??= this.#whoIsFit();
     return this.#fit.length;
+  }
+
+  /** The sum of the limits of requests in flight of the nodes that get claims now. */
+  get slots(): number {
+    this.#fit ??= this.#whoIsFit();
+    this.#slots ??= this.#fit.reduce((sum, { slots }) => sum + slots, 0);
+    return this.#slots;
   }
 
   /**
@@ -143,7 +159,7 @@ export class Senders {
 
   /** This is done once in a turn and not for each claim. */
   #whoIsFit(): readonly Fit[] {
-    const { core, meta, isRetired } = this.#options;
+    const { core, meta, isRetired, maxInFlightOf } = this.#options;
     const { schedulingPaused, drained = [] } = meta();
     // An operator has paused all scheduling. What is due waits; the misfire policy decides about it afterwards.
     if (schedulingPaused === true) return [];
@@ -152,7 +168,10 @@ export class Senders {
       if (kind === 'learner' || drained.includes(nodeId) || isRetired(member)) return [];
       const incarnation = this.#incarnationOf(member);
       if (incarnation === null || !this.#isThere(member) || !this.#isCurrent(member)) return [];
-      return [{ id: idOf(member), holder: { nodeId, incarnation, instance } }];
+      const id = idOf(member);
+      return [
+        { id, holder: { nodeId, incarnation, instance }, slots: maxInFlightOf?.(id, incarnation) ?? BASE_IN_FLIGHT },
+      ];
     });
   }
 

@@ -55,6 +55,12 @@ export interface Sighting {
   readonly alive: boolean;
 }
 
+/** The limit of requests in flight of one incarnation of a node. */
+export interface InFlightLimit {
+  readonly max: number;
+  readonly incarnation: number;
+}
+
 export type Answer =
   /** `takesMany`: this leader understands `submit-many`. One of an earlier version does not, and does not say so. */
   | { readonly type: 'submitted'; readonly outcome: SubmitOutcome; readonly takesMany?: true }
@@ -70,7 +76,8 @@ export type Answer =
  * question asks for, even if a copy of it arrives later.
  */
 export type PeerNote =
-  | { readonly kind: 'here'; readonly httpUrl: string }
+  /** Versions without the setting `max_in_flight` neither send nor read `inFlight`. */
+  | { readonly kind: 'here'; readonly httpUrl: string; readonly inFlight?: InFlightLimit }
   | { readonly kind: 'seen'; readonly members: readonly Sighting[] }
   | { readonly kind: 'ask'; readonly askId: CommandId; readonly ask: Ask; readonly term: Term }
   | { readonly kind: 'answer'; readonly askId: CommandId; readonly answer: Answer; readonly term: Term }
@@ -154,7 +161,7 @@ export function readNote(note: unknown): PeerNote | null {
   }
   if (kind === 'retiring') return Number.isSafeInteger(incarnation) ? (note as PeerNote) : null;
   if (kind === 'retired') return Number.isSafeInteger(lastIndex) ? (note as PeerNote) : null;
-  if (kind === 'here') return isUrl(httpUrl) ? (note as PeerNote) : null;
+  if (kind === 'here') return isUrl(httpUrl) && hasValidLimit(note) ? (note as PeerNote) : null;
   if (kind === 'seen') return Array.isArray(members) && members.every(isSighting) ? (note as PeerNote) : null;
   if (typeof askId !== 'string' || askId === '' || !Number.isSafeInteger(term)) return null;
   if (kind === 'ask') return isOneOf(ask, ASKS) ? (note as PeerNote) : null;
@@ -170,6 +177,10 @@ const areCounts = (value: unknown, names: readonly string[]): value is Readonly<
   typeof value === 'object' &&
   value !== null &&
   names.every((name) => Number.isSafeInteger((value as Readonly<Record<string, unknown>>)[name]));
+
+function hasValidLimit({ inFlight }: { readonly inFlight?: unknown }): boolean {
+  return inFlight === undefined || (areCounts(inFlight, ['max', 'incarnation']) && Number(inFlight.max) > 0);
+}
 
 const isPlace = (value: unknown): boolean => areCounts(value, ['epoch', 'line']);
 

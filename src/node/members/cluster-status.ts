@@ -9,7 +9,7 @@ import type { StateMeta } from '../../tasks/entities.ts';
 import type { ClusterStatus } from '../api.ts';
 import { NODE_LOST_MS, SIGHTING_KNOWN_MS, SIGHTINGS_EVERY_MS } from '../limits.ts';
 import type { Leadership } from '../log/leadership.ts';
-import { type MeasuredNote, measured, type Sighting } from '../log/peer-notes.ts';
+import { type InFlightLimit, type MeasuredNote, measured, type Sighting } from '../log/peer-notes.ts';
 import type { NodeParts } from '../node-parts.ts';
 
 interface StatusSource {
@@ -71,11 +71,16 @@ interface SightingsOptions {
   readonly clock: Clock;
   readonly leadership: Leadership;
   readonly httpUrl: (() => string | null) | null;
-  readonly send: (to: MemberId, note: MeasuredNote) => void;
+  /** The limit that this node advertises to the leader, if any. */
+  readonly inFlight?: InFlightLimit | undefined;
+  /** Unless `isUrgent` is set, the message waits for the next batch. */
+  readonly send: (to: MemberId, note: MeasuredNote, isUrgent: boolean) => void;
 }
 
 /** Older versions tell the address they listen on. A wildcard address would lead each reader to their own machine. */
 const WILDCARD_URL = /^http:\/\/(?:0\.0\.0\.0|\[::\])(?=[:/]|$)/;
+/** Sent by a node that has a limit to advertise but no URL. Every version requires a URL, and ignores this one. */
+const NO_URL = 'http://0.0.0.0';
 
 /**
  * The status of each member, as any node can report it. Only the leader hears from all members. Each node tells it its
@@ -87,6 +92,8 @@ export class Sightings {
   readonly #urls = new Map<MemberId, string>();
   #told: { readonly by: MemberId; readonly atMs: number; readonly all: readonly Sighting[] } | null = null;
   #tellAtMs = 0;
+  /** The last term whose leader was sent this node's limit. */
+  #advertisedTerm: number | null = null;
 
   constructor(options: SightingsOptions) {
     this.#options = options;
@@ -94,20 +101,24 @@ export class Sightings {
 
   /**
    * Called after each turn. The note travels with the next heartbeat or its answer, because it is not worth a message
-   * of its own.
+   * of its own. Only a new leader is sent this node's limit immediately.
    */
   turned(): void {
-    const { core, leadership, httpUrl, send } = this.#options;
-    if (core.monotonicMs < this.#tellAtMs) return;
+    const { core, leadership, httpUrl, inFlight, send } = this.#options;
+    const { elsewhere, term } = leadership;
+    const isUrgent = inFlight !== undefined && elsewhere !== null && term !== this.#advertisedTerm;
+    if (core.monotonicMs < this.#tellAtMs && !isUrgent) return;
     this.#tellAtMs = core.monotonicMs + SIGHTINGS_EVERY_MS;
     const url = httpUrl?.() ?? null;
-    const { elsewhere } = leadership;
     if (elsewhere !== null) {
-      if (url !== null) send(elsewhere, measured({ kind: 'here', httpUrl: url }));
+      this.#advertisedTerm = term;
+      if (inFlight !== undefined)
+        send(elsewhere, measured({ kind: 'here', httpUrl: url ?? NO_URL, inFlight }), isUrgent);
+      else if (url !== null) send(elsewhere, measured({ kind: 'here', httpUrl: url }), false);
     } else if (core.leading !== null) {
       const members = everyoneIn(core.configuration).map((member) => this.of(member));
       const note = measured({ kind: 'seen', members });
-      for (const peer of core.leading.peers.keys()) send(peer, note);
+      for (const peer of core.leading.peers.keys()) send(peer, note, false);
     }
   }
 

@@ -3,6 +3,7 @@ import type { AskingLeader } from '../log/asking.ts';
 import type { MeasuredNote, PeerNote } from '../log/peer-notes.ts';
 import type { SharedParts } from '../shared-parts.ts';
 import { MembersTold, Sightings } from './cluster-status.ts';
+import { InFlightLimits } from './in-flight-limits.ts';
 import { LaterStart, type LaterStartOptions } from './later-start.ts';
 import { Peers } from './peers.ts';
 import { Retiring } from './retiring.ts';
@@ -34,7 +35,12 @@ export function createMembers(options: MembersOptions) {
   });
   const send = (to: MemberId, note: MeasuredNote): void => peers.sendNote(to, note);
   const retiring = new Retiring({ ...options, incarnation: identity.incarnation, send });
-  const sightings = new Sightings({ ...options, send: (to, note) => peers.sendNote(to, note, false) });
+  const inFlightLimits = new InFlightLimits(options);
+  const sightings = new Sightings({
+    ...options,
+    inFlight: inFlightLimits.own,
+    send: (to, note, isUrgent) => peers.sendNote(to, note, isUrgent),
+  });
   const takingIn = new TakingIn(options);
   const announcing = new Announcing(options);
   const laterStart = new LaterStart(options);
@@ -44,6 +50,7 @@ export function createMembers(options: MembersOptions) {
     switch (note.kind) {
       case 'here':
         sightings.here(from, note.httpUrl);
+        if (note.inFlight !== undefined) inFlightLimits.record(from, note.inFlight);
         return;
       case 'seen':
         sightings.seen(from, note.members);
@@ -64,6 +71,7 @@ export function createMembers(options: MembersOptions) {
     send,
     retiring,
     sightings,
+    inFlightLimits,
     takingIn,
     announcing,
     laterStart,

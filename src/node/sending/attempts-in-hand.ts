@@ -3,7 +3,7 @@ import { invariant } from '../../invariant.ts';
 import { type Execution, hasOpenAttempt } from '../../tasks/execution.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { YoungMap } from '../../young-map.ts';
-import { CLAIMS_HELD_MAX, HELD_LOOK_MS } from '../limits.ts';
+import { HELD_LOOK_MS, maxHeldClaims } from '../limits.ts';
 import { Heap } from '../queues.ts';
 
 /** One attempt of this start of the node, from its claim until its result is committed. */
@@ -100,13 +100,15 @@ export class HeldClaims {
   readonly #clock: Clock;
   readonly #askLeader: () => Promise<boolean>;
   readonly #heap = new Heap<Held>((a, b) => a.dueAtMs - b.dueAtMs);
+  readonly #sizeMax: number;
   #size = 0;
   #timer: Timer | null = null;
   #lookAtMs = 0;
   #isAsking = false;
 
   /** `askLeader` resolves when everything is applied that the leader had committed by then, or if nobody leads. */
-  constructor(clock: Clock, askLeader: () => Promise<boolean>) {
+  constructor(clock: Clock, askLeader: () => Promise<boolean>, maxInFlight?: number) {
+    this.#sizeMax = maxHeldClaims(maxInFlight);
     this.#clock = clock;
     this.#askLeader = askLeader;
   }
@@ -120,7 +122,7 @@ export class HeldClaims {
    * is too late.
    */
   hold(dueAtMs: number, due: () => void): () => boolean {
-    invariant(this.#size < CLAIMS_HELD_MAX, 'I10', `more than ${CLAIMS_HELD_MAX} claims are held ahead of their time`);
+    invariant(this.#size < this.#sizeMax, 'I10', `more than ${this.#sizeMax} claims are held ahead of their time`);
     const held: Held = { dueAtMs, due, isHeld: true };
     this.#size += 1;
     this.#heap.push(held);

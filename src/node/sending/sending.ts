@@ -54,6 +54,8 @@ interface SendingOptions {
    */
   readonly ended: (taskId: TaskId, run: number, isAnswer: boolean) => void;
   readonly failed: (error: Error) => void;
+  /** This node's limit of requests in flight. */
+  readonly maxInFlight?: number;
   /** The secret that signs the callbacks of tasks without a `signature`. */
   readonly signature?: string | null;
   /** Where this node accepts HTTP, or null if it does not say. */
@@ -89,7 +91,7 @@ export class Sending {
 
   constructor(options: SendingOptions) {
     this.#options = options;
-    this.#held = new HeldClaims(options.clock, () => options.replica.readBarrier());
+    this.#held = new HeldClaims(options.clock, () => options.replica.readBarrier(), options.maxInFlight);
     this.#telling = new TellingOutcomes(options);
   }
 

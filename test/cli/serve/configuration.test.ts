@@ -56,6 +56,7 @@ describe('where a value comes from', () => {
       clusterSecretFile: ['x1', 'x2', 'x3'],
       featureLevel: ['1', '2', '1'],
       lookAhead: ['500ms', '1s', '3s'],
+      maxInFlight: ['4', '100', '512'],
       stopTimeout: ['5m', '90s', '0s'],
       dataDir: ['./1', './2', './3'],
       apiToken: ['flag', 'environment', 'file'],

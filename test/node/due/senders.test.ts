@@ -16,7 +16,7 @@ const members = ['n1', 'n2'].map((name) => ({
 }));
 
 /** n1 leads, and n2 is always heard from. */
-function leading() {
+function leading(limits?: Readonly<Record<string, number>>) {
   const progress: Progress = createProgress(1, 1_000);
   progress.state = 'replicate';
   progress.hasAnswered = true;
@@ -32,10 +32,12 @@ function leading() {
     members.map(({ nodeId }) => [nodeId, { instance: 'i', incarnation: 1, startedAtMs: 0 }]),
   );
   const heard: { start: number | undefined } = { start: 1 };
+  const open: Record<string, number> = {};
   const senders = new Senders({
     core: core as unknown as RaftCore,
     meta: () => ({ nodes }) as unknown as StateMeta,
-    openOf: () => 0,
+    openOf: (nodeId) => open[nodeId] ?? 0,
+    ...(limits === undefined ? {} : { maxInFlightOf: (member: MemberId) => limits[member] ?? 0 }),
     isRetired: () => false,
     startOf: () => heard.start,
   });
@@ -50,7 +52,16 @@ function leading() {
     senders.look();
     return [...new Set([senders.next()?.nodeId, senders.next()?.nodeId])].sort().join(' ');
   }
-  return { core, progress, given, senders, heard };
+  /** Assigns claims until `choose` finds no node, and returns the chosen nodes in order. */
+  function fill(choose: () => { readonly nodeId: string } | null): string[] {
+    const chosen: string[] = [];
+    for (let holder = choose(); holder !== null; holder = choose()) {
+      open[holder.nodeId] = (open[holder.nodeId] ?? 0) + 1;
+      chosen.push(holder.nodeId);
+    }
+    return chosen;
+  }
+  return { core, progress, given, senders, heard, open, fill };
 }
 
 test('nodes take turns, and who may not have one is passed over', () => {
@@ -181,4 +192,28 @@ test('a limit with a rate stays with its node as long as that is fit and has ans
   assert.deepEqual([steady('n2', true), steady('n1', true)], ['n1', 'n2']);
   progress.hasAnswered = false;
   assert.deepEqual([steady(), steady('n2'), steady('n1', true)], ['n1', 'n1', 'n1']);
+});
+
+test('a node gets two claims per slot, and nodes with a free slot come first', () => {
+  const { senders, open, fill } = leading({ 'n1/i': 4, 'n2/i': 20 });
+  const chosen = fill(() => senders.next());
+  assert.deepEqual(open, { n1: 8, n2: 40 });
+  assert.equal(chosen.slice(0, 24).filter((nodeId) => nodeId === 'n1').length, 4);
+  fill(() => senders.steady('limit', undefined, false));
+  assert.deepEqual(open, { n1: 16, n2: 80 }, 'a rate limit stays with its node for longer');
+});
+
+test('a node gets one claim ahead of time per slot', () => {
+  const { senders, open, fill } = leading({ 'n1/i': 4, 'n2/i': 20 });
+  fill(() => senders.nextAhead());
+  assert.deepEqual(open, { n1: 4, n2: 20 });
+});
+
+test('slots is the sum of the limits of the nodes that get claims', () => {
+  assert.equal(leading().senders.slots, 1_024);
+  const { senders, heard } = leading({ 'n1/i': 4, 'n2/i': 20 });
+  assert.equal(senders.slots, 24);
+  heard.start = 2;
+  senders.look();
+  assert.equal(senders.slots, 4);
 });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { CLAIMS_HELD_MAX, HELD_LOOK_MS } from '../../../src/node/limits.ts';
+import { HELD_LOOK_MS } from '../../../src/node/limits.ts';
 import { HeldClaims } from '../../../src/node/sending/attempts-in-hand.ts';
 import { steppedClock } from '../stepped-clock.ts';
 
@@ -93,9 +93,15 @@ test('after the node stood still, the leader is asked first, once, and may have 
 });
 
 test('one more than a leader may give is a bug (I10)', () => {
-  const held = new HeldClaims(steppedClock(0), noLeader);
-  for (let count = 0; count < CLAIMS_HELD_MAX; count += 1) held.hold(1_000, () => {});
-  assert.throws(() => held.hold(1_000, () => {}), /I10/);
+  for (const [maxInFlight, heldMax] of [
+    [undefined, 1_024],
+    [4, 1_024],
+    [4_096, 8_192],
+  ] as const) {
+    const held = new HeldClaims(steppedClock(0), noLeader, maxInFlight);
+    for (let count = 0; count < heldMax; count += 1) held.hold(1_000, () => {});
+    assert.throws(() => held.hold(1_000, () => {}), /I10/);
+  }
 });
 
 test('once it is stopped, nothing comes due any more', () => {

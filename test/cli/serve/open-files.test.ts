@@ -1,0 +1,50 @@
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { test } from 'node:test';
+import {
+  checkMaxInFlight,
+  defaultMaxInFlight,
+  readOpenFilesLimit,
+  readReportLimit,
+} from '../../../src/cli/serve/open-files.ts';
+import { settingsOf } from '../../../src/embedded/node-settings.ts';
+
+/** Evaluates an expression over the exports of a module, in a process with these file descriptor limits. */
+function evaluate(soft: number, hard: number, module: string, expression: string): string {
+  const url = new URL(`../../../src/${module}`, import.meta.url).href;
+  const code = `import(${JSON.stringify(url)}).then((m) => ${expression}).catch((e) => e.message).then(String).then(console.log)`;
+  const script = `ulimit -Sn ${soft} && ulimit -Hn ${hard} && exec "$0" -e "$1"`;
+  return execFileSync('sh', ['-c', script, process.execPath, code], { encoding: 'utf8' }).trim();
+}
+
+test('the default is 4096 if the file descriptor limit allows it, and never below 512', () => {
+  const limits = [256, 1_024, 4_096, 10_239, 10_240, Number.POSITIVE_INFINITY];
+  assert.deepEqual(
+    limits.map((limit) => defaultMaxInFlight(limit)),
+    [512, 512, 1_024, 4_095, 4_096, 4_096],
+  );
+});
+
+test('an explicit value is checked against the file descriptor limit', () => {
+  assert.equal(checkMaxInFlight(512, 256), null);
+  assert.equal(checkMaxInFlight(1_024, 4_096), null);
+  assert.match(checkMaxInFlight(1_025, 4_096) ?? '', /needs 4098 file descriptors, .* is 4096\. .* to 1024 or less$/);
+});
+
+test('Node raises the soft limit to the hard limit, and both sources report it', () => {
+  assert.equal(
+    evaluate(256, 900, 'cli/serve/open-files.ts', '[m.readOpenFilesLimit(), m.readReportLimit()]'),
+    '900,900',
+  );
+  assert.equal(readReportLimit(), readOpenFilesLimit());
+});
+
+test('an embedded node takes the setting, and rejects values that are out of range or need more files', () => {
+  assert.equal(settingsOf({ settings: { max_in_flight: 4 } }).values.maxInFlight, 4);
+  for (const value of [3, 16_385])
+    assert.throws(() => settingsOf({ settings: { max_in_flight: value } }), /from 4 to 16384/);
+  assert.match(
+    evaluate(900, 900, 'embedded/node-settings.ts', 'm.settingsOf({ settings: { max_in_flight: 2000 } })'),
+    /^max_in_flight = 2000 needs 6048 file descriptors, but the limit of this process is 900\./,
+  );
+});

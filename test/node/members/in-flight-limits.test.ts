@@ -1,0 +1,88 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { SIGHTINGS_EVERY_MS } from '../../../src/node/limits.ts';
+import { readNote } from '../../../src/node/log/peer-notes.ts';
+import { Sightings } from '../../../src/node/members/cluster-status.ts';
+import { InFlightLimits } from '../../../src/node/members/in-flight-limits.ts';
+import type { MemberId } from '../../../src/raft/types.ts';
+import { draft } from '../../tasks/scenario.ts';
+import { until } from '../../whole/serving.ts';
+import { by, leaderOf, ready } from '../cluster-steps.ts';
+import { startMemoryCluster } from '../memory-cluster.ts';
+import { steppedClock } from '../stepped-clock.ts';
+
+const [n1, n2, outsider] = ['n1/i', 'n2/i', 'n9/i'] as [MemberId, MemberId, MemberId];
+const configuration = { members: ['n1', 'n2'].map((nodeId) => ({ nodeId, instance: 'i' })) };
+const inFlight = { max: 4_096, incarnation: 3 };
+
+test('a limit applies only to the member and incarnation that advertised it', () => {
+  const core = { self: n1, configuration };
+  const limits = new InFlightLimits({ core, identity: { incarnation: 1 }, maxInFlight: 8 } as never);
+  assert.deepEqual([limits.get(n1, 1), limits.get(n2, 3)], [8, 512]);
+  limits.record(n2, inFlight);
+  limits.record(outsider, inFlight);
+  assert.deepEqual([limits.get(n2, 3), limits.get(n2, 4), limits.get(outsider, 3)], [4_096, 512, 512]);
+});
+
+test('a message with an invalid limit is rejected', () => {
+  const note = { kind: 'here', httpUrl: 'http://n2:8000', inFlight };
+  assert.deepEqual(readNote(note), note);
+  for (const invalid of [null, 8, { max: 8 }, { ...inFlight, max: 0 }, { ...inFlight, max: '8' }])
+    assert.equal(readNote({ ...note, inFlight: invalid }), null, JSON.stringify(invalid));
+});
+
+test('a follower sends its limit to a new leader immediately and then periodically, also without a URL', () => {
+  const core = { self: n2, monotonicMs: 0, leading: null, configuration };
+  const leadership = { elsewhere: n1, term: 1 };
+  const urgent: boolean[] = [];
+  const sightings = new Sightings({
+    core: core as never,
+    clock: steppedClock(0),
+    leadership: leadership as never,
+    httpUrl: null,
+    inFlight,
+    send(_to, { note }, isUrgent) {
+      // Released versions drop a message without a URL, and ignore a wildcard URL.
+      assert.deepEqual(note, { kind: 'here', httpUrl: 'http://0.0.0.0', inFlight });
+      urgent.push(isUrgent);
+    },
+  });
+  sightings.turned();
+  sightings.turned();
+  core.monotonicMs += SIGHTINGS_EVERY_MS;
+  sightings.turned();
+  leadership.term = 2;
+  sightings.turned();
+  assert.deepEqual(urgent, [true, false, true]);
+});
+
+test("the leader applies the followers' limits, also after a failover", async (t) => {
+  const [maxInFlight, tasks] = [4, 40];
+  const options = { random: Math.random, writesAfterSends: false, maxInFlight };
+  const cluster = startMemoryCluster(['n1', 'n2', 'n3'], undefined, 0, undefined, undefined, options, () => 50);
+  t.after(() => cluster.stop());
+  await ready(cluster);
+  const former = leaderOf(cluster);
+  former.kill();
+  await until(
+    () => cluster.leader() !== undefined && cluster.leader()?.nodeId !== former.nodeId,
+    () => 'no new leader',
+  );
+  const schedule = new Date(Date.now() + 1_000).toISOString();
+  const { node } = leaderOf(cluster);
+  await Promise.all(
+    Array.from({ length: tasks }, () =>
+      node.submit({ type: 'CreateTask', draft: draft({ schedule }), idempotency: null }, by),
+    ),
+  );
+  let claimsMax = 0;
+  await until(
+    () => {
+      claimsMax = Math.max(claimsMax, node.metrics().claimsInHand);
+      return cluster.sent.length === tasks && node.metrics().claimsInHand === 0;
+    },
+    () => `${cluster.sent.length} requests`,
+  );
+  assert.ok(claimsMax > 0 && claimsMax <= 2 * 2 * maxInFlight, `${claimsMax} claims for two nodes`);
+  assert.deepEqual(cluster.failures, []);
+});
