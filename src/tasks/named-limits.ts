@@ -8,8 +8,8 @@ export const CALENDARS_CHARS_MAX = 400_000;
 /** There can only be a few limits, and settings of targets, because all of them are in one row of the state. */
 export const LIMITS_MAX = 100;
 
-/** The most that one target can get. A node alone sends so many beside all others (src/dispatch/target-places.ts). */
-export const TARGET_CONCURRENCY_MAX = 500;
+/** The highest concurrency of one target, for all nodes together. Each node's `max_in_flight` still applies. */
+export const TARGET_CONCURRENCY_MAX = 10_000;
 
 export function withLimit({ limits, ...meta }: StateMeta, name: string, limit: NamedLimit | null): StateMeta {
   const all = replaced(limits, name, limit);

@@ -122,7 +122,7 @@ test('a concurrency holds for a whole target, and whoever gives a path is told s
   for (const [url, concurrency] of [
     ['api.example', 400],
     ['https://', 400],
-    ['https://api.example', 501],
+    ['https://api.example', 10_001],
     ['https://api.example', 0],
     ['https://api.example', '400'],
   ]) {

@@ -14,7 +14,6 @@ import {
   TASK_PLACES_MIN,
 } from '../../../src/node/limits.ts';
 import type { DuePosition } from '../../../src/store/state/projection.ts';
-import { TARGET_CONCURRENCY_MAX } from '../../../src/tasks/named-limits.ts';
 import type { TaskDefinition, TaskId } from '../../../src/tasks/task.ts';
 
 const id = (task: number): TaskId => String(task) as TaskId;
@@ -320,11 +319,11 @@ test('a target with a concurrency of its own gets that, in all its lines, and ot
   for (let task = 1; task <= FULL; task += 1) targets.claim('http://a', n1, id(task), 1);
   targets.park('http://a', due(1_000));
   assert.equal(targets.hasReady, false);
-  const own = { 'http://a': { concurrency: TARGET_CONCURRENCY_MAX } };
+  const own = { 'http://a': { concurrency: 500 } };
   targets.sentBy(alone, own);
   assert.deepEqual(targets.takeReady()?.position, due(1_000), 'it has room at once');
   for (let task = FULL + 1; targets.roomOf('http://a') > 0; task += 1) targets.claim('http://a', n1, id(task), 1);
-  assert.ok(targets.open > TARGET_CONCURRENCY_MAX, `${targets.open} claims`);
+  assert.ok(targets.open > 500, `${targets.open} claims`);
   assert.ok(targets.roomOf('http://b') > TARGET_CLAIMS_MAX);
   assert.equal(targets.roomBesideOthers('http://a (slow paths)', id(5_000)), 188);
   targets.sentBy(alone, { 'http://b': { concurrency: 2 } });
