@@ -18,6 +18,7 @@ tests:
       - { series: 'xcron_lateness_seconds_bucket{job="xcron",instance="n1",le="0.01"}', values: "0+600x60" }
       - { series: 'xcron_lateness_seconds_bucket{job="xcron",instance="n1",le="+Inf"}', values: "0+601x60" }
       - { series: 'xcron_parked{job="xcron",instance="n1"}', values: "900+0x60" }
+      - { series: 'xcron_queue_oldest_age_seconds{job="xcron",instance="n1",target="https://api.example",kind="first_attempt",blocked_by="none"}', values: "2+0x60" }
       - { series: 'xcron_attempts_total{job="xcron",instance="n1",result="succeeded"}', values: "0+600x60" }
       - { series: 'xcron_attempts_total{job="xcron",instance="n1",result="failed"}', values: "0+60x60" }
       - { series: 'xcron_attempts_total{job="xcron",instance="n1",result="error"}', values: "0+6x60" }
@@ -50,6 +51,7 @@ tests:
       - { series: 'xcron_lateness_seconds_bucket{job="xcron",instance="n1",le="2.5"}', values: "0+620x60" }
       - { series: 'xcron_lateness_seconds_bucket{job="xcron",instance="n1",le="+Inf"}', values: "0+620x60" }
       - { series: 'xcron_parked{job="xcron",instance="n1"}', values: "2000+0x60" }
+      - { series: 'xcron_queue_oldest_age_seconds{job="xcron",instance="n1",target="https://api.example",kind="first_attempt",blocked_by="node_concurrency"}', values: "0+60x60" }
       - { series: 'xcron_target_waiting_runs{job="xcron",instance="n1",target="https://api.example/billing"}', values: "0+5x60" }
       - { series: 'xcron_attempts_total{job="xcron",instance="n1",result="succeeded"}', values: "0+60x60" }
       - { series: 'xcron_attempts_total{job="xcron",instance="n1",result="failed"}', values: "0+20x60" }
@@ -80,6 +82,8 @@ tests:
           - { labels: '{alertname="XcronRestarts"}', value: 1 }
           - { labels: '{alertname="XcronFiresLate"}', value: 1 }
           - { labels: '{alertname="XcronWorkWaitsForTargets"}', value: 1 }
+          - { labels: '{alertname="XcronQueueStarved"}', value: 1 }
+          - { labels: '{alertname="XcronQueueBehind"}', value: 1 }
           - { labels: '{alertname="XcronTargetDown"}', value: 1 }
           - { labels: '{alertname="XcronAttemptsFail"}', value: 1 }
           - { labels: '{alertname="XcronDeadLetters"}', value: 1 }
@@ -90,3 +94,19 @@ tests:
           - { labels: '{alertname="XcronBehind"}', value: 1 }
           - { labels: '{alertname="XcronEventLoopLags"}', value: 1 }
           - { labels: '{alertname="XcronMemoryGrows"}', value: 1 }
+
+  - name: a slow or recovering target opens a ticket, and an intended delay raises no queue alert
+    interval: 1m
+    input_series:
+      - { series: 'xcron_queue_oldest_age_seconds{job="xcron",instance="n1",target="https://slow.example",kind="first_attempt",blocked_by="target_concurrency"}', values: "0+60x60" }
+      - { series: 'xcron_queue_oldest_age_seconds{job="xcron",instance="n1",target="https://recovering.example",kind="circuit_breaker",blocked_by="none"}', values: "3600+0x60" }
+      - { series: 'xcron_queue_oldest_age_seconds{job="xcron",instance="n1",target="https://rate.example",kind="first_attempt",blocked_by="rate_limit"}', values: "0+60x60" }
+      - { series: 'xcron_queue_oldest_age_seconds{job="xcron",instance="n1",target="https://limit.example",kind="first_attempt",blocked_by="limit_concurrency"}', values: "0+60x60" }
+      - { series: 'xcron_queue_oldest_age_seconds{job="xcron",instance="n1",target="https://down.example",kind="circuit_breaker",blocked_by="target_down"}', values: "0+60x60" }
+      - { series: 'xcron_queue_oldest_age_seconds{job="xcron",instance="n1",target="https://paused.example",kind="first_attempt",blocked_by="no_sender"}', values: "0+60x60" }
+    promql_expr_test:
+      - expr: 'count by (alertname, severity, target) (ALERTS)'
+        eval_time: 50m
+        exp_samples:
+          - { labels: '{alertname="XcronQueueBehind",severity="ticket",target="https://slow.example"}', value: 1 }
+          - { labels: '{alertname="XcronQueueBehind",severity="ticket",target="https://recovering.example"}', value: 1 }

@@ -59,6 +59,27 @@ groups:
           summary: "{{ $value }} due times wait for their targets"
           description: "A target gets at most 64 requests at once; this much waits because targets answer slowly. If one can take more, `xcron target set` gives it more."
 
+      - alert: XcronQueueStarved
+        # Neither the target nor a configured limit explains the delay. Runs that a circuit breaker releases are old by design.
+        expr: max by (job) (xcron_queue_oldest_age_seconds{job="xcron",blocked_by=~"node_concurrency|none",kind!="circuit_breaker"}) > 60
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "runs are {{ $value | humanizeDuration }} overdue because the cluster lacks capacity"
+          description: "`xcron target list` shows the queues. Raise `--max-in-flight` or add nodes."
+
+      - alert: XcronQueueBehind
+        # A configured limit and a pause delay runs on purpose. XcronTargetDown covers targets that are down.
+        expr: |
+          max by (job, target, task_namespace) (
+            xcron_queue_oldest_age_seconds{job="xcron",blocked_by!~"rate_limit|limit_concurrency|target_down|no_sender"}
+          ) > 300
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "the oldest queued run for {{ $labels.target }} is {{ $value | humanizeDuration }} overdue"
+          description: "`xcron target list` shows what blocks the queue. If the target can handle more requests, raise its concurrency with `xcron target set`."
+
       - alert: XcronTargetDown
         expr: max by (job, target) (xcron_target_waiting_runs{job="xcron"}) >= 0
         for: 5m

@@ -27,6 +27,7 @@ import type {
   Skipped,
   Some,
   Target,
+  TargetList,
   Task,
   TaskChanges,
   TaskFilter,
@@ -173,8 +174,8 @@ export interface Xcron {
   /** Refused while a task names it. Returns false if there was none. */
   removeCalendar(name: string, options?: CallOptions): Promise<boolean>;
 
-  /** The targets that do not answer, and those with a concurrency of their own. */
-  targets(options?: CallOptions): Promise<Some<Target>>;
+  /** The targets that are down, have a backlog, or have their own concurrency. */
+  targets(options?: CallOptions): Promise<TargetList>;
   /** How many requests a target gets at a time. Null for the usual number. */
   setTarget(url: string, concurrency: number | null, options?: CallOptions): Promise<Changed>;
   /** Tries a target now that does not answer. Returns the targets that are tried. */

@@ -1,12 +1,36 @@
 import { type Static, Type } from 'typebox';
-import type { SeenTarget, SeenTargets } from '../node/api.ts';
+import type { Backlog, SeenTarget, SeenTargets } from '../node/api.ts';
+import { QUEUE_KINDS, type QueueKind, WAIT_REASONS, type WaitReason } from '../node/due/queue-stats.ts';
 import { done, unavailable, type Verb } from './verb.ts';
 
-/** Targets that are away: which runs wait for them, and how to have them tried at once. */
+/** Lists targets with their backlogs, and probes a target that is down. */
 
 const closed = { additionalProperties: false } as const;
 const orNull = <T extends string | number>(type: 'string' | 'integer', description: string) =>
   Type.Unsafe<T | null>({ type: [type, 'null'], description });
+
+const queueSchema = Type.Object(
+  {
+    namespace: orNull<string>('string', 'The namespace of its tasks. Null if they have none.'),
+    limit: orNull<string>('string', 'The limit that its tasks share. Null if they have none.'),
+    kind: Type.Unsafe<QueueKind>({
+      type: 'string',
+      enum: [...QUEUE_KINDS],
+      description:
+        '`first_attempt` and `retry` hold attempts. `unchecked` holds runs whose deadline, overlap and misfire policies are not evaluated yet. `circuit_breaker` holds runs for a target that is or was down.',
+    }),
+    slow_path: Type.Boolean({ description: 'Whether it holds runs for paths whose last request was slow.' }),
+    depth: Type.Integer({ minimum: 1, description: 'The number of due runs in it.' }),
+    oldest_scheduled_at: Type.String({ format: 'date-time', description: 'When its oldest run was due.' }),
+    blocked_by: Type.Unsafe<WaitReason | null>({
+      type: ['string', 'null'],
+      enum: [...WAIT_REASONS, null],
+      description: 'What blocks the queue. Null if it only waits for its turn.',
+    }),
+  },
+  closed,
+);
+const queuesSchema = Type.Array(queueSchema, { description: 'The largest queues, largest first.' });
 
 const targetSchema = Type.Object(
   {
@@ -20,7 +44,7 @@ const targetSchema = Type.Object(
     }),
     since: orNull<string>('string', 'Since when it has not answered. Null if it is up.'),
     reason: orNull<string>('string', 'Its last answer or error, such as `502` or `connect_refused`.'),
-    waiting: Type.Integer({ minimum: 0, description: 'How many runs wait for it.' }),
+    waiting: Type.Integer({ minimum: 0, description: 'How many runs wait because it is or was down. 0 if it is up.' }),
     oldest_scheduled_at: orNull<string>('string', 'When the first of them was due.'),
     concurrency: orNull<number>('integer', 'How many requests it gets at a time. Null for the usual number.'),
     connected: Type.Optional(
@@ -32,12 +56,35 @@ const targetSchema = Type.Object(
         { ...closed, description: 'The connected programs of `xcron://NAME`. Absent if there are none.' },
       ),
     ),
+    queued: Type.Optional(
+      Type.Integer({
+        minimum: 0,
+        description:
+          'The number of due runs in all of its queues, including `waiting`. This field and `queues` are absent in the response to a retry, and while the leader runs a version without queues.',
+      }),
+    ),
+    queues: Type.Optional(queuesSchema),
   },
   closed,
 );
 const listSchema = Type.Object(
   {
-    items: Type.Array(targetSchema, { description: 'Those that most runs wait for come first.' }),
+    items: Type.Array(targetSchema, {
+      description: 'One entry per target: first those that are not up, by `waiting`, then the others, by `queued`.',
+    }),
+    overflow: Type.Optional(
+      Type.Object(
+        {
+          queued: Type.Integer({ minimum: 1, description: 'The number of due runs in all overflow queues.' }),
+          queues: queuesSchema,
+        },
+        {
+          ...closed,
+          description:
+            'The queues that targets share once the number of queues has reached its limit. Absent if they are empty.',
+        },
+      ),
+    ),
     more: Type.Boolean({ description: 'Whether there are more than these.' }),
   },
   closed,
@@ -45,8 +92,21 @@ const listSchema = Type.Object(
 
 const instant = (atMs: number | null): string | null => (atMs === null ? null : new Date(atMs).toISOString());
 
-const listJson = ({ targets, isCut }: SeenTargets): Static<typeof listSchema> => ({
-  items: targets.map(({ target, state, sinceMs, reason, waiting, oldestDueAtMs, concurrency, connected }) => ({
+const backlogJson = ({ queued, queues }: Backlog) => ({
+  queued,
+  queues: queues.map(({ namespace, limit, kind, isSlowPath, depth, oldestDueAtMs, blockedBy }) => ({
+    namespace,
+    limit,
+    kind,
+    slow_path: isSlowPath,
+    depth,
+    oldest_scheduled_at: new Date(oldestDueAtMs).toISOString(),
+    blocked_by: blockedBy,
+  })),
+});
+
+const listJson = ({ targets, overflow, isCut }: SeenTargets): Static<typeof listSchema> => ({
+  items: targets.map(({ target, state, sinceMs, reason, waiting, oldestDueAtMs, concurrency, connected, backlog }) => ({
     target,
     state,
     since: instant(sinceMs),
@@ -57,7 +117,9 @@ const listJson = ({ targets, isCut }: SeenTargets): Static<typeof listSchema> =>
     ...(connected === undefined
       ? {}
       : { connected: { places: connected.places, since: new Date(connected.sinceMs).toISOString() } }),
+    ...(backlog === undefined ? {} : backlogJson(backlog)),
   })),
+  ...(overflow === undefined ? {} : { overflow: backlogJson(overflow) }),
   more: isCut,
 });
 
@@ -66,7 +128,7 @@ export const listTargets: Verb = {
   access: 'read',
   ofAllTasks: true,
   about: 'cluster',
-  summary: 'List the targets that do not answer, with the runs that wait for them, and those with a concurrency',
+  summary: 'List the targets that are down, have a backlog or have their own concurrency, with their queues',
   input: Type.Object({}, closed),
   output: listSchema,
   errors: [],

@@ -45,6 +45,9 @@ const shareOfLine = (left: number): number => Math.max(1, Math.floor((3 / 4) * l
 export const fairShare = ({ all, free, times = 1 }: Everywhere): number =>
   Math.max(1, Math.floor((Math.max(1, times) * free * free) / (2 * all)));
 
+/** A class of paths that has to leave slots of its origin to the others. */
+export type Lane = 'slow paths' | 'other paths';
+
 /** A request that takes this long is slow. A target that is only busy answers sooner. */
 export const SLOW_REQUEST_MS = 5_000;
 /** How long a path counts as quick after a request that was not slow. */
@@ -64,18 +67,19 @@ export class PathSpeeds {
   /** When paths and origins were quick last, oldest first. */
   readonly #quick = new Map<string, number>();
   readonly #slow = new Set<string>();
+  /** First path segments under which the last path without a quick response on record was slow. */
+  readonly #slowPrefixes = new Set<string>();
 
   /** A request has ended at this time, by the monotonic clock. */
   note(origin: string, url: string, tookMs: number, nowMs: number): void {
     const path = pathOf(url);
     if (tookMs >= SLOW_REQUEST_MS) {
-      this.#quick.delete(path);
-      this.#slow.delete(path);
-      this.#slow.add(path);
-      // Some paths are called only once, so nothing else would ever remove them.
-      removeFirst(this.#slow);
+      const prefix = this.#quick.delete(path) ? null : prefixOf(origin, path);
+      if (prefix !== null) addNewest(this.#slowPrefixes, prefix);
+      addNewest(this.#slow, path);
       return;
     }
+    if (this.#slowPrefixes.size > 0 && !this.#quick.has(path)) this.#slowPrefixes.delete(prefixOf(origin, path) ?? '');
     this.#slow.delete(path);
     for (const quick of [path, origin]) {
       if (this.#sinceQuickMs(quick, nowMs) < NOTED_EVERY_MS) continue;
@@ -86,16 +90,37 @@ export class PathSpeeds {
   }
 
   /** The line of requests to this URL. Undefined if they may have all places. */
-  lineOf(origin: string, url: string, nowMs: number): 'slow paths' | 'other paths' | undefined {
+  lineOf(origin: string, url: string, nowMs: number): Lane | undefined {
     const path = pathOf(url);
     if (this.#slow.has(path)) return 'slow paths';
-    const isQuick = (one: string): boolean => this.#sinceQuickMs(one, nowMs) < QUICK_FOR_MS + NOTED_EVERY_MS;
-    return isQuick(path) || !isQuick(origin) ? undefined : 'other paths';
+    if (this.isFast(path, nowMs)) return undefined;
+    // URLs with an id are often called only once.
+    if (this.#slowPrefixes.size > 0 && !this.#quick.has(path) && this.#slowPrefixes.has(prefixOf(origin, path) ?? ''))
+      return 'slow paths';
+    return this.isFast(origin, nowMs) ? 'other paths' : undefined;
+  }
+
+  /** Whether this origin or path has responded quickly a moment ago. */
+  isFast(originOrPath: string, nowMs: number): boolean {
+    return this.#sinceQuickMs(originOrPath, nowMs) < QUICK_FOR_MS + NOTED_EVERY_MS;
   }
 
   #sinceQuickMs(path: string, nowMs: number): number {
     return nowMs - (this.#quick.get(path) ?? Number.NEGATIVE_INFINITY);
   }
+}
+
+/** Some paths are called only once, so only the size limit removes them. */
+function addNewest(paths: Set<string>, path: string): void {
+  paths.delete(path);
+  paths.add(path);
+  removeFirst(paths);
+}
+
+/** Returns the origin and the first segment of a path that has more, or else null. */
+function prefixOf(origin: string, path: string): string | null {
+  const [, segment] = /^[^/]*\/\/[^/]*\/([^/]*)\//.exec(path) ?? [];
+  return segment === undefined ? null : `${origin}/${segment}`;
 }
 
 function removeFirst(paths: Map<string, number> | Set<string>): void {

@@ -25,6 +25,7 @@ import type { TaskField } from '../tasks/put.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import type { TaskName } from '../tasks/task-name.ts';
 import type { TransportCounts } from '../transport/counts.ts';
+import type { QueueStats } from './due/queue-stats.ts';
 import type { EventFeed, FeedCounters } from './events/event-feed.ts';
 import type { TracePage, TracePlace, TraceSpan, Tracing } from './log/tracing.ts';
 import type { BackupMade } from './state/online-backup.ts';
@@ -94,7 +95,7 @@ export interface SchedulerNode {
     requestId: CommandId | null,
     work: () => Promise<DoneHere<T>>,
   ): Promise<OperatedHere<T>>;
-  /** Returns the targets that are away, and those with a concurrency of their own. Only the leader knows what waits. */
+  /** Returns the targets that are down, have a backlog, or have their own concurrency. The leader provides the list. */
   targets(): Promise<ReadOutcome<SeenTargets>>;
   /** Has the targets tried now that this URL stands for. Returns those that were away. */
   retryTarget(url: string): Promise<ReadOutcome<SeenTargets>>;
@@ -127,6 +128,8 @@ export interface SchedulerNode {
   status(): ClusterStatus;
   /** Returns the counters and gauges for /metrics. */
   metrics(): NodeMetrics;
+  /** Returns the largest and the oldest queues; none on a follower. Unlike `metrics`, this visits every queue. */
+  queueMetrics(): readonly QueueMetrics[];
   /**
    * For a clock that is moved by hand. Resolves when everything that is due now was sent and answered. Returns when
    * something is due next, or null if that is after `untilMs`.
@@ -214,6 +217,14 @@ export interface MissedOfTask {
   readonly missed: MissedDueTimes;
 }
 
+/** The runs that are due and queued for one target, or in all overflow queues. */
+export interface Backlog {
+  /** The total depth of all queues, including those that `queues` omits. */
+  readonly queued: number;
+  /** The largest queues, largest first. */
+  readonly queues: readonly Omit<QueueStats, 'target'>[];
+}
+
 export interface SeenTarget {
   /** As in `Outage`. */
   readonly target: string;
@@ -228,6 +239,8 @@ export interface SeenTarget {
   readonly concurrency: number | null;
   /** For programs without an address: how many callbacks those that are connected take at a time, and since when. */
   readonly connected?: { readonly places: number; readonly sinceMs: number };
+  /** Absent in the response to a retry, and in the response of a leader that predates queues. */
+  readonly backlog?: Backlog;
 }
 
 export interface SeenCalendars {
@@ -236,8 +249,10 @@ export interface SeenCalendars {
 }
 
 export interface SeenTargets {
-  /** Those with the most runs come first. */
+  /** Targets that are not up come first. Within each group, those with the most runs come first. */
   readonly targets: readonly SeenTarget[];
+  /** Absent if the overflow queues are empty. */
+  readonly overflow?: Backlog;
   /** Whether there are more than these. */
   readonly isCut: boolean;
 }
@@ -406,6 +421,10 @@ export interface NodeMetrics {
   readonly loopLagSeconds: Histogram;
   readonly transport: Readonly<TransportCounts>;
   readonly feed: FeedCounters;
+}
+
+export interface QueueMetrics extends QueueStats {
+  readonly oldestAgeMs: number;
 }
 
 export interface Histogram {

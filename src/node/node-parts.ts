@@ -30,7 +30,8 @@ import type { TargetChanges } from '../tasks/outage.ts';
 import type { TaskId } from '../tasks/task.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { NodeHealth } from './api.ts';
-import type { HeldUp } from './due/targets.ts';
+import type { QueueStats } from './due/queue-stats.ts';
+import type { QueueLimits } from './limits.ts';
 import type { LogWriter } from './log/disk-work.ts';
 import type { Replica } from './log/replica.ts';
 import type { Compact } from './state/housekeeping.ts';
@@ -60,6 +61,8 @@ export interface NodeParts {
    * are due.
    */
   readonly lookAheadMs?: number;
+  /** The simulator passes tiny limits, so that every overflow path is taken. */
+  readonly queueLimits?: QueueLimits;
   /** This node's limit of requests in flight. `sender` must have the same limit. Absent: BASE_IN_FLIGHT. */
   readonly maxInFlight?: number;
   /** How long a stop waits for callbacks in flight. */
@@ -139,11 +142,8 @@ export interface NodeEvents {
   lifeChanged(health: NodeHealth): void;
   roleChanged(role: RaftRole, term: number): void;
   settled(count: number): void;
-  /**
-   * Callbacks wait for a target that takes seconds for each. Only the leader reports this, now and then, for one such
-   * target.
-   */
-  heldUp(held: HeldUp): void;
+  /** The oldest run of a queue is `ageMs` overdue. The leader reports at most one queue a minute. */
+  queueBehind(queue: QueueStats, ageMs: number): void;
   /** The leader has told which targets do not answer, and which answer again. */
   targetsChanged(changes: TargetChanges, nowMs: number): void;
   /** The monitor that is called each minute does not answer, or answers again (null). */

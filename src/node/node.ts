@@ -9,7 +9,7 @@ import type { MemberId, NodeId } from '../raft/types.ts';
 import { StorageRefused } from '../store/log/log-store.ts';
 import type { CommandId } from '../tasks/command.ts';
 import type { SchedulePlanner } from '../tasks/due-times.ts';
-import type { ClusterStatus, NodeHealth, NodeMetrics, Overview, SchedulerNode } from './api.ts';
+import type { ClusterStatus, NodeHealth, NodeMetrics, Overview, QueueMetrics, SchedulerNode } from './api.ts';
 import { createDecideEnd, createTaskIds, createWithNotices } from './deciding-ends.ts';
 import { createDue, type Due } from './due/create-due.ts';
 import { Outages } from './due/outages.ts';
@@ -39,6 +39,7 @@ import { CheckingTokens, type TokenChecks } from './token-checks.ts';
 import { type TurnParts, takeTurn } from './turn.ts';
 import { metricsOf } from './watching/node-metrics.ts';
 import { Observing } from './watching/observing.ts';
+import { selectQueueMetrics } from './watching/queue-metrics.ts';
 
 const SCHEDULING_PAUSED = 'all scheduling is paused, so no task is called: "xcron cluster resume" ends that';
 
@@ -125,9 +126,9 @@ export class Node implements SchedulerNode {
       },
       begun: () => this.#readiness.begun(),
     });
-    const { firing, duties } = this.#due;
-    this.#places.changed = () => firing.placesChanged();
-    this.#callbacks = createSending({ ...shared, asking, firing });
+    const { scheduler, duties } = this.#due;
+    this.#places.changed = () => scheduler.placesChanged();
+    this.#callbacks = createSending({ ...shared, asking, scheduler });
     const { reporting, lease } = this.#callbacks;
     this.planner = shared.planner;
     this.tokens = new CheckingTokens({ ...shared, lease, confirm: () => replica.readBarrier() });
@@ -135,7 +136,7 @@ export class Node implements SchedulerNode {
       ...shared,
       asking,
       send,
-      firing,
+      scheduler,
       duties,
       reporting,
       closedToWrites: () => closedToWrites(this.#state, this.#isAlone, this.#readiness.isUnheard),
@@ -145,7 +146,7 @@ export class Node implements SchedulerNode {
     this.#observing = new Observing({ ...shared, send });
     this.#housekeeping = new Housekeeping({ ...shared, isTimeSure: () => this.#time.isSure });
     const isStopping = (): boolean => this.#stopping !== null;
-    this.#mending = new Mending({ ...shared, firing, isStopping, send: (to, note) => send(to, measured(note)) });
+    this.#mending = new Mending({ ...shared, scheduler, isStopping, send: (to, note) => send(to, measured(note)) });
     this.#life = createActor(nodeMachine, { inspect: (seen) => tracing.lived(seen) });
     this.#readiness = new Readiness({
       ...shared,
@@ -204,7 +205,7 @@ export class Node implements SchedulerNode {
     return {
       turn: (time) => takeTurn(this.#turning, time),
       replaced: () => {
-        this.#due.firing.claiming.rateHolders.replaced();
+        this.#due.scheduler.claimer.rateHolders.replaced();
         this.#callbacks.sending.replaced();
         this.#observing.replaced();
       },
@@ -323,7 +324,7 @@ export class Node implements SchedulerNode {
         asking: this.#asking,
         members: this.#members,
         duties: this.#due.duties,
-        firing: this.#due.firing,
+        scheduler: this.#due.scheduler,
         requests: this.#requests,
         feed: this.#observing.feed,
         housekeeping: this.#housekeeping,
@@ -385,7 +386,7 @@ export class Node implements SchedulerNode {
   }
   /** How many nodes send callbacks to the same targets. */
   get sharing(): number {
-    return this.#due.firing.sharing;
+    return this.#due.scheduler.sharing;
   }
 
   health(): NodeHealth {
@@ -404,8 +405,12 @@ export class Node implements SchedulerNode {
   }
 
   metrics(): NodeMetrics {
-    const { firing } = this.#due;
+    const { scheduler } = this.#due;
     const { sending } = this.#callbacks;
-    return metricsOf({ ...this.#shared, feed: this.feed, mending: this.#mending, firing, sending });
+    return metricsOf({ ...this.#shared, feed: this.feed, mending: this.#mending, scheduler, sending });
+  }
+
+  queueMetrics(): readonly QueueMetrics[] {
+    return selectQueueMetrics(this.#due.scheduler.queueStats(), this.#shared.clock.nowMs());
   }
 }

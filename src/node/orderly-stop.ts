@@ -1,5 +1,5 @@
-import type { Firing } from './due/firing.ts';
 import type { LeaderDuties } from './due/leader-duties.ts';
+import type { Scheduler } from './due/scheduler.ts';
 import { ENDING_LOOK_MS, LAST_OUTCOMES_MS, STOP_TIMEOUT_MS } from './limits.ts';
 import type { AskingLeader } from './log/asking.ts';
 import type { Members } from './members/create-members.ts';
@@ -12,7 +12,7 @@ interface StoppingParts
   extends Omit<SharedParts, 'sender'>,
     Pick<Callbacks, 'sender' | 'sending' | 'lease' | 'reporting'> {
   readonly duties: LeaderDuties;
-  readonly firing: Firing;
+  readonly scheduler: Scheduler;
   readonly members: Members;
   readonly requests: Requests;
   readonly asking: AskingLeader;
@@ -79,10 +79,10 @@ export async function stopInOrder(parts: StoppingParts, { failed, alone, drained
  * While a node alone waits for a slow target, nobody else can send what falls due. So it goes on with all other tasks
  * until the requests that were under way have ended. What it begins meanwhile needs time to end, too.
  */
-async function goOnBesideSlow({ clock, firing }: StoppingParts, maxMs: number): Promise<void> {
+async function goOnBesideSlow({ clock, scheduler }: StoppingParts, maxMs: number): Promise<void> {
   const sinceMs = clock.monotonicMs();
   for (let nowMs = sinceMs; nowMs - sinceMs < maxMs; nowMs = clock.monotonicMs()) {
-    if (!firing.claiming.goesOnBeside(sinceMs, nowMs)) return;
+    if (!scheduler.claimer.drainSlowRequests(sinceMs, nowMs)) return;
     await new Promise<void>((resolve) => clock.setTimer(ENDING_LOOK_MS, resolve));
   }
 }

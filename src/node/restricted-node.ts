@@ -168,6 +168,7 @@ export function restrictedNode(node: SchedulerNode, reach: Reach, named?: string
     health: () => node.health(),
     status: () => node.status(),
     metrics: () => node.metrics(),
+    queueMetrics: () => node.queueMetrics(),
     settle: (untilMs) => node.settle(untilMs),
     stop: () => node.stop(),
   };

@@ -1,8 +1,7 @@
 import type { Clock } from '../clock.ts';
-import type { Projection } from '../store/state/projection.ts';
-import { endOf } from './due/due-index.ts';
+import { endOfInstant, type Projection } from '../store/state/projection.ts';
 import type { ExpectingSuccess } from './due/expecting-success.ts';
-import type { Firing } from './due/firing.ts';
+import type { Scheduler } from './due/scheduler.ts';
 import type { TellingOutages } from './due/telling-outages.ts';
 import type { Leadership } from './log/leadership.ts';
 import type { Replica } from './log/replica.ts';
@@ -15,7 +14,7 @@ interface SettlingOptions {
   readonly replica: Replica;
   readonly leadership: Leadership;
   readonly clock: Clock;
-  readonly firing: Firing;
+  readonly scheduler: Scheduler;
   readonly telling: TellingOutages;
   readonly expecting: ExpectingSuccess;
   readonly sending: Sending;
@@ -41,8 +40,8 @@ export class Settling {
    * when something is due next, or null if that is after `untilMs`.
    */
   async settle(untilMs: number): Promise<number | null> {
-    const { projection, replica, leadership, clock, firing, telling, expecting, sending } = this.#options;
-    const isBusy = (): boolean => firing.isBusy || telling.isTelling || expecting.isLooking || sending.inHand > 0;
+    const { projection, replica, leadership, clock, scheduler, telling, expecting, sending } = this.#options;
+    const isBusy = (): boolean => scheduler.isBusy || telling.isTelling || expecting.isLooking || sending.inHand > 0;
     for (let wasBusy = true; wasBusy; ) {
       // This takes a turn, which claims what is due.
       await replica.readBarrier();
@@ -54,9 +53,9 @@ export class Settling {
       if (!leadership.mayDecide) return null;
       wasBusy ||= await this.#hearsOfJobs();
     }
-    const [next] = await projection.dueAfter(endOf(clock.nowMs()), untilMs, 1);
+    const [next] = await projection.scanDue(endOfInstant(clock.nowMs()), untilMs, 1);
     const nextAtMs = Math.min(
-      ...[next?.dueAtMs, firing.nextRoomAtMs, telling.returnToldAtMs, expecting.nextAtMs].map(
+      ...[next?.dueAtMs, scheduler.nextRoomAtMs, telling.returnToldAtMs, expecting.nextAtMs].map(
         (atMs) => atMs ?? Number.POSITIVE_INFINITY,
       ),
     );

@@ -41,7 +41,7 @@ export function takeTurn(node: TurnParts, time: Input): void {
   const inputs = [time, ...replica.arrived()];
 
   // 2. Decisions: requests have left theirs at the replica. Claims of runs that are due join them.
-  if (replica.takesDecisions && node.time.look(nowMs)) due.firing.gather(nowMs);
+  if (replica.takesDecisions && node.time.look(nowMs)) due.scheduler.gather(nowMs);
   // Results that wait for others need no flush of their own if there is one anyway.
   if (replica.isAboutToWrite) callbacks.sending.tellNow();
 
@@ -76,7 +76,7 @@ function follow({ due, callbacks, housekeeping, observing, members, replica }: T
   const { content, results, index } = entry;
   // Whether a run waited for its target is known before the outage ends with it.
   observing.applied(index, content, results);
-  due.firing.applied(content, results);
+  due.scheduler.applied(content, results);
   due.expecting.applied(content, results);
   callbacks.sending.applied(content, results);
   housekeeping.applied(content);

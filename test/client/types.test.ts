@@ -31,7 +31,7 @@ const ANSWERS = {
   Refusal: 'Problem',
   Changed: 'AddClusterResponse',
   Calendar: 'GetCalendarResponse',
-  'Some<Target>': 'TargetsClusterResponse',
+  TargetList: 'TargetsClusterResponse',
   'Some<RunOfTask>': 'ListRunningResponse',
   Skipped: 'SkipRunResponse',
   Reported: 'ReportExecutionResponse',

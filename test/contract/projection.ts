@@ -227,6 +227,25 @@ export function projectionContract(name: string, runs: number, create: Create, w
       assert.deepEqual(await projection.dueAfter(null, START_MS, 10), []);
     });
 
+    test('the scan returns the routing of each run, from memory and from the file, without loading its task', async () => {
+      const callback = { url: 'https://a.example/x?"\\', method: 'POST', headers: {}, body: null } as const;
+      const routing = { namespace: 'shop', overlap: 'skip', delivery: 'at_most_once', completion: 'report' } as const;
+      const given = new Scenario().create({ ...routing, callback });
+      given.when({ type: 'RunTask', version: null });
+      await follow(given);
+      const scan = async () =>
+        (await projection.scanDue(null, FAR_MS, 10)).map(({ run, routing: found }) => {
+          const { namespace, overlap, delivery, completion, limit } = found ?? assert.fail('no routing');
+          return { run, url: found.callback.url, namespace, overlap, delivery, completion, limit };
+        });
+      const { url } = given.task.definition.callback;
+      const expected = [1, 0].map((run) => ({ run, url, ...routing, limit: undefined }));
+      assert.deepEqual(await scan(), expected);
+      await reopen(true);
+      assert.deepEqual(await scan(), expected);
+      assert.equal(projection.missing([{ kind: 'task', taskId: given.taskId }]).length, 1);
+    });
+
     test('what is named as due is in memory: the leader decides on it next', async () => {
       const given = new Scenario().create();
       given.when({ type: 'RunTask', version: null });

@@ -7,6 +7,7 @@ import type {
   SubmitOutcome,
 } from '../../src/node/api.ts';
 import { Outages } from '../../src/node/due/outages.ts';
+import type { QueueStats } from '../../src/node/due/queue-stats.ts';
 import { plannerWith, schedulePlanner } from '../../src/node/due/schedule-planner.ts';
 import { NO_FEED, NO_FEED_COUNTERS } from '../../src/node/events/event-feed.ts';
 import { keyTaken } from '../../src/node/key-holder.ts';
@@ -17,6 +18,7 @@ import { rehearse } from '../../src/node/requests/rehearsing.ts';
 import { asOneOfMany, unchanged } from '../../src/node/requests/submitting.ts';
 import { retryTargets, seenTargets } from '../../src/node/requests/target-requests.ts';
 import { CheckingTokens } from '../../src/node/token-checks.ts';
+import { selectQueueMetrics } from '../../src/node/watching/queue-metrics.ts';
 import { Statistics } from '../../src/node/watching/statistics.ts';
 import type { InstanceId, NodeId } from '../../src/raft/types.ts';
 import { refused } from '../../src/result.ts';
@@ -46,6 +48,8 @@ export interface FakeNode extends SchedulerNode {
   readonly tasks: ReadonlyMap<TaskId, Task>;
   readonly submitted: Command[];
   readonly outages: Outages;
+  /** The queues that the node reports. Tests add to this list. */
+  readonly queues: QueueStats[];
   /** Answers every command with this from now on, without deciding on it. With null, commands are decided again. */
   answerWith(outcome: SubmitOutcome | null): void;
   /** Runs just before the next command is decided, as if another client had come first. */
@@ -63,6 +67,7 @@ export function createFakeNode(clock = manualClock()): FakeNode {
   const statistics = new Statistics(state);
   const submitted: Command[] = [];
   const outages = new Outages();
+  const queues: QueueStats[] = [];
   const tokens = new CheckingTokens({
     meta: () => state.meta(),
     clock,
@@ -168,6 +173,7 @@ export function createFakeNode(clock = manualClock()): FakeNode {
     tasks: state.tasks,
     submitted,
     outages,
+    queues,
     answerWith(outcome) {
       forced = outcome;
     },
@@ -295,7 +301,7 @@ export function createFakeNode(clock = manualClock()): FakeNode {
       apply([{ requires: [], events: [{ type: 'OperationEnded', requestId: id, operation, end }], by: asked.by }]);
       return { audited: outcome === 'done', result };
     },
-    targets: async () => read(seenTargets(outages, state.meta())),
+    targets: async () => read(seenTargets(outages, state.meta(), {}, queues)),
     retryTarget: async (url) => read(retryTargets(outages, url)),
     compactLog: async () => null,
     backUp: async () => refused('a node in memory is not backed up'),
@@ -320,6 +326,7 @@ export function createFakeNode(clock = manualClock()): FakeNode {
     health: () => health,
     status: () => ({ ...STATUS, schedulingPaused: state.meta().schedulingPaused === true }),
     metrics: () => METRICS,
+    queueMetrics: () => selectQueueMetrics(queues, clock.nowMs()),
     stop: async () => {},
   };
 }

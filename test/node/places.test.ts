@@ -3,8 +3,8 @@ import { test } from 'node:test';
 import { systemClock } from '../../src/clock.ts';
 import type { CallbackOutcome } from '../../src/dispatch/callback.ts';
 import type { Sender } from '../../src/dispatch/sender.ts';
-import { Firing } from '../../src/node/due/firing.ts';
 import { schedulePlanner } from '../../src/node/due/schedule-planner.ts';
+import { Scheduler } from '../../src/node/due/scheduler.ts';
 import type { Senders } from '../../src/node/due/senders.ts';
 import type { Replica } from '../../src/node/log/replica.ts';
 import { Sending } from '../../src/node/sending/sending.ts';
@@ -28,22 +28,21 @@ test('a place is free though its request was over before this node led, and its 
   const projection = {
     entities: state,
     missing: () => [],
-    dueAfter: async () => [],
+    scanDue: async () => [],
     readExecution: async (...run: Parameters<Projection['readExecution']>) => state.execution(...run),
   } as unknown as Projection;
   const replica = { core: { transfer: null, role: { context: { term: 1 } } }, wake() {} } as unknown as Replica;
   const shared = { projection, replica, clock: systemClock, self, failed: (error: Error) => assert.fail(error) };
   const senders = (): Senders => ({}) as unknown as Senders;
-  const firing = new Firing({
+  const scheduler = new Scheduler({
     ...shared,
     planner: schedulePlanner,
     identity: { clusterId: 'c1' } as never,
     lookAheadMs: 0,
-    heldUp: () => {},
     ...noOutages(),
     senders,
   });
-  t.after(() => firing.end());
+  t.after(() => scheduler.end());
   let settle = (_outcome: CallbackOutcome): void => assert.fail('nothing was sent');
   let leaderAnswers = (): void => {};
   const sending = new Sending({
@@ -63,26 +62,26 @@ test('a place is free though its request was over before this node led, and its 
       new Promise((resolve) => {
         leaderAnswers = () => resolve(true);
       }),
-    ended: (...about) => firing.ended(...about),
+    ended: (...about) => scheduler.ended(...about),
   });
   const apply = (from: number): void => {
     for (const entry of scenario.entries.slice(from)) {
       const results = entry.pairs.map(() => ({ applied: true }) as const);
-      firing.applied(entry, results);
+      scheduler.applied(entry, results);
       sending.applied(entry, results);
     }
   };
   apply(scenario.entries.length - 1);
   sending.turned();
   settle(ANSWERED);
-  firing.count();
-  firing.adopt(scenario.task, scenario.run(1));
-  firing.begin();
-  assert.equal(firing.claimsInHand, 1);
+  scheduler.count();
+  scheduler.adopt(scenario.task, scenario.run(1));
+  scheduler.begin();
+  assert.equal(scheduler.openClaims, 1);
   const before = scenario.entries.length;
   assert.equal(scenario.when({ type: 'CancelTask', version: null }), null);
   apply(before);
   leaderAnswers();
   await sending.idle();
-  assert.equal(firing.claimsInHand, 0);
+  assert.equal(scheduler.openClaims, 0);
 });

@@ -10,7 +10,7 @@ export function addTargetCommands(program: Command, run: Run): void {
   const target = program.command('target').description('operate the targets of callbacks');
 
   withServerOptions(target.command('list'))
-    .description('list the targets that do not answer, how many runs wait for them, and those with a concurrency')
+    .description('list the targets that are down, have a backlog or have their own concurrency, with their queues')
     .option('--json', "print the API's JSON")
     .action((options: TargetOptions) => run((asked) => listTargets(options, asked)));
 
@@ -46,20 +46,54 @@ async function listTargets(options: TargetOptions, asked: Asked): Promise<ExitCo
   if (answer === undefined) return EXIT.usage;
   if (!answer.ok) return sayFailure(terminal, answer);
   const { items: targets } = readPage(answer.json);
+  const lines = formatTables(targets, member(answer.json, 'overflow'));
   if (options.json === true) terminal.out(answer.text.trimEnd());
-  else if (targets.length === 0) terminal.err('no run waits for a target, and no target has a concurrency of its own');
-  else for (const line of table(COLUMNS, targets.map(rowOf))) terminal.out(line);
+  else if (lines.length === 0) terminal.err('no run waits for a target, and no target has a concurrency of its own');
+  else for (const line of lines) terminal.out(line);
   if (member(answer.json, 'more') === true) terminal.err(`these are the first ${targets.length}; there are more`);
   return EXIT.done;
 }
 
-const COLUMNS = ['TARGET', 'STATE', 'SINCE', 'REASON', 'WAITING', 'OLDEST', 'CONCURRENCY', 'CONNECTED'];
+const COLUMNS = ['TARGET', 'STATE', 'SINCE', 'REASON', 'WAITING', 'OLDEST', 'CONCURRENCY', 'CONNECTED', 'QUEUED'];
+
+const QUEUE_COLUMNS = ['TARGET', 'NAMESPACE', 'LIMIT', 'QUEUE', 'DEPTH', 'OLDEST', 'BLOCKED BY'];
+
+/** Formats a table of targets and a table of their queues. An empty table is omitted. */
+function formatTables(targets: readonly unknown[], overflow: unknown): readonly string[] {
+  const queueRows = [
+    ...targets.flatMap((target) => formatQueueRows(text(target, 'target'), target)),
+    ...formatQueueRows('(overflow)', overflow),
+  ];
+  const targetLines = targets.length === 0 ? [] : table(COLUMNS, targets.map(rowOf));
+  if (queueRows.length === 0) return targetLines;
+  return [...targetLines, ...(targetLines.length === 0 ? [] : ['']), ...table(QUEUE_COLUMNS, queueRows)];
+}
+
+/** The response contains only the largest queues, so a last row accounts for the rest of the backlog. */
+function formatQueueRows(target: string, backlog: unknown): readonly (readonly string[])[] {
+  const listed = member(backlog, 'queues');
+  const queues: readonly unknown[] = Array.isArray(listed) ? listed : [];
+  const rows = queues.map((queue) => [
+    target,
+    text(queue, 'namespace'),
+    text(queue, 'limit'),
+    `${text(queue, 'kind')}${member(queue, 'slow_path') === true ? ' (slow path)' : ''}`,
+    text(queue, 'depth'),
+    text(queue, 'oldest_scheduled_at'),
+    text(queue, 'blocked_by'),
+  ]);
+  const listedDepth = queues.reduce<number>((sum, queue) => sum + Number(text(queue, 'depth')), 0);
+  const unlistedDepth = Number(text(backlog, 'queued')) - listedDepth;
+  if (unlistedDepth > 0) rows.push([target, '', '', '(other queues)', String(unlistedDepth), '', '']);
+  return rows.map((row) => row.map((cell) => printable(cell) || '-'));
+}
 
 const rowOf = (target: unknown): readonly string[] => [
   ...['target', 'state', 'since', 'reason', 'waiting', 'oldest_scheduled_at', 'concurrency'].map(
     (name) => printable(text(target, name)) || '-',
   ),
   connectedInWords(member(target, 'connected')),
+  printable(text(target, 'queued')) || '-',
 ];
 
 /** How many callbacks the programs of `xcron://NAME` take at a time, and since when. */

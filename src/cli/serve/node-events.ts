@@ -57,10 +57,10 @@ export function nodeEvents(log: Logger, dataDir: string, broken: Broken, { full,
     },
     settled: (count) =>
       log.warn({ executions: count }, 'settled executions that lost or restarted nodes had left open'),
-    heldUp: ({ target, tookMs, waiting }) =>
+    queueBehind: ({ target, namespace, limit, kind, depth, blockedBy }, ageMs) =>
       log.warn(
-        { target, took_s: Math.round(tookMs / 1_000), waiting },
-        'callbacks are waiting because their target is slow; logged once a minute, for one target',
+        { target, namespace, limit, kind, waiting: depth, age_s: Math.round(ageMs / 1_000), blocked_by: blockedBy },
+        'a queue is falling behind; "xcron target list" shows the backlogs. Logged at most once a minute',
       ),
     targetsChanged({ down, back }, nowMs) {
       const targets = ({ target }: Outage): string => target;

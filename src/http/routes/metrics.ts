@@ -1,7 +1,7 @@
 import { statfs } from 'node:fs/promises';
 import { collectDefaultMetrics, type Metric, Registry } from 'prom-client';
 import { Type } from 'typebox';
-import type { Histogram, NodeMetrics, SchedulerNode } from '../../node/api.ts';
+import type { Histogram, NodeMetrics, QueueMetrics, SchedulerNode } from '../../node/api.ts';
 import type { Operation } from '../operation.ts';
 
 /**
@@ -181,17 +181,8 @@ export function createMetricsRegistry(
   { dataDirectory, certificateExpiresAtMs }: Surroundings,
 ): Registry {
   const registry = new Registry();
-  // All readings of one scrape happen in the same turn of the event loop, so the node is asked only once.
-  let reading: NodeMetrics | null = null;
-  const readNode = (): NodeMetrics => {
-    if (reading === null) {
-      reading = node.metrics();
-      queueMicrotask(() => {
-        reading = null;
-      });
-    }
-    return reading;
-  };
+  const readNode = cachePerScrape(() => node.metrics());
+  const readQueues = cachePerScrape(() => node.queueMetrics());
   collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: HOUR_MS });
   for (const name of LOOP_LAGS) registry.removeSingleMetric(name);
   register(registry, 'xcron_info', 'gauge', 'The running version.', () => [{ value: 1, labels: { version } }]);
@@ -216,8 +207,49 @@ export function createMetricsRegistry(
     () => (certificateExpiresAtMs === null ? [] : one(certificateExpiresAtMs() / 1_000)),
   );
   for (const [name, kind, help, read] of READINGS) register(registry, name, kind, help, () => read(readNode()));
+  register(
+    registry,
+    'xcron_queue_depth',
+    'gauge',
+    'Due runs in each of the largest and oldest queues. Only the leader exports it.',
+    () => readQueues().map((queue) => ({ value: queue.depth, labels: labelQueue(queue) })),
+  );
+  register(
+    registry,
+    'xcron_queue_oldest_age_seconds',
+    'gauge',
+    'How overdue the oldest run of each of these queues is, and what blocks the queue.',
+    () =>
+      readQueues().map((queue) => ({
+        value: queue.oldestAgeMs / 1_000,
+        labels: { ...labelQueue(queue), blocked_by: queue.blockedBy ?? 'none' },
+      })),
+  );
   return registry;
 }
+
+/** All metrics of one scrape are read in the same turn of the event loop, so they can share one call of `read`. */
+function cachePerScrape<T extends object>(read: () => T): () => T {
+  let cached: T | null = null;
+  return () => {
+    if (cached === null) {
+      cached = read();
+      queueMicrotask(() => {
+        cached = null;
+      });
+    }
+    return cached;
+  };
+}
+
+/** prom-client escapes the values. The label `namespace` would collide with the one that Kubernetes scrape jobs add. */
+const labelQueue = ({ target, namespace, limit, kind, isSlowPath }: QueueMetrics) => ({
+  target: target ?? '(overflow)',
+  task_namespace: namespace ?? '',
+  limit: limit ?? '',
+  kind,
+  slow_path: String(isSlowPath),
+});
 
 /** If the free space cannot be read, there is no sample. The scrape must not fail because of it. */
 async function freeBytes(directory: string): Promise<readonly Sample[]> {

@@ -1,13 +1,14 @@
 import type { Member, MemberId } from '../../raft/types.ts';
 import type { SharedParts } from '../shared-parts.ts';
 import { askingTargets } from './asking-targets.ts';
+import { BacklogMonitor } from './backlog-monitor.ts';
 import { ExpectingSuccess } from './expecting-success.ts';
-import { Firing } from './firing.ts';
 import { Heartbeat } from './heartbeat.ts';
 import { KeepingHistory } from './keeping-history.ts';
 import { LeaderDuties } from './leader-duties.ts';
 import { NotingDueRuns } from './noting-due-runs.ts';
 import type { ReceivingPlaces } from './receiving-places.ts';
+import { Scheduler } from './scheduler.ts';
 import { Senders } from './senders.ts';
 import { TellingOutages } from './telling-outages.ts';
 
@@ -34,25 +35,25 @@ export type Due = ReturnType<typeof createDue>;
  */
 export function createDue(options: DueOptions) {
   const { identity, core, meta, events, lookAheadMs = 0, isRetired, startOf, maxInFlightOf } = options;
-  const firing = new Firing({
+  const scheduler = new Scheduler({
     ...options,
     self: identity,
     lookAheadMs,
     senders: (openOf) => new Senders({ core, meta, openOf, isRetired, startOf, maxInFlightOf }),
-    heldUp: (held) => events.heldUp(held),
     askTarget: askingTargets(options),
   });
   const telling = new TellingOutages(options);
-  const heartbeat = new Heartbeat({ ...options, senders: firing.senders });
+  const heartbeat = new Heartbeat({ ...options, senders: scheduler.senders });
   const expecting = new ExpectingSuccess(options);
   const others = [
     new KeepingHistory(options),
     telling,
     heartbeat,
     expecting,
-    new NotingDueRuns({ ...options, firing }),
+    new NotingDueRuns({ ...options, scheduler }),
+    new BacklogMonitor({ ...options, scheduler, onQueueBehind: (queue, ageMs) => events.queueBehind(queue, ageMs) }),
   ];
   const settled = (count: number): void => events.settled(count);
-  const duties = new LeaderDuties({ ...options, firing, expecting, others, settled });
-  return { firing, duties, telling, expecting };
+  const duties = new LeaderDuties({ ...options, scheduler, expecting, others, settled });
+  return { scheduler, duties, telling, expecting };
 }

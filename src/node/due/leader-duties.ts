@@ -13,7 +13,7 @@ import { proposed } from '../log/proposal-queue.ts';
 import type { Replica } from '../log/replica.ts';
 import type { NodeParts } from '../node-parts.ts';
 import type { ExpectingSuccess } from './expecting-success.ts';
-import type { Firing } from './firing.ts';
+import type { Scheduler } from './scheduler.ts';
 
 /**
  * The duties of a leader before and beside its claims: it makes its start known, settles the claims of lost nodes, and
@@ -23,7 +23,7 @@ export interface LeaderDutiesOptions {
   readonly identity: NodeParts['identity'];
   readonly projection: Projection;
   readonly replica: Replica;
-  readonly firing: Firing;
+  readonly scheduler: Scheduler;
   readonly expecting: Pick<ExpectingSuccess, 'lookFirst'>;
   /** Other duties, which the leader looks at after each turn. */
   readonly others: readonly OtherDuty[];
@@ -68,12 +68,12 @@ export class LeaderDuties {
   end(): void {
     this.#round += 1;
     this.#lookAtMs = Number.POSITIVE_INFINITY;
-    this.#options.firing.end();
+    this.#options.scheduler.end();
     for (const other of this.#options.others) other.end();
   }
 
   async #lead(round: number): Promise<void> {
-    const { identity, firing, expecting, settled, begun } = this.#options;
+    const { identity, scheduler, expecting, settled, begun } = this.#options;
     const { nodeId, instance, incarnation } = identity;
     // The other nodes have been asked whether they are there. By the time claims are made, those that live have had
     // time to answer.
@@ -84,15 +84,15 @@ export class LeaderDuties {
       await new Promise<void>((resolve) => this.#options.clock.setTimer(PLAN_B_LOOK_MS, resolve));
     }
     // Counting begins before the first claim is read, because other nodes report results in the meantime.
-    firing.count();
+    scheduler.count();
     const over = await this.#adoptClaims(round);
     const count =
-      over.length === 0 ? 0 : await this.#settleLost(round, (holder) => firing.senders.isOver(holder), over);
+      over.length === 0 ? 0 : await this.#settleLost(round, (holder) => scheduler.senders.isOver(holder), over);
     if (count > 0) settled(count);
     if (this.#round !== round) return;
     await expecting.lookFirst();
     if (this.#round !== round) return;
-    firing.begin();
+    scheduler.begin();
     this.#lookAtMs = lookAtMs;
     begun();
   }
@@ -157,7 +157,7 @@ export class LeaderDuties {
    * another node is about to take over, the search for lost nodes finds them later.
    */
   async #adoptClaims(round: number): Promise<readonly RunRef[]> {
-    const { projection, firing } = this.#options;
+    const { projection, scheduler } = this.#options;
     const over: RunRef[] = [];
     for await (const claims of openClaims(projection)) {
       if (this.#round !== round) return [];
@@ -176,10 +176,10 @@ export class LeaderDuties {
         const held = execution?.attempts.at(-1);
         if (task === undefined || execution === undefined || held === undefined) continue;
         if (!hasOpenAttempt(execution) && execution.state !== 'running') continue;
-        firing.adopt(task, execution);
+        scheduler.adopt(task, execution);
         // The target works on it, whatever has become of the node.
         if (execution.state === 'running') continue;
-        if (firing.senders.isOver(held) || isOfAnEarlierStart(held, projection.entities.meta()))
+        if (scheduler.senders.isOver(held) || isOfAnEarlierStart(held, projection.entities.meta()))
           over.push({ taskId, run });
       }
     }
@@ -191,13 +191,13 @@ export class LeaderDuties {
    * timer that would wake an idle node.
    */
   turned(): void {
-    const { replica, firing, others, settled, failed } = this.#options;
+    const { replica, scheduler, others, settled, failed } = this.#options;
     for (const other of others) other.turned();
     if (replica.core.monotonicMs < this.#lookAtMs) return;
     // Judges each start of a node by itself. A node that restarts quickly was never silent, but does not send what its
     // earlier start had (known bug 33).
-    const isLost = (holder: ClaimHolder): boolean => firing.senders.isLost(holder);
-    if (!firing.holders.some(isLost)) {
+    const isLost = (holder: ClaimHolder): boolean => scheduler.senders.isLost(holder);
+    if (!scheduler.holders.some(isLost)) {
       this.#lookLater();
       return;
     }

@@ -5,13 +5,13 @@ import { decideFallenDue } from '../../tasks/claim.ts';
 import { HELD_LEVEL } from '../../tasks/entry-version.ts';
 import { FALLEN_DUE_AFTER_MS, HELD_LOOK_MS } from '../limits.ts';
 import type { Replica } from '../log/replica.ts';
-import type { Firing } from './firing.ts';
+import type { Scheduler } from './scheduler.ts';
 
 interface NotingOptions {
   readonly projection: Projection;
   readonly replica: Replica;
   readonly clock: Clock;
-  readonly firing: Pick<Firing, 'claimsBetween' | 'senders'>;
+  readonly scheduler: Pick<Scheduler, 'claimsBetween' | 'senders'>;
   readonly failed: (error: Error) => void;
 }
 
@@ -37,11 +37,11 @@ export class NotingDueRuns {
   }
 
   turned(): void {
-    const { projection, replica, clock, firing, failed } = this.#options;
+    const { projection, replica, clock, scheduler, failed } = this.#options;
     const throughMs = replica.core.monotonicMs - FALLEN_DUE_AFTER_MS;
     if (this.#throughMs === null || throughMs < this.#throughMs + HELD_LOOK_MS) return;
     if (featureLevelOf(replica.core.configuration) < HELD_LEVEL) return;
-    const claims = firing.claimsBetween(this.#throughMs, throughMs);
+    const claims = scheduler.claimsBetween(this.#throughMs, throughMs);
     if (claims === null) return;
     this.#throughMs = throughMs;
     for (const { taskId, run } of claims)
@@ -50,7 +50,7 @@ export class NotingDueRuns {
         .then((execution) => {
           const holder = execution?.attempts.at(-1);
           if (execution === undefined || holder === undefined || this.#throughMs === null) return;
-          const pair = firing.senders.isLost(holder) ? null : decideFallenDue(execution, clock.nowMs());
+          const pair = scheduler.senders.isLost(holder) ? null : decideFallenDue(execution, clock.nowMs());
           if (pair !== null) replica.propose(pair, () => {});
         })
         .catch((error: Error) => {

@@ -160,6 +160,7 @@ export class FindingNode implements SchedulerNode {
   settle: SchedulerNode['settle'] = (untilMs) => this.#node?.settle(untilMs) ?? Promise.resolve(null);
   status = (): ClusterStatus => this.#node?.status() ?? this.#options.status();
   metrics = (): NodeMetrics => this.#node?.metrics() ?? this.#options.metrics();
+  queueMetrics: SchedulerNode['queueMetrics'] = () => this.#node?.queueMetrics() ?? [];
 
   statistics: SchedulerNode['statistics'] = (window) =>
     this.#node?.statistics(window) ?? this.#options.statistics(window);

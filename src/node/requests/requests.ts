@@ -7,8 +7,8 @@ import { judgePut } from '../../tasks/put.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { wholeKeyOf } from '../../tasks/whole-key.ts';
 import type { Consistency, Overview, ReadOutcome, Rehearsed, UnavailableReason } from '../api.ts';
-import type { Firing } from '../due/firing.ts';
 import type { LeaderDuties } from '../due/leader-duties.ts';
+import type { Scheduler } from '../due/scheduler.ts';
 import { holderOf } from '../key-holder.ts';
 import { AnsweringAsks, type AskingLeader, ThroughLeader } from '../log/asking.ts';
 import type { Answer, Ask, MeasuredNote } from '../log/peer-notes.ts';
@@ -28,7 +28,7 @@ import { creationWithoutAnswer, Writing, WritingMany } from './writing.ts';
 interface RequestsOptions extends SharedParts {
   readonly asking: AskingLeader;
   readonly send: (to: MemberId, note: MeasuredNote) => void;
-  readonly firing: Firing;
+  readonly scheduler: Scheduler;
   readonly duties: LeaderDuties;
   readonly reporting: Reporting;
   /** Returns why writes are not accepted now, or null if they are. */
@@ -56,7 +56,7 @@ export class Requests {
   readonly #contextOf: (by: string) => DecisionContext;
 
   constructor(options: RequestsOptions) {
-    const { core, identity, events, firing, isAlone, nextAskId, clock, planner, projection } = options;
+    const { core, identity, events, scheduler, isAlone, nextAskId, clock, planner, projection } = options;
     this.#options = options;
     this.#contextOf = (by) => {
       const nowMs = clock.nowMs();
@@ -68,7 +68,7 @@ export class Requests {
     const submitting = new Submitting({
       ...options,
       level,
-      untilSilent: (index, taskId) => acknowledging.untilSilent(index, firing.holdersOf(taskId)),
+      untilSilent: (index, taskId) => acknowledging.untilSilent(index, scheduler.holdersOf(taskId)),
     });
     const throughLeader = new ThroughLeader({ ...options, closed: options.closedToWrites });
     this.acknowledging = acknowledging;

@@ -5,17 +5,21 @@ import type { StateMeta } from '../../tasks/entities.ts';
 import { OUTAGES_LEVEL } from '../../tasks/entry-version.ts';
 import { targetsIn } from '../../tasks/outage.ts';
 import { urlOfReceiver } from '../../tasks/receiver.ts';
-import type { ReadOutcome, SeenTarget, SeenTargets, UnavailableReason } from '../api.ts';
-import type { Firing } from '../due/firing.ts';
+import type { Backlog, ReadOutcome, SeenTarget, SeenTargets, UnavailableReason } from '../api.ts';
 import type { AwayTarget, Outages } from '../due/outages.ts';
+import type { QueueStats } from '../due/queue-stats.ts';
+import type { Scheduler } from '../due/scheduler.ts';
 import { RETRY_AFTER_MS, TARGETS_SEEN_BYTES_MAX, TARGETS_SEEN_MAX } from '../limits.ts';
 import type { ThroughLeader } from '../log/asking.ts';
 import { bytesOfJson } from '../log/peer-notes.ts';
 import type { SharedParts } from '../shared-parts.ts';
 
+/** The maximum number of queues that a response lists for one target, and for the overflow queues. */
+export const QUEUES_LISTED_MAX = 10;
+
 interface TargetRequestsOptions extends Pick<SharedParts, 'core' | 'meta' | 'nextAskId' | 'outages' | 'replica'> {
   readonly throughLeader: ThroughLeader;
-  readonly firing: Pick<Firing, 'programs'>;
+  readonly scheduler: Pick<Scheduler, 'programs' | 'queueStats'>;
 }
 
 /** Lists targets for an operator, and has them tried. Only the leader has the runs that wait. */
@@ -45,8 +49,8 @@ export class TargetRequests {
 
   /** Answers as the leader. */
   here(retry: string | null): SeenTargets {
-    const { outages, meta, replica, firing } = this.#options;
-    if (retry === null) return seenTargets(outages, meta(), firing.programs);
+    const { outages, meta, replica, scheduler } = this.#options;
+    if (retry === null) return seenTargets(outages, meta(), scheduler.programs, scheduler.queueStats());
     const tried = retryTargets(outages, retry);
     replica.wake();
     return tried;
@@ -60,29 +64,66 @@ const unavailable = (reason: UnavailableReason) =>
 
 export function seenTargets(
   { away }: Outages,
-  { targets = {} }: StateMeta,
+  { targets: settings = {} }: StateMeta,
   programs: ConnectedPrograms = {},
+  queues: readonly QueueStats[] = [],
 ): SeenTargets {
-  const known = [...away];
+  const tripped = [...away];
+  const trippedNames = new Set(tripped.map(({ name }) => name));
+  const isUp = (target: string | null): target is string => target !== null && !trippedNames.has(target);
   const connected = new Map(Object.entries(programs).map(([receiver, program]) => [urlOfReceiver(receiver), program]));
-  const names = new Set([...connected.keys(), ...Object.keys(targets)]);
-  const others = [...names].filter((target) => known.every(({ name }) => name !== target));
-  const { targets: seen, isCut } = theFirst(known, others);
-  return {
-    targets: seen.map((one) => {
+  const queuesByTarget = Map.groupBy(queues, ({ target }) => target);
+  const getDepth = (target: string | null): number => sumDepths(queuesByTarget.get(target) ?? []);
+  const byDepth = (one: string, other: string): number => getDepth(other) - getDepth(one);
+
+  const configured = [...new Set([...connected.keys(), ...Object.keys(settings)])].filter(isUp);
+  const backlogged: { readonly target: string; readonly depth: number }[] = [];
+  for (const [target, own] of queuesByTarget) if (isUp(target)) backlogged.push({ target, depth: sumDepths(own) });
+  backlogged.sort((one, other) => other.depth - one.depth);
+  const idleCount = configured.filter((target) => !queuesByTarget.has(target)).length;
+  // Backlogs have a separate quota, so that a burst does not displace the connected workers from the list.
+  const up = new Set([
+    ...configured.slice(0, Math.max(0, TARGETS_SEEN_MAX - tripped.length)),
+    ...backlogged.slice(0, TARGETS_SEEN_MAX).map(({ target }) => target),
+  ]);
+  const candidates = [...listTripped(tripped), ...[...up].sort(byDepth).map((target) => ({ ...UP, target }))].map(
+    (one) => {
       const program = connected.get(one.target);
-      const set = { ...one, concurrency: targets[one.target]?.concurrency ?? null };
-      return program === undefined ? set : { ...set, connected: program };
-    }),
-    isCut,
+      return {
+        ...one,
+        concurrency: settings[one.target]?.concurrency ?? null,
+        ...(program === undefined ? {} : { connected: program }),
+        backlog: { queued: getDepth(one.target), queues: [] },
+      };
+    },
+  );
+
+  // Targets take from the budget before queues do, so a full response loses details rather than targets.
+  const fits = createByteBudget();
+  const listed = candidates.filter(fits);
+  const describeBacklog = (target: string | null): Backlog => ({
+    queued: getDepth(target),
+    queues: (queuesByTarget.get(target) ?? [])
+      .sort((one, other) => other.depth - one.depth)
+      .slice(0, QUEUES_LISTED_MAX)
+      .map(({ target: _target, ...queue }) => queue)
+      .filter(fits),
+  });
+  return {
+    ...(queuesByTarget.has(null) ? { overflow: describeBacklog(null) } : {}),
+    targets: listed.map((one) => ({ ...one, backlog: describeBacklog(one.target) })),
+    isCut: listed.length < tripped.length + backlogged.length + idleCount,
   };
 }
+
+const sumDepths = (queues: readonly QueueStats[]): number => queues.reduce((sum, { depth }) => sum + depth, 0);
 
 /** Has the targets tried now that a person means. Returns those that are away. */
 export function retryTargets(outages: Outages, url: string): SeenTargets {
   const meant = [...outages.away].filter(({ name }) => isMeant(name, url));
   for (const { line } of meant) line.tryNow();
-  return theFirst(meant, []);
+  const targets = listTripped(meant).filter(createByteBudget());
+  return { targets, isCut: targets.length < meant.length };
 }
 
 /**
@@ -97,24 +138,24 @@ function isMeant(target: string, given: string): boolean {
   return target === origin || target === beginning || target.startsWith(`${beginning}/`);
 }
 
-/** There can be thousands of targets, and a URL can have any length. The answer has to fit into one message. */
-function theFirst(away: readonly AwayTarget[], up: readonly string[]): SeenTargets {
-  let bytesLeft = TARGETS_SEEN_BYTES_MAX;
-  const targets = [
-    ...away
-      .toSorted((one, other) => other.line.size - one.line.size || one.sinceMs - other.sinceMs)
-      .slice(0, TARGETS_SEEN_MAX)
-      .map(asSeen),
-    ...up.map((target) => ({ ...UP, target })),
-  ]
+const listTripped = (tripped: readonly AwayTarget[]): readonly SeenTarget[] =>
+  tripped
+    .toSorted((one, other) => other.line.size - one.line.size || one.sinceMs - other.sinceMs)
     .slice(0, TARGETS_SEEN_MAX)
-    .filter((one) => {
-      const bytes = bytesOfJson(one);
-      const fits = bytes <= bytesLeft;
-      if (fits) bytesLeft -= bytes;
-      return fits;
-    });
-  return { targets, isCut: targets.length < away.length + up.length };
+    .map(asSeen);
+
+/**
+ * Returns a filter that accepts values while their total size stays within the limit. A URL can have any length, and the
+ * response has to fit into one message.
+ */
+function createByteBudget(): (value: object) => boolean {
+  let bytesLeft = TARGETS_SEEN_BYTES_MAX;
+  return (value) => {
+    const bytes = bytesOfJson(value);
+    const fits = bytes <= bytesLeft;
+    if (fits) bytesLeft -= bytes;
+    return fits;
+  };
 }
 
 const UP = { state: 'up', sinceMs: null, reason: null, waiting: 0, oldestDueAtMs: null, concurrency: null } as const;

@@ -15,8 +15,8 @@ import { deadlineOf } from '../../tasks/job.ts';
 import { DEFAULT_TIMEOUT_MS, MISFIRE_AFTER_MS } from '../../tasks/limits.ts';
 import { calledUrl, isReceiver } from '../../tasks/receiver.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import type { Firing } from '../due/firing.ts';
 import type { Outages } from '../due/outages.ts';
+import type { Scheduler } from '../due/scheduler.ts';
 import { createHistogram, type RunningHistogram } from '../histogram.ts';
 import { jobToken } from '../job-tokens.ts';
 import { GIVE_BACK_MAX_MS, SETTLE_BATCH } from '../limits.ts';
@@ -433,18 +433,18 @@ function traceOf(task: Task, { executionId, trigger, trace = task.trace }: Execu
 
 interface CreateSendingOptions extends SharedParts {
   readonly asking: AskingLeader;
-  readonly firing: Firing;
+  readonly scheduler: Scheduler;
 }
 
 export type Callbacks = ReturnType<typeof createSending>;
 
 /** Creates what sends this node's callbacks: under a lease, and with a report of each result to the leader. */
 export function createSending(options: CreateSendingOptions) {
-  const { identity, replica, firing, meta } = options;
+  const { identity, replica, scheduler, meta } = options;
   const sender = keepingRates({
     ...options,
     rateOf: (limit) => meta().limits?.[limit]?.rate,
-    holders: firing.claiming.rateHolders,
+    holders: scheduler.claimer.rateHolders,
   });
   const lease = new SendLease({
     ...options,
@@ -453,7 +453,7 @@ export function createSending(options: CreateSendingOptions) {
   });
   const reporting = new Reporting({
     ...options,
-    ended: (...about) => firing.ended(...about),
+    ended: (...about) => scheduler.ended(...about),
   });
   const sending: Sending = new Sending({
     ...options,
@@ -461,7 +461,7 @@ export function createSending(options: CreateSendingOptions) {
     self: identity,
     lease,
     report: (report) => reporting.report(report),
-    ended: (...about) => firing.ended(...about),
+    ended: (...about) => scheduler.ended(...about),
   });
   return { lease, reporting, sender, sending };
 }

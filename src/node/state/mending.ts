@@ -22,7 +22,7 @@ import {
 import { verifyInBackground } from '../../store/state/projection-verify.ts';
 import { openProjection } from '../../store/state/sqlite-projection.ts';
 import { type GroupPaths, groupPaths } from '../../store/store-layout.ts';
-import type { Firing } from '../due/firing.ts';
+import type { Scheduler } from '../due/scheduler.ts';
 import {
   STATE_ASKED_AGAIN_MS,
   STATE_COPY_AGAIN_MS,
@@ -38,7 +38,7 @@ import { replay } from './replay-log.ts';
 export interface NodeMendingOptions
   extends Omit<StateInUse, 'fetch'>,
     Pick<NodeParts, 'projection' | 'stateMender' | 'snapshots' | 'clock' | 'events'> {
-  readonly firing: Pick<Firing, 'stateMended'>;
+  readonly scheduler: Pick<Scheduler, 'stateMended'>;
   readonly send: (to: MemberId, note: PeerNote) => void;
   readonly failed: (error: Error) => void;
 }
@@ -62,7 +62,7 @@ export class Mending {
   }
 
   async #mend(damage: Error): Promise<void> {
-    const { stateMender, events, firing, failed, isStopping } = this.#options;
+    const { stateMender, events, scheduler, failed, isStopping } = this.#options;
     if (stateMender === undefined || isStopping()) throw damage;
     this.#damage = damage;
     events.mending(damage);
@@ -74,7 +74,7 @@ export class Mending {
     }
     this.#damage = null;
     this.#lacksState = false;
-    firing.stateMended();
+    scheduler.stateMended();
     events.mending(null, this.#lost);
   }
 

@@ -4,8 +4,8 @@ import type { Projection } from '../../store/state/projection.ts';
 import type { TransportCounts } from '../../transport/counts.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { NodeMetrics } from '../api.ts';
-import type { Firing } from '../due/firing.ts';
 import type { Outages } from '../due/outages.ts';
+import type { Scheduler } from '../due/scheduler.ts';
 import { type EventFeed, NO_FEED_COUNTERS } from '../events/event-feed.ts';
 import { createHistogram } from '../histogram.ts';
 import type { Replica } from '../log/replica.ts';
@@ -19,7 +19,7 @@ export function metricsOf({
   sender,
   transport,
   replica,
-  firing,
+  scheduler,
   sending,
   outages,
   feed,
@@ -30,7 +30,7 @@ export function metricsOf({
   readonly sender: Sender;
   readonly transport: Transport;
   readonly replica: Replica;
-  readonly firing: Firing;
+  readonly scheduler: Scheduler;
   readonly sending: Sending;
   readonly outages: Outages;
   readonly feed: EventFeed;
@@ -50,11 +50,11 @@ export function metricsOf({
     targetsDown:
       core.leading === null ? [] : [...outages.away].map(({ name, line }) => ({ target: name, waiting: line.size })),
     deadLetters: sending.deadLetters,
-    claimsInHand: firing.claimsInHand,
+    claimsInHand: scheduler.openClaims,
     claimsHeldAhead: sending.heldAhead,
     requestsInFlight: sender.inFlight,
-    parked: firing.parked,
-    dueInMemory: firing.dueInMemory,
+    parked: scheduler.parked,
+    dueInMemory: scheduler.dueInMemory,
     logBytes: log.sizeBytes,
     term: core.role.context.term,
     commitIndex: core.commitIndex,

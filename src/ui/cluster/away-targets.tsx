@@ -28,7 +28,8 @@ export function useAwayTargets({ client, events }: Page): AwayTargetsKnown {
   const { value, reload } = useAnswer<TargetsAnswer>(client, 'v1/targets', {}, REFRESHED_EVERY_MS);
   useReloadOn(events, concernsTargets, reload, AT_MOST_EVERY_MS);
   const targets = value?.items.filter(({ state }) => state !== 'up') ?? [];
-  return { targets, isCut: value?.more === true, reload };
+  // Targets that are up come last. If the list contains one, only such targets were cut off.
+  return { targets, isCut: value?.more === true && targets.length === value.items.length, reload };
 }
 
 const concernsTargets = ({ kind }: LiveEvent): boolean => kind === 'TargetsChanged' || kind === 'AttemptFailed';

@@ -38,9 +38,38 @@ test('targets that are away are listed, and a short sentence says that there are
   assert.deepEqual([node.requests[0]?.method, node.requests[0]?.url], ['GET', '/v1/targets']);
   told = { items: [down], more: true };
   const some = await list();
-  assert.match(some.out, /^TARGET .*\nhttps:\/\/api\.example\/billing\/\* +down +2027\S+ +502 +329 +2027\S+ +- +-$/);
+  assert.match(some.out, /^TARGET .*\nhttps:\/\/api\.example\/billing\/\* +down +2027\S+ +502 +329 +2027\S+ +- +- +-$/);
   assert.match(some.err, /more/);
   assert.deepEqual(JSON.parse((await list('--json')).out), told);
+});
+
+test('target list prints the queues in a second table', async (t) => {
+  const oldest = '2027-01-01T00:00:00.000Z';
+  const queue = {
+    namespace: 'shop',
+    limit: 'crm',
+    kind: 'retry',
+    slow_path: true,
+    depth: 90,
+    oldest_scheduled_at: oldest,
+    blocked_by: 'rate_limit',
+  };
+  const shared = { ...queue, namespace: null, limit: null, slow_path: false, blocked_by: null };
+  let items = [{ target: 'https://api.example', state: 'up', waiting: 0, queued: 100, queues: [queue] }];
+  const overflow = { queued: 90, queues: [shared] };
+  const node = await fakeNode(t, () => ({ status: 200, body: JSON.stringify({ items, overflow, more: false }) }));
+  const list = async () => (await runHere(['target', 'list', '--server', node.url])).out.split('\n');
+  assert.deepEqual(await list(), [
+    'TARGET               STATE  SINCE  REASON  WAITING  OLDEST  CONCURRENCY  CONNECTED  QUEUED',
+    'https://api.example  up     -      -       0        -       -            -          100',
+    '',
+    'TARGET               NAMESPACE  LIMIT  QUEUE              DEPTH  OLDEST                    BLOCKED BY',
+    `https://api.example  shop       crm    retry (slow path)  90     ${oldest}  rate_limit`,
+    'https://api.example  -          -      (other queues)     10     -                         -',
+    `(overflow)           -          -      retry              90     ${oldest}  -`,
+  ]);
+  items = [];
+  assert.match((await list()).join('\n'), /^TARGET +NAMESPACE .*\n\(overflow\) .*$/);
 });
 
 test('whoever has a target tried hears what becomes of its runs', async (t) => {

@@ -4,6 +4,7 @@ import { pino } from 'pino';
 import { nodeEvents, operationLog } from '../../../src/cli/serve/node-events.ts';
 import type { InstanceId, NodeId } from '../../../src/raft/types.ts';
 import { StorageFailed } from '../../../src/store/log/log-store.ts';
+import { createQueueStats } from '../../node/due/queue-fixture.ts';
 
 test('a member whose disk lost entries of its log says so loudly, and no other one does', () => {
   const loud: string[] = [];
@@ -45,6 +46,25 @@ test('who asked for which change of the cluster is logged, and what came of it: 
     assert.deepEqual([operation, details, by], ['promote-member', { nodeId: 'n4' }, 'token']);
   assert.equal(lines[4]?.member, 'n5');
   assert.deepEqual([lines[5]?.members, lines[5]?.feature_level], [['n1 voter'], 5]);
+});
+
+test('the warning about a queue names the queue, its depth, its age and the reason', () => {
+  const lines: Readonly<Record<string, unknown>>[] = [];
+  const log = pino({ base: null, timestamp: false }, { write: (line: string) => lines.push(JSON.parse(line)) });
+  const { queueBehind } = nodeEvents(log, '/var/lib/xcron', assert.fail, { full: assert.fail, outrun: assert.fail });
+  queueBehind(createQueueStats({ namespace: 'shop', limit: 'crm', depth: 900, blockedBy: 'rate_limit' }), 12_300);
+  const [{ msg, ...fields } = {}] = lines;
+  assert.match(String(msg), /^a queue is falling behind/);
+  assert.deepEqual(fields, {
+    level: 40,
+    target: 'https://api.example',
+    namespace: 'shop',
+    limit: 'crm',
+    kind: 'first_attempt',
+    waiting: 900,
+    age_s: 12,
+    blocked_by: 'rate_limit',
+  });
 });
 
 test('failed fencing cancels the restart after a full disk, and logs the remedy', () => {

@@ -1,7 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { DOWN_LOOK_MS } from '../../../src/node/limits.ts';
+import { Compile } from 'typebox/compile';
+import type { TargetList } from '../../../src/client/types.ts';
+import { listTargets } from '../../../src/control/target-verbs.ts';
+import { DOWN_LOOK_MS, TARGETS_SEEN_BYTES_MAX, TARGETS_SEEN_MAX } from '../../../src/node/limits.ts';
+import { bytesOfJson } from '../../../src/node/log/peer-notes.ts';
+import { QUEUES_LISTED_MAX } from '../../../src/node/requests/target-requests.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
+import { createQueueStats } from '../../node/due/queue-fixture.ts';
 import { called } from '../../node/due/target-world.ts';
 import { type Serving, serving } from '../serving.ts';
 
@@ -45,14 +51,14 @@ test('targets that are away are listed with the runs that wait, and those with a
   fall(served, 'http://hooks.example/in', 2);
   const since = new Date(clock.nowMs()).toISOString();
   const oldest = (ms: number) => new Date(clock.nowMs() - ms).toISOString();
-  const away = { state: 'down', since, reason: '502', concurrency: null };
+  const away = { state: 'down', since, reason: '502', concurrency: null, queued: 0, queues: [] };
   assert.deepEqual((await ask('GET', '/v1/targets')).json, {
     items: [
       { target: 'http://hooks.example/in', ...away, waiting: 2, oldest_scheduled_at: oldest(2) },
       { target: 'https://api.example/billing/*', ...away, waiting: 1, oldest_scheduled_at: oldest(1) },
       {
         ...{ target: 'https://api.example', state: 'up', since: null, reason: null },
-        ...{ waiting: 0, oldest_scheduled_at: null, concurrency: 400 },
+        ...{ waiting: 0, oldest_scheduled_at: null, concurrency: 400, queued: 0, queues: [] },
       },
     ],
     more: false,
@@ -66,6 +72,80 @@ test('a list of very many targets, or of very long ones, is cut', async () => {
   const { json } = await served.ask('GET', '/v1/targets');
   assert.deepEqual([itemsOf(json).length, itemsOf(json)[0]?.waiting], [99, 110]);
   assert.equal((json as { readonly more: boolean }).more, true);
+});
+
+async function readTargets({ ask }: Serving): Promise<TargetList> {
+  const { json, text } = await ask('GET', '/v1/targets');
+  assert.ok(Compile(listTargets.output).Check(json), text.slice(0, 1_000));
+  return json as TargetList;
+}
+
+test('each target has one entry with its queues, and overflow queues are listed separately', async () => {
+  const served = serving();
+  await served.ask('PUT', '/v1/targets', { json: { url: 'https://idle.example', concurrency: 5 } });
+  await served.ask('PUT', '/v1/targets', { json: { url: 'https://api.example', concurrency: 400 } });
+  fall(served, 'https://api.example/billing', 2);
+  served.node.queues.push(
+    createQueueStats({ depth: 3 }),
+    createQueueStats({ target: 'https://api.example/billing', kind: 'circuit_breaker', depth: 2 }),
+    createQueueStats({ target: null, depth: 7, blockedBy: null }),
+    createQueueStats({ target: 'xcron://mail', depth: 50 }),
+    createQueueStats({ namespace: 'shop', limit: 'crm', kind: 'retry', isSlowPath: true, depth: 9 }),
+  );
+  const { items, overflow, more } = await readTargets(served);
+  assert.deepEqual(
+    items.map(({ target, state, waiting, queued, queues }) => [target, state, waiting, queued, queues?.length]),
+    [
+      ['https://api.example/billing', 'down', 2, 2, 1],
+      ['xcron://mail', 'up', 0, 50, 1],
+      ['https://api.example', 'up', 0, 12, 2],
+      ['https://idle.example', 'up', 0, 0, 0],
+    ],
+  );
+  assert.deepEqual([items[2]?.concurrency, items[2]?.oldest_scheduled_at, more], [400, null, false]);
+  assert.deepEqual(items[2]?.queues?.[0], {
+    namespace: 'shop',
+    limit: 'crm',
+    kind: 'retry',
+    slow_path: true,
+    depth: 9,
+    oldest_scheduled_at: '1970-01-01T00:00:00.000Z',
+    blocked_by: 'target_concurrency',
+  });
+  assert.deepEqual([overflow?.queued, overflow?.queues.map(({ blocked_by }) => blocked_by)], [7, [null]]);
+});
+
+test('20,000 queues yield a bounded response with true totals that keeps the configured targets', async () => {
+  const served = serving();
+  await served.ask('PUT', '/v1/targets', { json: { url: 'https://idle.example', concurrency: 5 } });
+  for (let depth = 1; depth <= 1_000; depth += 1)
+    for (let team = 0; team < 20; team += 1) {
+      const names = { namespace: `${team}`.padEnd(63, 'n'), limit: 'l'.repeat(100) };
+      served.node.queues.push(createQueueStats({ target: `https://t${depth}.example`, depth, ...names }));
+    }
+  const { items, more } = await readTargets(served);
+  assert.deepEqual([items.length, items.at(-1)?.target, more], [TARGETS_SEEN_MAX + 1, 'https://idle.example', true]);
+  assert.deepEqual([items[0]?.queued, items[0]?.queues?.length], [20_000, QUEUES_LISTED_MAX]);
+  assert.deepEqual([items.at(-2)?.queued, items.at(-2)?.queues], [901 * 20, []]);
+  // The budget does not count the commas between the values.
+  assert.ok(bytesOfJson(await served.node.targets()) < TARGETS_SEEN_BYTES_MAX * 1.01);
+});
+
+test('a target that is down and cut from the list does not reappear as up', async () => {
+  const served = serving();
+  for (let at = 1; at <= TARGETS_SEEN_MAX + 1; at += 1) fall(served, `https://t${at}.example/in`, at);
+  served.node.queues.push(createQueueStats({ target: 'https://t1.example/in', kind: 'circuit_breaker' }));
+  const { items, more } = await readTargets(served);
+  assert.deepEqual([items.filter(({ state }) => state === 'up'), more], [[], true]);
+});
+
+test('the queue fields are absent if the leader runs a version without queues', async () => {
+  const served = serving();
+  const target = { target: 'https://api.example', state: 'up', reason: null, waiting: 0, concurrency: 5 } as const;
+  const targets = [{ ...target, sinceMs: null, oldestDueAtMs: null }];
+  served.node.targets = async () => ({ ok: true, value: { targets, isCut: false } });
+  const items = [{ ...target, since: null, oldest_scheduled_at: null }];
+  assert.deepEqual(await readTargets(served), { items, more: false });
 });
 
 test('a target is tried at once by whatever name a person has for it', async () => {

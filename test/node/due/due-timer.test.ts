@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../../src/clock.ts';
-import { DueTimer } from '../../../src/node/due/due-index.ts';
+import { DueTimer } from '../../../src/node/due/due-timer.ts';
 
 /** A timer on a clock that the test moves. It reports when it notices that time was missed. */
 function timerAt() {

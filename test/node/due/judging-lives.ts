@@ -252,8 +252,8 @@ function* leftOver({ world }: Life) {
   const { leading } = world;
   if (leading === null) return;
   for (const { name, state, line } of leading.outages.away) yield `${name} is ${state} at the end, ${line.size} wait`;
-  if (leading.firing.parked > 0) yield `${leading.firing.parked} are parked at the end`;
-  if (leading.firing.claimsInHand > 0) yield `${leading.firing.claimsInHand} claims are open at the end`;
+  if (leading.scheduler.parked > 0) yield `${leading.scheduler.parked} are parked at the end`;
+  if (leading.scheduler.openClaims > 0) yield `${leading.scheduler.claimsInHand} claims are open at the end`;
 }
 
 const REFUSALS_MAX = 200;

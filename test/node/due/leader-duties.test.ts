@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../../src/clock.ts';
-import type { Firing } from '../../../src/node/due/firing.ts';
 import { LeaderDuties, type LeaderDutiesOptions } from '../../../src/node/due/leader-duties.ts';
+import type { Scheduler } from '../../../src/node/due/scheduler.ts';
 import type { ProposeOutcome } from '../../../src/node/log/proposal-queue.ts';
 import type { Replica } from '../../../src/node/log/replica.ts';
 import type { Pair } from '../../../src/tasks/entry.ts';
@@ -54,7 +54,7 @@ test('what a node that is gone holds is settled by plan B where it was refused a
         settle(isRefused ? { kind: 'refused', why: 'no_leader' } : { kind: 'applied', index: 1 });
       },
     } as unknown as Replica,
-    firing: {
+    scheduler: {
       count() {},
       begin() {},
       end() {},
@@ -63,7 +63,7 @@ test('what a node that is gone holds is settled by plan B where it was refused a
         return adopted.map((nodeId) => ({ nodeId, incarnation: 1, instance: 'i9' }));
       },
       senders: { isOver: () => true, isLost: () => true },
-    } as unknown as Firing,
+    } as unknown as Scheduler,
     begun: () => {
       isBegun = true;
     },
@@ -97,12 +97,12 @@ test('a leader whose beginning was refused, because leadership was to move and d
       core: { monotonicMs: 0, configuration: { members: [] } },
       propose: (_: unknown, settle: (outcome: ProposeOutcome) => void) => settle(outcomes.shift() as ProposeOutcome),
     } as unknown as Replica,
-    firing: {
+    scheduler: {
       count: () => began.push('count'),
       begin: () => began.push('firing'),
       end() {},
       holders: [],
-    } as unknown as Firing,
+    } as unknown as Scheduler,
     begun: () => began.push('node'),
   });
   duties.begin();

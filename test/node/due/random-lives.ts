@@ -89,6 +89,7 @@ export function live(seed: number): Life {
   const world: TargetWorld = new TargetWorld({
     seed,
     nodes: 3,
+    ...(seed % 2 === 0 ? { queueLimits: { pageSize: 1 + (seed % 5), queuesMax: 1 + (seed % 7) } } : {}),
     answer: (request) => {
       seenAs.set(keyOf(request), world.leading?.outages.of(called(request.url))?.state);
       return HOW[troubleOf(request)?.how ?? 'slow'](random);

@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
 import type { Clock } from '../../../src/clock.ts';
 import { createDecideEnd, createTaskIds, createWithNotices } from '../../../src/node/deciding-ends.ts';
-import { Firing } from '../../../src/node/due/firing.ts';
 import { Outages } from '../../../src/node/due/outages.ts';
 import { schedulePlanner } from '../../../src/node/due/schedule-planner.ts';
+import { Scheduler } from '../../../src/node/due/scheduler.ts';
 import type { Senders } from '../../../src/node/due/senders.ts';
+import type { QueueLimits } from '../../../src/node/limits.ts';
 import type { ProposeOutcome } from '../../../src/node/log/proposal-queue.ts';
 import type { Replica } from '../../../src/node/log/replica.ts';
 import { endsRequest } from '../../../src/node/sending/reporting.ts';
@@ -67,10 +68,13 @@ export interface TargetWorldOptions {
   readonly nodes?: number;
   readonly seed?: number;
   readonly featureLevel?: number;
+  /** How many requests may be in flight. */
+  readonly slots?: number;
+  readonly queueLimits?: QueueLimits;
 }
 
 interface WorldNode {
-  readonly firing: Firing;
+  readonly scheduler: Scheduler;
   readonly outages: Outages;
   readonly decideEnd: ReturnType<typeof createDecideEnd>;
 }
@@ -81,6 +85,7 @@ const READ_MS_MAX = 3;
 const TIMEOUT_MS = 30_000;
 const REPORT_AGAIN_MS = 100;
 const TURN_MS = 200;
+const UNBLOCKED_MS_MAX = 1_000;
 /** A pause can end so little later than now that rounding hides it. Without any time between turns, it would never end. */
 const WAKING_MS = 0.01;
 /** In a second. */
@@ -103,6 +108,7 @@ export class TargetWorld {
   readonly #atOnce = new Map<string, number>();
   readonly #taskIdAt = createTaskIds({ meta: () => this.state.meta(), group: 0 });
   #proposed: Proposed[] = [];
+  #unblockedSinceMs = new Map<string, number>();
   #leader = -1;
   #term = 0;
   #isTurnPlanned = false;
@@ -158,12 +164,14 @@ export class TargetWorld {
     const withNotices = createWithNotices(deciding, this.#taskIdAt);
     const decideEnd = createDecideEnd(deciding, withNotices);
     const self = { nodeId: `n${at}`, instance: 'i', incarnation: 1 };
-    const firing = new Firing({
+    const { slots = 512, queueLimits } = this.#options;
+    const scheduler = new Scheduler({
+      queueLimits,
       isAlone: () => this.nodes.length === 1,
       projection: {
         entities: this.state,
         missing: () => [],
-        dueAfter: (...question: Parameters<Projection['dueAfter']>) => this.#later(this.#reads.dueAfter(...question)),
+        scanDue: (...range: Parameters<Projection['scanDue']>) => this.#later(this.#reads.scanDue(...range)),
       } as unknown as Projection,
       replica: {
         core,
@@ -174,15 +182,15 @@ export class TargetWorld {
       clock,
       self,
       lookAheadMs: 0,
-      heldUp: () => {},
       outages,
       withNotices,
       decideEnd,
       askTarget: (url) => this.#ask(url, outages),
-      senders: () => ({ look() {}, next: () => self, steady: () => self, there: 1, count: 1 }) as unknown as Senders,
+      senders: () =>
+        ({ look() {}, next: () => self, steady: () => self, there: 1, count: 1, slots }) as unknown as Senders,
       failed: (error) => assert.fail(error),
     });
-    return { firing, outages, decideEnd };
+    return { scheduler, outages, decideEnd };
   }
 
   /** Like a promise, but it resolves in virtual time. */
@@ -199,7 +207,7 @@ export class TargetWorld {
 
   /** Another node leads from now on. Null if none does. */
   lead(at: number | null): void {
-    this.leading?.firing.end();
+    this.leading?.scheduler.end();
     this.#term += 1;
     const left = this.#proposed;
     this.#proposed = [];
@@ -207,14 +215,14 @@ export class TargetWorld {
     this.#leader = at ?? -1;
     const { leading } = this;
     if (leading === null) return;
-    const { firing } = leading;
-    firing.count();
+    const { scheduler } = leading;
+    scheduler.count();
     for (const execution of this.state.executions.values()) {
       const task = this.state.task(execution.taskId);
       if (task !== undefined && (hasOpenAttempt(execution) || execution.state === 'running'))
-        firing.adopt(task, execution);
+        scheduler.adopt(task, execution);
     }
-    firing.begin();
+    scheduler.begin();
   }
 
   /** Somebody sets the clocks of all nodes. */
@@ -278,7 +286,23 @@ export class TargetWorld {
     this.#queue.after(delayMs, run);
   }
 
+  /** Q4: a queue that nothing blocks is served, so its head does not stay the same for long. */
+  #checkWakeUps(): void {
+    const unblocked = new Map<string, number>();
+    for (const queue of this.leading?.scheduler.queueStats() ?? []) {
+      if (queue.blockedBy !== null) continue;
+      const id = JSON.stringify(queue);
+      const sinceMs = this.#unblockedSinceMs.get(id) ?? this.passedMs;
+      assert.ok(this.passedMs - sinceMs < UNBLOCKED_MS_MAX, `nothing wakes ${id} at ${this.passedMs}`);
+      unblocked.set(id, sinceMs);
+    }
+    this.#unblockedSinceMs = unblocked;
+  }
+
   #tick(): void {
+    // The statistics of a circuit breaker take time for each of its runs.
+    if ((this.leading?.scheduler.oldestQueuedAtMs ?? this.wallMs) < this.wallMs) this.#checkWakeUps();
+    else this.#unblockedSinceMs.clear();
     this.#planTurn();
     this.#queue.after(TURN_MS, () => this.#tick());
   }
@@ -292,7 +316,7 @@ export class TargetWorld {
       if (this.passedMs - this.#turns.sinceMs > 1_000) this.#turns = { count: 0, sinceMs: this.passedMs };
       this.#turns.count += 1;
       assert.ok(this.#turns.count < TURNS_MAX, `the node spins at ${this.passedMs}`);
-      this.leading?.firing.gather(this.wallMs);
+      this.leading?.scheduler.gather(this.wallMs);
     });
   }
 
@@ -317,7 +341,7 @@ export class TargetWorld {
     const decoded = decodeEntry(encodeEntry({ v: this.#level, atMs, pairs }));
     assert.ok(decoded.ok);
     const results = applyEntry(this.state, decoded.value);
-    for (const { firing } of this.nodes) firing.applied(decoded.value, results);
+    for (const { scheduler } of this.nodes) scheduler.applied(decoded.value, results);
     for (const [at, { events }] of decoded.value.pairs.entries()) {
       if (results[at]?.applied !== true) {
         this.refusals += 1;
@@ -354,7 +378,7 @@ export class TargetWorld {
       this.#atOnce.set(origin, (this.#atOnce.get(origin) ?? 1) - 1);
       // Its task was cancelled meanwhile.
       if (!hasOpenAttempt(this.state.execution(taskId, run)))
-        this.leading?.firing.ended(taskId, run, typeof answer !== 'string', nodeId);
+        this.leading?.scheduler.ended(taskId, run, typeof answer !== 'string', nodeId);
       Object.assign(sent, { answer, endedAtMs: this.passedMs });
       const outcome = outcomeOf(answer, wallMs, this.wallMs);
       const isAccepted = completion === 'report' && outcome.kind === 'response' && outcome.status < 300;
@@ -373,7 +397,7 @@ export class TargetWorld {
     if (task === undefined || execution?.attempts.at(-1)?.number !== attempt) return;
     if (!hasOpenAttempt(execution) && !(execution.state === 'running' && outcome.kind === 'job')) return;
     const { leading } = this;
-    if (endsRequest(outcome)) leading?.firing.ended(taskId, run, outcome.kind === 'response', nodeId);
+    if (endsRequest(outcome)) leading?.scheduler.ended(taskId, run, outcome.kind === 'response', nodeId);
     for (const pair of leading?.decideEnd(task, execution, outcome) ?? []) this.#propose(pair, () => {});
     this.#queue.after(REPORT_AGAIN_MS, () => this.#report(taskId, run, attempt, nodeId, outcome));
   }

@@ -30,6 +30,7 @@ type MemoryReads = {
     | 'listTasks'
     | 'listExecutions'
     | 'dueAfter'
+    | 'scanDue'
     | 'openClaims'
     | 'prunable'
     | 'newestDeadLetters'
@@ -87,6 +88,9 @@ export function createMemoryReads({ tasks, executions, keys }: MemoryState): Mem
         .filter((execution) => execution.taskId === taskId && (beforeRun === null || execution.run < beforeRun))
         .sort((a, b) => b.run - a.run)
         .slice(0, limit),
+    scanDue(...range) {
+      return this.dueAfter(...range).map((due) => ({ ...due, routing: tasks.get(due.taskId)?.definition ?? null }));
+    },
     dueAfter(after, untilMs, limit) {
       const due: DuePosition[] = dueTasks(untilMs).map(({ taskId, nextAtMs }) => ({
         dueAtMs: nextAtMs,

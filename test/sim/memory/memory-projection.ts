@@ -214,6 +214,7 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
     readKey: (key) => after(() => keys.all.get(key)),
     listTasks: (...question) => after(() => reads.listTasks(...question)),
     listExecutions: (...question) => after(() => reads.listExecutions(...question)),
+    scanDue: (...range) => after(() => reads.scanDue(...range)),
     dueAfter: (...question) =>
       after(() => {
         const due = reads.dueAfter(...question);

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { QUEUE_LIMITS } from '../../../src/node/limits.ts';
 import { whyNotServing } from './node-liveness.ts';
 import type { NodeHost } from './node-process.ts';
 
@@ -20,6 +21,8 @@ const shape = {
   compacts: false,
   lookAheadMs: 0,
   others: 'learner',
+  queueLimits: QUEUE_LIMITS,
+  maxInFlight: 512,
 } as const;
 
 test('a cluster is not well while one that led and was cut off has not heard of the next leader (seed 714343872)', () => {

@@ -2,6 +2,7 @@ import type { Clock } from '../../../src/clock.ts';
 import type { ProgramsHere } from '../../../src/dispatch/receivers.ts';
 import type { Sender } from '../../../src/dispatch/sender.ts';
 import { schedulePlanner } from '../../../src/node/due/schedule-planner.ts';
+import { BASE_IN_FLIGHT, QUEUE_LIMITS, type QueueLimits } from '../../../src/node/limits.ts';
 import { Node } from '../../../src/node/node.ts';
 import type { NodeEvents } from '../../../src/node/node-parts.ts';
 import { configurationsOf } from '../../../src/node/open-stores.ts';
@@ -38,6 +39,8 @@ export interface NodeSurroundings {
   /** What the node asks to become if no configuration names it. */
   readonly wants: 'learner' | 'worker';
   readonly lookAheadMs: number;
+  readonly queueLimits?: QueueLimits;
+  readonly maxInFlight?: number;
   readonly featureLevel: number;
   readonly send: Pick<Transport, 'send' | 'lookFor' | 'hail'>;
   readonly sender: Sender;
@@ -86,6 +89,8 @@ export class NodeProcess implements HostedProcess {
       configurations: configurationsOf(log),
       wants: world.wants,
       lookAheadMs: world.lookAheadMs,
+      queueLimits: world.queueLimits ?? QUEUE_LIMITS,
+      maxInFlight: world.maxInFlight ?? BASE_IN_FLIGHT,
       featureLevel: world.featureLevel,
       log,
       write: (write, durable, failed) => {

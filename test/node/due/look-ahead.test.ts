@@ -1,31 +1,31 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { Firing } from '../../src/node/due/firing.ts';
-import { schedulePlanner } from '../../src/node/due/schedule-planner.ts';
-import { Senders } from '../../src/node/due/senders.ts';
+import { schedulePlanner } from '../../../src/node/due/schedule-planner.ts';
+import { Scheduler } from '../../../src/node/due/scheduler.ts';
+import { Senders } from '../../../src/node/due/senders.ts';
 import {
   AHEAD_TOGETHER_MS,
+  BASE_IN_FLIGHT,
   CLAIM_BATCH,
-  CLAIMS_AHEAD_MAX,
   DUE_AHEAD_MS,
   LOOK_AHEAD_MAX_MS,
   SEND_LEASE_MS,
   TARGET_CLAIMS_MAX,
   TARGET_LINE_MAX,
   TARGET_LINE_SHORT,
-} from '../../src/node/limits.ts';
-import type { ProposeOutcome } from '../../src/node/log/proposal-queue.ts';
-import type { Replica } from '../../src/node/log/replica.ts';
-import type { RaftCore } from '../../src/raft/core.ts';
-import { memberId } from '../../src/raft/types.ts';
-import type { Projection } from '../../src/store/state/projection.ts';
-import type { TaskDraft } from '../../src/tasks/command.ts';
-import type { Pair } from '../../src/tasks/entry.ts';
-import { LOOK_AHEAD_LEVEL } from '../../src/tasks/entry-version.ts';
-import type { ExecutionClaimed, TaskEvent } from '../../src/tasks/event.ts';
-import { answered, Scenario, START_MS } from '../tasks/scenario.ts';
-import { noOutages } from './due/no-outages.ts';
-import { steppedClock } from './stepped-clock.ts';
+} from '../../../src/node/limits.ts';
+import type { ProposeOutcome } from '../../../src/node/log/proposal-queue.ts';
+import type { Replica } from '../../../src/node/log/replica.ts';
+import type { RaftCore } from '../../../src/raft/core.ts';
+import { memberId } from '../../../src/raft/types.ts';
+import type { Projection } from '../../../src/store/state/projection.ts';
+import type { TaskDraft } from '../../../src/tasks/command.ts';
+import type { Pair } from '../../../src/tasks/entry.ts';
+import { LOOK_AHEAD_LEVEL } from '../../../src/tasks/entry-version.ts';
+import type { ExecutionClaimed, TaskEvent } from '../../../src/tasks/event.ts';
+import { answered, Scenario, START_MS } from '../../tasks/scenario.ts';
+import { steppedClock } from '../stepped-clock.ts';
+import { noOutages } from './no-outages.ts';
 
 /** How long a claim ahead of its time waits for others. */
 const TOGETHER_MS = AHEAD_TOGETHER_MS;
@@ -33,7 +33,7 @@ const TOGETHER_MS = AHEAD_TOGETHER_MS;
 interface Leading {
   readonly scenario: Scenario;
   readonly clock: ReturnType<typeof steppedClock>;
-  readonly firing: Firing;
+  readonly scheduler: Scheduler;
   /** How often it has asked for a turn. */
   wakes(): number;
   create(changes: Partial<TaskDraft>): void;
@@ -65,12 +65,12 @@ function leading(t: TestContext, featureLevel = LOOK_AHEAD_LEVEL): Leading {
   } as unknown as RaftCore;
   let proposed: { readonly pair: Pair; readonly settle: (outcome: ProposeOutcome) => void }[] = [];
   let wakes = 0;
-  const firing = new Firing({
+  const scheduler = new Scheduler({
     projection: {
       entities: scenario.state,
       missing: () => [],
       load: async () => {},
-      dueAfter: async () => [],
+      scanDue: async () => [],
     } as unknown as Projection,
     replica: {
       core,
@@ -83,7 +83,6 @@ function leading(t: TestContext, featureLevel = LOOK_AHEAD_LEVEL): Leading {
     clock,
     self: { nodeId: 'n1', instance: 'i', incarnation: 1 },
     lookAheadMs: LOOK_AHEAD_MAX_MS,
-    heldUp: () => {},
     ...noOutages(),
     senders: (openOf) =>
       new Senders({
@@ -95,26 +94,26 @@ function leading(t: TestContext, featureLevel = LOOK_AHEAD_LEVEL): Leading {
       }),
     failed: (error) => assert.fail(error),
   });
-  t.after(() => firing.end());
-  firing.count();
-  firing.begin();
+  t.after(() => scheduler.end());
+  scheduler.count();
+  scheduler.begin();
   const tell = (pairs: readonly Pair[]) => {
     scenario.at(clock.nowMs());
     const results = scenario.apply(...pairs);
-    firing.applied(scenario.entries.at(-1) as never, results);
+    scheduler.applied(scenario.entries.at(-1) as never, results);
     return results;
   };
   return {
     scenario,
     clock,
-    firing,
+    scheduler,
     wakes: () => wakes,
     create(changes) {
       scenario.create(changes);
-      firing.applied(scenario.entries.at(-1) as never, [{ applied: true }]);
+      scheduler.applied(scenario.entries.at(-1) as never, [{ applied: true }]);
     },
     turn() {
-      firing.gather(clock.nowMs());
+      scheduler.gather(clock.nowMs());
       const taken = proposed;
       proposed = [];
       const results = tell(taken.map(({ pair }) => pair));
@@ -164,11 +163,11 @@ test('after clocks were set back, what log time has passed already is claimed wh
 });
 
 test('while tasks are corrected after clocks were set back, nothing is claimed ahead: they may be set back again', async (t) => {
-  const { scenario, firing, create, turn, clock } = leading(t);
+  const { scenario, scheduler, create, turn, clock } = leading(t);
   await new Promise(setImmediate);
   const tell = (event: TaskEvent): void => {
     const results = scenario.apply({ requires: [], events: [event], by: 'clock' });
-    firing.applied(scenario.entries.at(-1) as never, results);
+    scheduler.applied(scenario.entries.at(-1) as never, results);
   };
   tell({ type: 'ClockJumped', fromMs: START_MS + 3_600_000, toMs: START_MS });
   create({ schedule: '* * * * * *' });
@@ -197,17 +196,18 @@ test('what is due goes first: a turn that is full of it claims nothing ahead', a
   );
 });
 
-test('half of the hands are for what is due', async (t) => {
-  const { create, turn, clock, firing } = leading(t);
+test('look-ahead leaves half of the slots to runs that are due', async (t) => {
+  const { create, turn, clock, scheduler } = leading(t);
   await new Promise(setImmediate);
-  const tasks = 3 * CLAIMS_AHEAD_MAX + 100;
+  const half = (3 * BASE_IN_FLIGHT) / 2;
+  const tasks = half + 100;
   for (let count = 0; count < tasks; count += 1) {
     create({ schedule: once(START_MS + 1_000), callback: callbackAt(count) });
   }
   let ahead = 0;
   for (let claimed = turn(); claimed.length > 0; claimed = turn()) ahead += claimed.length;
-  assert.equal(ahead, 3 * CLAIMS_AHEAD_MAX);
-  assert.equal(firing.claimsInHand, ahead);
+  assert.equal(ahead, half);
+  assert.equal(scheduler.openClaims, ahead);
   clock.pass(1_000);
   let due = 0;
   for (let claimed = turn(); claimed.length > 0; claimed = turn()) due += claimed.length;
@@ -262,44 +262,42 @@ test('nodes take turns with tasks that are claimed ahead one at a time', async (
   assert.deepEqual(holders.sort(), ['n2', 'n2', 'n3', 'n3']);
 });
 
-test('a target that is full of fires of one instant gets those of the next as soon as it has room', async (t) => {
-  const { create, turn, clock, firing, scenario } = leading(t);
+test('claims ahead count against their target, which gets more as its requests end', async (t) => {
+  const { create, turn, clock, scheduler, scenario } = leading(t);
   await new Promise(setImmediate);
-  const full = TARGET_CLAIMS_MAX + TARGET_LINE_MAX;
-  for (let count = 0; count <= full; count += 1) create({ schedule: '* * * * * *' });
-  for (let claimed = turn(); claimed.length > 0; claimed = turn());
-  clock.pass(1_000 + TOGETHER_MS);
-  assert.deepEqual(turn(), [], 'more than it takes at once have fallen due');
-  const sent = [...scenario.state.executions.values()].filter(
-    ({ scheduledAtMs }) => scheduledAtMs === START_MS + 1_000,
-  );
-  for (const { taskId, run } of sent.slice(0, 3)) {
+  const full = 3 * Math.floor(TARGET_CLAIMS_MAX / 3) + TARGET_LINE_MAX;
+  for (let count = 0; count < full; count += 1) create({ schedule: once(START_MS + 1_000) });
+  for (let count = 0; count < 10; count += 1) create({ schedule: once(START_MS + 2_000) });
+  const first = [turn(), turn(), turn()].flat();
+  assert.equal(first.length, full);
+  clock.pass(1_000);
+  assert.deepEqual(turn(), []);
+  for (const { taskId, run } of first.slice(0, 3)) {
     scenario.taskId = taskId;
     const results = scenario.outcome(run, answered(200));
-    firing.applied(scenario.entries.at(-1) as never, results);
+    scheduler.applied(scenario.entries.at(-1) as never, results);
   }
-  const claims = [...turn(), ...turn(), ...turn()];
-  assert.equal(claims.length, full + 1);
-  assert.ok(claims.every(({ scheduledAtMs }) => scheduledAtMs === START_MS + 4_000));
+  assert.deepEqual(
+    turn().map(({ scheduledAtMs }) => scheduledAtMs - START_MS),
+    [2_000, 2_000, 2_000],
+  );
 });
 
 test('what a lost node held goes before what waits for the same target and was never claimed', async (t) => {
-  const { create, turn, clock, firing, scenario } = leading(t, LOOK_AHEAD_LEVEL - 1);
+  const { create, turn, clock, scheduler, scenario } = leading(t, LOOK_AHEAD_LEVEL - 1);
   await new Promise(setImmediate);
   const full = 3 * Math.floor(TARGET_CLAIMS_MAX / 3) + TARGET_LINE_MAX;
   for (let count = 0; count < full + 10; count += 1) create({ schedule: once(START_MS + 100) });
   clock.pass(100);
   assert.equal(turn().length + turn().length, full, 'a share for each node, and the line');
-  const [held, ...others] = [...scenario.state.executions.values()];
+  const [held] = [...scenario.state.executions.values()];
   const ends = (execution: typeof held, outcome: Parameters<Scenario['outcome']>[1]): void => {
     scenario.taskId = execution?.taskId ?? scenario.taskId;
     const results = scenario.outcome(execution?.run ?? 0, outcome);
-    firing.applied(scenario.entries.at(-1) as never, results);
+    scheduler.applied(scenario.entries.at(-1) as never, results);
   };
   const stateOfHeld = () => scenario.state.execution(held?.taskId as never, held?.run ?? 0)?.state;
   ends(held, { kind: 'lost' });
-  assert.equal(turn().length, 1, 'the place that is free goes to what was parked by then');
-  ends(others[0], answered(200));
   assert.deepEqual(turn(), []);
   assert.equal(stateOfHeld(), 'attempting');
 });
@@ -323,19 +321,20 @@ async function inBurst(t: TestContext) {
   return { ...node, last: node.scenario.taskId };
 }
 
-test('a task of another target does not wait for many turns behind a burst', async (t) => {
-  const { turn, last, firing } = await inBurst(t);
-  const claims = [turn(), turn(), turn()].flat();
-  assert.equal(claims.at(-1)?.taskId, last);
-  assert.equal(firing.parked, 1_001 - claims.length);
+test('a task of another target is claimed in the first turn of a burst', async (t) => {
+  const { turn, last, scheduler } = await inBurst(t);
+  const first = turn();
+  assert.ok(first.some(({ taskId }) => taskId === last));
+  const claims = [first, turn(), turn()].flat();
+  assert.equal(scheduler.parked, 1_001 - claims.length);
 });
 
 test('a line at the nodes gets a turn of its own only when it has become short', async (t) => {
-  const { turn, firing, wakes } = await inBurst(t);
-  const claims = [turn(), turn(), turn()].flat();
+  const { turn, scheduler, wakes, last } = await inBurst(t);
+  const claims = [turn(), turn(), turn()].flat().filter(({ taskId }) => taskId !== last);
   const before = wakes();
   const ended = claims.findIndex(({ taskId, run, nodeId }) => {
-    firing.ended(taskId, run, true, nodeId);
+    scheduler.ended(taskId, run, true, nodeId);
     return wakes() > before;
   });
   assert.equal(ended + 1, TARGET_LINE_MAX - TARGET_LINE_SHORT);

@@ -1,0 +1,70 @@
+import type { Clock } from '../../clock.ts';
+import type { QueueStats } from './queue-stats.ts';
+import type { Scheduler } from './scheduler.ts';
+
+/** A queue is behind once its oldest run is this much overdue. */
+export const BACKLOG_AGE_MS = 10_000;
+export const BACKLOG_WARNING_INTERVAL_MS = 60_000;
+export const BACKLOG_POLL_INTERVAL_MS = 1_000;
+/** The delay after a scan that found nothing to report. A scan visits every queue and can take 20 ms. */
+export const BACKLOG_SCAN_INTERVAL_MS = 10_000;
+
+interface BacklogMonitorOptions {
+  readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>;
+  readonly scheduler: Pick<Scheduler, 'oldestQueuedAtMs' | 'queueStats'>;
+  readonly onQueueBehind: (queue: QueueStats, ageMs: number) => void;
+}
+
+/** Reports a queue that is behind, at most once a minute. The leader's turns drive it, so it needs no timer. */
+export class BacklogMonitor {
+  readonly #options: BacklogMonitorOptions;
+  #isLeader = false;
+  /** By the monotonic clock. */
+  #nextPollAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: BacklogMonitorOptions) {
+    this.#options = options;
+  }
+
+  begin(): void {
+    this.#isLeader = true;
+    // After downtime, every missed run is overdue. A new leader gets time to send these runs before it warns.
+    this.#nextPollAtMs = Math.max(this.#nextPollAtMs, this.#options.clock.monotonicMs() + BACKLOG_AGE_MS);
+  }
+
+  end(): void {
+    this.#isLeader = false;
+  }
+
+  turned(): void {
+    if (!this.#isLeader) return;
+    const monotonicMs = this.#options.clock.monotonicMs();
+    if (monotonicMs >= this.#nextPollAtMs) this.#nextPollAtMs = monotonicMs + this.#poll();
+  }
+
+  /** Returns the delay until the next poll. */
+  #poll(): number {
+    const { clock, scheduler, onQueueBehind } = this.#options;
+    const nowMs = clock.nowMs();
+    const cutoffMs = nowMs - BACKLOG_AGE_MS;
+    const { oldestQueuedAtMs } = scheduler;
+    if (oldestQueuedAtMs === null || oldestQueuedAtMs > cutoffMs) return BACKLOG_POLL_INTERVAL_MS;
+    const behind = scheduler.queueStats().filter((queue) => queue.oldestDueAtMs <= cutoffMs && !hasOwnMessage(queue));
+    // A limit can hold a backlog for hours on purpose, and that must not hide a queue that is starved.
+    const queue = findOldest(behind.filter((one) => !isThrottled(one))) ?? findOldest(behind);
+    if (queue === undefined) return BACKLOG_SCAN_INTERVAL_MS;
+    onQueueBehind(queue, nowMs - queue.oldestDueAtMs);
+    return BACKLOG_WARNING_INTERVAL_MS;
+  }
+}
+
+const hasOwnMessage = ({ blockedBy }: QueueStats): boolean => blockedBy === 'target_down' || blockedBy === 'no_sender';
+
+const isThrottled = ({ blockedBy }: QueueStats): boolean =>
+  blockedBy === 'rate_limit' || blockedBy === 'limit_concurrency';
+
+function findOldest(queues: readonly QueueStats[]): QueueStats | undefined {
+  let oldest: QueueStats | undefined;
+  for (const queue of queues) if (oldest === undefined || queue.oldestDueAtMs < oldest.oldestDueAtMs) oldest = queue;
+  return oldest;
+}

@@ -1,0 +1,473 @@
+import { type PathSpeeds, SLOW_REQUEST_MS } from '../../dispatch/target-places.ts';
+import type { DuePosition, Projection } from '../../store/state/projection.ts';
+import { mayBeClaimedAhead } from '../../tasks/ahead.ts';
+import {
+  type ClaimContext,
+  decideAttempt,
+  decideClaim,
+  decideLeavingOut,
+  decidePassingOver,
+  keptUntilMs,
+  type PassingContext,
+  putOff,
+} from '../../tasks/claim.ts';
+import { lookAtMs, sinceChanged } from '../../tasks/due-times.ts';
+import type { StateMeta } from '../../tasks/entities.ts';
+import type { EntryContent, Pair, PairResult } from '../../tasks/entry.ts';
+import { DAYS_OFF_LEVEL } from '../../tasks/entry-version.ts';
+import type { TaskEvent } from '../../tasks/event.ts';
+import { openRun } from '../../tasks/evolve.ts';
+import type { Execution } from '../../tasks/execution.ts';
+import { decideGivingUp } from '../../tasks/giving-up.ts';
+import { decideMoreTime } from '../../tasks/job.ts';
+import { DEFAULT_TIMEOUT_MS } from '../../tasks/limits.ts';
+import { alarmOfWaiting } from '../../tasks/notice.ts';
+import { targetsIn } from '../../tasks/outage.ts';
+import { calledUrl, isReceiver, NOT_CONNECTED, receiverOf } from '../../tasks/receiver.ts';
+import { replanFromBehind } from '../../tasks/replan.ts';
+import type { Task, TaskDefinition, TaskId } from '../../tasks/task.ts';
+import { judgeWaiting } from '../../tasks/waiting-for-target.ts';
+import type { DecideEnd, WithNotices } from '../deciding-ends.ts';
+import { randomKey } from '../job-tokens.ts';
+import { CATCH_UP_MAX, ENDING_SLOW_MS, WAITING_LOOK_MS } from '../limits.ts';
+import type { Replica } from '../log/replica.ts';
+import type { DueScanner } from './due-scanner.ts';
+import { followTarget } from './following-targets.ts';
+import { RateHolders, type RateHoldersOptions } from './limit-rates.ts';
+import type { Limiter, WorkerSlots } from './limiter.ts';
+import type { OutageLine, WaitingRun } from './outage-line.ts';
+import type { AwayTarget, Outages } from './outages.ts';
+import {
+  breakerKey,
+  keyOfPosition,
+  type QueueKey,
+  type QueueRouter,
+  type SlotKey,
+  targetOf,
+  uncheckedKey,
+} from './queue-key.ts';
+import type { QueuedRun, QueueGates, RunQueues } from './run-queues.ts';
+import type { Senders } from './senders.ts';
+
+/**
+ * Evaluates the run at the head of a queue with the pure functions of `src/tasks`. It proposes a claim or another
+ * decision, or moves the run to the queue in which it has to wait.
+ */
+export interface ClaimerOptions
+  extends DecidingJobs,
+    Omit<RateHoldersOptions, 'projection'>,
+    Pick<QueueGates, 'blockerOf'> {
+  readonly projection: Projection;
+  readonly replica: Replica;
+  readonly senders: Senders;
+  readonly limiter: Limiter;
+  readonly outages: Outages;
+  readonly queues: RunQueues;
+  readonly scanner: DueScanner;
+  readonly router: QueueRouter;
+  readonly speeds: PathSpeeds;
+  readonly workers: WorkerSlots;
+}
+
+type Context = ClaimContext & PassingContext;
+
+interface DueRun extends QueuedRun {
+  readonly task: Task;
+  /** Undefined for the next due time of the task. */
+  readonly execution: Execution | undefined;
+}
+
+/** From the lane that may use all slots of a target to the slowest one. */
+const LANES: readonly QueueKey['lane'][] = [null, 'other paths', 'slow paths'];
+
+export class Claimer {
+  readonly #options: ClaimerOptions;
+  /** Runs with a decision that is not applied yet. A run has at most one. */
+  readonly #deciding = new Set<string>();
+  readonly rateHolders: RateHolders;
+  /** Tasks that get no more claims during a graceful shutdown. Null before that. */
+  #excluded: Set<TaskId> | null = null;
+
+  constructor(options: ClaimerOptions) {
+    this.#options = options;
+    this.rateHolders = new RateHolders(options);
+  }
+
+  /** The number of runs with a decision in flight. */
+  get deciding(): number {
+    return this.#deciding.size;
+  }
+
+  isDeciding(position: DuePosition): boolean {
+    return this.#deciding.has(keyOfPosition(position));
+  }
+
+  clear(): void {
+    this.#deciding.clear();
+  }
+
+  /**
+   * This node is shutting down, and no other can send. From now on, tasks with slow requests get no more claims, and
+   * neither do `at_most_once` tasks. Returns whether a request that was in flight at `sinceMs` still is.
+   */
+  drainSlowRequests(sinceMs: number, monotonicMs: number): boolean {
+    const { limiter } = this.#options;
+    this.#excluded ??= new Set();
+    for (const taskId of limiter.inFlightSince(monotonicMs - ENDING_SLOW_MS)) this.#excluded.add(taskId);
+    return limiter.inFlightSince(sinceMs).length > 0;
+  }
+
+  /** Every node calls this for each entry, so that a new leader knows the state of the targets. */
+  applied(content: EntryContent, results: readonly PairResult[]): void {
+    this.rateHolders.applied(content, results);
+    for (const [at, { events }] of content.pairs.entries())
+      if (results[at]?.applied === true) for (const event of events) this.#follow(event, content.atMs);
+  }
+
+  #follow(event: TaskEvent, atMs: number): void {
+    this.#recordDuration(event, atMs);
+    const { outages, projection } = this.#options;
+    // A command may have changed nothing. Then its task need not be in memory.
+    if (!('taskId' in event) || event.type === 'CommandDone' || (outages.isQuiet && !('isAway' in event))) return;
+    const task = projection.entities.task(event.taskId);
+    if (task === undefined) return;
+    const attempt = 'attempt' in event ? projection.entities.execution(event.taskId, event.run)?.attempts.at(-1) : null;
+    followTarget(event, task, { atMs, claimedAtMs: attempt?.claimedAtMs ?? atMs }, outages);
+  }
+
+  #recordDuration(event: TaskEvent, atMs: number): void {
+    if (!('endedAtMs' in event) && event.type !== 'JobAwaited' && event.type !== 'ExecutionDoubted') return;
+    const { projection, clock, speeds, limiter, router, scanner } = this.#options;
+    const task = projection.entities.task(event.taskId);
+    const tookMs = task === undefined ? null : tookMsOf(event, task.definition, atMs);
+    if (task === undefined || tookMs === null) return;
+    const { callback } = task.definition;
+    const target = targetOf({ callback });
+    speeds.note(target, callback.url, tookMs, clock.monotonicMs());
+    if (tookMs < SLOW_REQUEST_MS || isReceiver(target)) return;
+    limiter.moveToSlowLane(target, (taskId) => {
+      const other = scanner.isLoaded({ dueAtMs: 0, taskId, run: 0 }) ? projection.entities.task(taskId) : undefined;
+      return other !== undefined && router.slotKey(other.definition, 'first_attempt').lane === 'slow paths';
+    });
+  }
+
+  /** The rows of the run must be in memory. */
+  decide({ position, key }: QueuedRun, context: Context): void {
+    const { projection, outages, workers } = this.#options;
+    const { taskId, run } = position;
+    const stored = projection.entities.task(taskId);
+    // Resuming a paused task queues its runs again.
+    if (stored?.state !== 'scheduled' || this.isDeciding(position)) return;
+    if (this.#excluded !== null && (this.#excluded.has(taskId) || stored.definition.delivery === 'at_most_once'))
+      return;
+    const execution = run === 0 ? undefined : projection.entities.execution(taskId, run);
+    if (run !== 0 && execution === undefined) return;
+    const replanned = run === 0 ? replanFromBehind(stored, projection.entities.meta(), context.planner) : null;
+    if (replanned !== null) {
+      this.#propose(position, replanned);
+      return;
+    }
+    const due: DueRun = { position, key, task: sinceChanged(stored), execution };
+    if (this.#yieldsToEarlierRun(due)) return;
+    const url = calledUrl(stored.definition);
+    const worker = receiverOf(url);
+    if (worker !== null && workers.of(worker) === 0) outages.deserted(url, context.nowMs);
+    const breaker = outages.of(stored.definition);
+    if (breaker === null) this.#applyPolicies(due, context);
+    else this.#applyBreaker(due, context, breaker);
+  }
+
+  /** After a failover, a run that a lost node held goes out before the later due times of its task. */
+  #yieldsToEarlierRun({ position, key, task }: DueRun): boolean {
+    const { queues } = this.#options;
+    if (position.run !== 0 || key.kind === 'unchecked') return false;
+    for (const run of task.openRuns) {
+      const earlier = queues.find(task.taskId, run);
+      if (earlier?.key.kind !== 'unchecked' || earlier.position.dueAtMs >= position.dueAtMs) continue;
+      queues.put(earlier.key, position);
+      return true;
+    }
+    return false;
+  }
+
+  /** The circuit breaker of the target is open or half-open. */
+  #applyBreaker(due: DueRun, { waitedSinceMs: _, ...context }: Context, breaker: AwayTarget): void {
+    const { withNotices, queues } = this.#options;
+    const { position, task, execution } = due;
+    const { name, line, sinceMs, reason } = breaker;
+    const awaiting = line.awaiting(task.taskId, task.openRuns);
+    const then = { ...context, awaySinceMs: sinceMs, awaiting, isDeserted: reason === NOT_CONNECTED };
+    const judged = judgeWaiting(task, execution, then);
+    if (judged.kind === 'ends') this.#propose(position, withNotices(judged.pair, task, judged.run));
+    else if (judged.kind === 'goes-on') this.#applyPolicies(due, then);
+    else if (line.isLetGo(keyOfPosition(position))) this.#applyPolicies(due, { ...then, isAwaited: true }, line);
+    else {
+      // An earlier run of the task may keep it from ending.
+      const untilMs = Math.max(judged.untilMs, context.nowMs + WAITING_LOOK_MS);
+      if (line.add(waitingRun(position, task, execution, untilMs))) return;
+      const key = breakerKey(name);
+      line.overflow = () => queues.sizeOf(key);
+      this.#block(due, key, context.nowMs);
+    }
+  }
+
+  /** Proposes what the task's policies require instead of a request, if anything. */
+  #applyPolicies(due: DueRun, context: Context, line: OutageLine | null = null): void {
+    const { projection, withNotices } = this.#options;
+    const { position, task, execution } = due;
+    const skipped =
+      execution === undefined
+        ? decidePassingOver(task, context)
+        : (decideWithoutReport(task, execution, context, this.#options) ?? decideLeavingOut(task, execution, context));
+    // Older members cannot postpone a run to the end of days off.
+    const untilMs = (context.level ?? 0) < DAYS_OFF_LEVEL ? null : keptUntilMs(task, execution, context);
+    const expired = skipped === null ? decideGivingUp(task, execution, context, untilMs) : null;
+    const decision =
+      (expired && withNotices(expired.pair, task, expired.run)) ??
+      skipped ??
+      (untilMs === null ? null : putOff(task, execution, untilMs)) ??
+      keyForReports(task, projection.entities.meta(), this.#options);
+    if (decision === null) this.#startOrEnqueue(due, context, line);
+    else this.#propose(position, decision);
+  }
+
+  #startOrEnqueue(due: DueRun, context: Context, line: OutageLine | null): void {
+    const { limiter, queues } = this.#options;
+    const { position, task, execution } = due;
+    const { taskId, definition } = task;
+    const key = this.#slotKeyOf(due);
+    // With another `overlap`, the policy decides about a run while an earlier one is in flight.
+    const ofTask = definition.overlap === 'allow' ? limiter.freeForTask(key, taskId) : Number.POSITIVE_INFINITY;
+    const isReplacing = definition.overlap === 'replace' && execution === undefined && limiter.hasClaims(taskId);
+    const free = limiter.free(key, isReplacing ? taskId : null);
+    const hasTurn = due.key.kind === 'first_attempt' || due.key.kind === 'retry' || isReplacing;
+    if (ofTask <= 0) this.#block(due, { ...key, taskId }, context.nowMs);
+    // Q5: the queue of a replacing run would wait for the slot that this run frees.
+    else if (free <= 0) this.#block(due, isReplacing ? uncheckedKey(key) : key, context.nowMs);
+    else if (!hasTurn && (queues.hasDue(key) || !limiter.admits(key.namespace, 'backlog'))) {
+      const to = queues.put(key, queuedPosition(due));
+      if (to.kind === 'unchecked') this.#postpone(due, to, context.nowMs);
+    } else {
+      const assigned = this.#assignSender(key, context);
+      // A half-open breaker admits one request for each run that it has released.
+      const claimsMax = key.needsFreeSlot || line !== null ? 1 : Math.min(free, ofTask, CATCH_UP_MAX);
+      const claims =
+        execution === undefined
+          ? this.#decideDueTimes(task, claimsMax, assigned)
+          : this.#decideAttempt(task, execution, assigned);
+      for (const { run } of claims) line?.began(keyOfPosition(position), keyOfPosition({ ...position, run }));
+      this.#proposeClaims(position, key, claims, assigned);
+    }
+  }
+
+  /** A queued run only moves to a slower lane. Otherwise a backlog would move each time that its path changes speed. */
+  #slotKeyOf({ key: from, task, execution }: DueRun): SlotKey {
+    const { router, limiter } = this.#options;
+    const key = router.slotKey(
+      task.definition,
+      execution?.attempts.at(-1)?.result === 'failed' ? 'retry' : 'first_attempt',
+    );
+    const isFaster = from.target === key.target && LANES.indexOf(key.lane) < LANES.indexOf(from.lane);
+    return isFaster && limiter.free(key) <= 0 ? { ...key, lane: from.lane } : key;
+  }
+
+  /** Queues a run that cannot start. An overflow queue can wait for a named limit, but not for one target. */
+  #block(due: DueRun, key: QueueKey, nowMs: number): void {
+    const { queues, limiter, blockerOf } = this.#options;
+    const to = queues.put(key, queuedPosition(due), limiter.limitBlocker(key.limit) === null ? 'blocked' : 'normal');
+    if (blockerOf(to) === null) this.#postpone(due, to, nowMs);
+  }
+
+  /** Q6: the queue would offer the run again at once. */
+  #postpone({ position }: DueRun, key: QueueKey, nowMs: number): void {
+    this.#options.queues.put(key, { ...position, dueAtMs: nowMs + WAITING_LOOK_MS }, 'blocked');
+  }
+
+  #propose(position: DuePosition, pair: Pair): void {
+    this.#deciding.add(keyOfPosition(position));
+    this.#options.replica.propose(pair, ({ kind }) => {
+      this.#deciding.delete(keyOfPosition(position));
+      if (kind !== 'unknown') this.#options.scanner.refresh(position.taskId, position.run);
+    });
+  }
+
+  /**
+   * Claims a run before it is due, and returns whether it did. Otherwise the run waits for its time in an unchecked
+   * queue, so that it does not keep the runs behind it from being claimed ahead.
+   */
+  decideAhead({ position, key: from }: QueuedRun, context: ClaimContext): boolean {
+    const { projection, limiter, outages, queues } = this.#options;
+    const task = projection.entities.task(position.taskId);
+    if (task?.state !== 'scheduled' || this.isDeciding(position)) return false;
+    const key = this.#slotKeyOf({ position, key: from, task, execution: undefined });
+    const mayClaim =
+      position.run === 0 &&
+      lookAtMs(task) === position.dueAtMs &&
+      mayBeClaimedAhead(task.definition) &&
+      // After the clock was set back, log time may be past this due time. The claim would then be sent at once.
+      projection.entities.meta().logTimeMs < position.dueAtMs &&
+      // The leader cannot know which workers will be free by then.
+      !isReceiver(key.target) &&
+      outages.of(task.definition) === null &&
+      limiter.freeForTask(key, task.taskId) > 0;
+    const free = mayClaim ? limiter.freeAhead(key) : 0;
+    const assigned = this.#assignSender(key, context);
+    const claims = decideDueTimes(task, Math.min(free, CATCH_UP_MAX), assigned);
+    if (claims === 'not-due' || claims.length === 0) {
+      const hasOwnLane = mayClaim && key.lane !== from.lane && from.target !== null;
+      queues.put(hasOwnLane ? key : uncheckedKey(key), position);
+      return false;
+    }
+    this.#proposeClaims(position, key, claims, assigned);
+    return true;
+  }
+
+  /**
+   * Keeps the node whose turn it is, unless it has its part of this target already. Otherwise a node that cannot reach
+   * the target would collect all of its claims.
+   */
+  #assignSender<Assigned extends ClaimContext>(key: SlotKey, context: Assigned): Assigned {
+    const { senders, limiter, workers } = this.#options;
+    const { limit } = key;
+    if (limit !== null && limiter.hasRate(limit)) {
+      const worker = receiverOf(key.target);
+      const reaches = (nodeId: string): boolean => worker === null || workers.at(nodeId, worker) > 0;
+      const before = this.rateHolders.of(limit);
+      return {
+        ...context,
+        sender: senders.steady(limit, before, limiter.isFailing(limit, before), reaches) ?? context.sender,
+      };
+    }
+    const mayAssign = (nodeId: string): boolean => limiter.mayAssign(key, nodeId);
+    const sender = mayAssign(context.sender.nodeId) ? null : senders.next(mayAssign);
+    return sender === null ? context : { ...context, sender };
+  }
+
+  #decideDueTimes(task: Task, claimsMax: number, context: ClaimContext): readonly Claim[] {
+    const claims = decideDueTimes(task, claimsMax, context);
+    if (claims === 'not-due') this.#options.scanner.refresh(task.taskId, 0);
+    return claims === 'not-due' ? [] : claims;
+  }
+
+  #decideAttempt(task: Task, execution: Execution, context: ClaimContext): readonly Claim[] {
+    const { run, nextAttemptAtMs } = execution;
+    const decided = decideAttempt(task, execution, context);
+    if (decided.ok) return [{ pair: decided.value, run, dueAtMs: nextAttemptAtMs ?? 0 }];
+    // The queue had a stale time.
+    if (nextAttemptAtMs !== null && nextAttemptAtMs > context.nowMs) this.#options.scanner.refresh(task.taskId, run);
+    return [];
+  }
+
+  #proposeClaims(position: DuePosition, key: SlotKey, claims: readonly Claim[], context: ClaimContext): void {
+    const { replica, limiter, scanner } = this.#options;
+    const { taskId, run } = position;
+    if (claims.length === 0) return;
+    this.#deciding.add(keyOfPosition(position));
+    for (const [at, { pair, run: claimedRun, dueAtMs }] of claims.entries()) {
+      if (key.limit !== null) limiter.takeToken(key.limit);
+      // The number of a new run is provisional: another claim may still get it.
+      const number = run === 0 ? -claimedRun : claimedRun;
+      limiter.acquire(key, context.sender, taskId, number, run === 0 && dueAtMs > context.nowMs ? dueAtMs : null);
+      replica.propose(pair, (outcome) => {
+        if (at === claims.length - 1) this.#deciding.delete(keyOfPosition(position));
+        if (outcome.kind === 'applied') return;
+        // The state has changed since the decision, or the log did not accept it.
+        limiter.release(taskId, number);
+        const isOpen = outcome.kind === 'not-applied' || (outcome.kind === 'refused' && outcome.why === 'no_leader');
+        if (isOpen) scanner.refresh(taskId, run);
+      });
+    }
+  }
+}
+
+/** A claim that can be proposed. */
+interface Claim {
+  readonly pair: Pair;
+  readonly run: number;
+  readonly dueAtMs: number;
+}
+
+/**
+ * Claims several due times at once, if the task is behind or is claimed ahead. Each claim is decided on the state that
+ * the one before it leaves. Returns `not-due` if the due time that was known is out of date.
+ */
+function decideDueTimes(task: Task, claimsMax: number, context: ClaimContext): readonly Claim[] | 'not-due' {
+  const claims: Claim[] = [];
+  let after = task;
+  while (claims.length < claimsMax) {
+    const decided = decideClaim(after, claims.length === 0 ? context : { ...context, goesOn: true });
+    if (!decided.ok) return claims.length === 0 && decided.error === 'not-due' ? 'not-due' : claims;
+    const { pair, claimed } = decided.value;
+    claims.push({ pair, run: claimed.run, dueAtMs: claimed.scheduledAtMs });
+    if (claimed.nextAtMs === null || claimed.nextAtMs > context.nowMs + context.aheadMs) return claims;
+    // The next runs depend on how this one is decided.
+    if (task.definition.overlap !== 'allow') return claims;
+    after = openRun(after, claimed.run, claimed);
+  }
+  return claims;
+}
+
+/** How long the request took that has ended with this event. Null if none has. */
+function tookMsOf(event: TaskEvent, definition: TaskDefinition, atMs: number): number | null {
+  const { completion, timeoutMs = DEFAULT_TIMEOUT_MS } = definition;
+  if (event.type === 'JobAwaited') return event.accepted === undefined ? null : atMs - event.accepted.startedAtMs;
+  if (event.type === 'ExecutionDoubted') return event.error.endsWith('_timeout') ? timeoutMs : null;
+  const { startedAtMs = null } = 'startedAtMs' in event ? event : {};
+  return 'endedAtMs' in event && completion === undefined && startedAtMs !== null
+    ? event.endedAtMs - startedAtMs
+    : null;
+}
+
+/** An attempt that was withheld, or lost with its node, has had its turn. It queues before runs that are due since. */
+function queuedPosition({ position, execution }: DueRun): DuePosition {
+  const last = execution?.attempts.at(-1);
+  if (execution === undefined || (last?.result !== 'lost' && last?.result !== 'withheld')) return position;
+  const isFirst = execution.trigger === 'schedule' && execution.failures === 0;
+  return { ...position, dueAtMs: Math.min(position.dueAtMs, isFirst ? execution.scheduledAtMs : last.claimedAtMs) };
+}
+
+function waitingRun(position: DuePosition, task: Task, execution: Execution | undefined, untilMs: number): WaitingRun {
+  const { delivery } = task.definition;
+  const url = calledUrl(task.definition);
+  return {
+    position,
+    scheduledAtMs: execution?.scheduledAtMs ?? lookAtMs(task) ?? position.dueAtMs,
+    triedAtMs: execution?.attempts.at(-1)?.endedAtMs ?? 0,
+    url,
+    path: targetsIn(url).path,
+    isOnce: delivery === 'at_most_once',
+    alarm: alarmOfWaiting(task.definition),
+    untilMs,
+  };
+}
+
+/** The decisions of the leader about runs that end without an answer. */
+export interface DecidingJobs {
+  readonly decideEnd: DecideEnd;
+  readonly withNotices: WithNotices;
+  /** Makes a secret. If it is left out, that is a random one. */
+  readonly newKey?: () => string;
+}
+
+/** The deadline has passed without a report. Null if there is nothing to decide. */
+function decideWithoutReport(
+  task: Task,
+  execution: Execution | undefined,
+  { nowMs, presentSinceMs }: { readonly nowMs: number; readonly presentSinceMs: number },
+  { decideEnd }: DecidingJobs,
+): Pair | null {
+  if (execution?.state !== 'running' || task.state !== 'scheduled') return null;
+  if (execution.nextAttemptAtMs === null || execution.nextAttemptAtMs > nowMs) return null;
+  const moreTime = decideMoreTime(task, execution, presentSinceMs, nowMs);
+  return moreTime ?? decideEnd(task, execution, { kind: 'silent' })[0] ?? null;
+}
+
+/** The key is chosen before the first claim of a task whose target reports. Null if that is not necessary. */
+function keyForReports(
+  { definition }: Task,
+  { reportKey }: StateMeta,
+  { newKey = randomKey }: DecidingJobs,
+): Pair | null {
+  if (definition.completion === undefined || reportKey !== undefined) return null;
+  return { requires: [], events: [{ type: 'ReportKeyChosen', reportKey: newKey() }], by: 'schedule' };
+}

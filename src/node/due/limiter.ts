@@ -1,0 +1,467 @@
+import { placesOfEach, roomAtTarget } from '../../dispatch/target-places.ts';
+import type { RunRef } from '../../store/state/projection.ts';
+import type { StateMeta } from '../../tasks/entities.ts';
+import type { ClaimHolder } from '../../tasks/event.ts';
+import { isReceiver, receiverOf } from '../../tasks/receiver.ts';
+import type { TaskId } from '../../tasks/task.ts';
+import { YoungMap } from '../../young-map.ts';
+import {
+  AHEAD_BONUS_MAX,
+  FAILED_LATELY_MS,
+  LANE_REVIEW_INTERVAL_MS,
+  LOOK_AHEAD_MS,
+  RESERVED_SLOTS_PER_TARGET,
+  TARGET_CLAIMS_MAX,
+  TARGET_LINE_MAX,
+  TARGET_LINE_SHORT,
+  TASK_PLACES_MIN,
+} from '../limits.ts';
+import { Heap } from '../queues.ts';
+import { ClaimHolders, type Holder } from './claim-holders.ts';
+import { LimitGates } from './limit-rates.ts';
+import { type PoolKey, poolOf, type SlotKey } from './queue-key.ts';
+import type { WaitReason } from './queue-stats.ts';
+import type { Priority } from './run-queues.ts';
+
+/**
+ * Counts open claims, and decides whether another run may start. Four things limit that:
+ *
+ * - the concurrency of the target's pool, plus a short local queue at the senders (decision 0023);
+ * - the task's share of that pool;
+ * - the task's named limit: a concurrency and a rate;
+ * - the namespace's share of the slots of all nodes.
+ *
+ * A claim is not a slot: claims beyond a pool's concurrency wait at a sender and hold none.
+ */
+
+/**
+ * Dynamic thresholds, as switches use them for shared buffers: a namespace may hold this many times the slots that are
+ * still free. Alone, it gets 3/4 of all slots for a backlog, and 7/8 or 15/16 for targets that hold few.
+ */
+const TIMES_FREE: Readonly<Record<Priority, number>> = { responsive: 15, on_time: 7, below_share: 3, backlog: 3 };
+const BACKLOG_SHARE = TIMES_FREE.backlog / (TIMES_FREE.backlog + 1);
+
+/** How many requests the connected workers of a name take at a time: in total, and at one node. */
+export interface WorkerSlots {
+  of(worker: string): number;
+  at(nodeId: string, worker: string): number;
+}
+
+export interface Capacity {
+  /** The nodes that get claims now. */
+  readonly nodes: number;
+  /** The nodes that share the concurrency of a target, including unreachable ones. */
+  readonly members: number;
+  /** The requests that `nodes` may have in flight together. */
+  readonly slots: number;
+  readonly targets: StateMeta['targets'];
+}
+
+interface LimiterOptions {
+  readonly limits: () => StateMeta['limits'];
+  readonly workers: WorkerSlots;
+  /** Whether queued runs need a free slot of this pool. Until they have one, the local queues are not refilled. */
+  readonly needsFreeSlot: (pool: string) => boolean;
+  readonly onSlotFreed: (pool: string) => void;
+}
+
+interface Usage {
+  claims: number;
+  slots: number;
+}
+
+interface Pool extends Usage {
+  readonly id: string;
+  /** How many of `claims` are not due yet. */
+  ahead: number;
+  readonly byNamespace: Map<string | null, Usage>;
+  readonly dueByNode: Map<string, number>;
+  /** When the last request of a node got no response. */
+  readonly failedAtMs: Map<string, number>;
+  /** How many requests got a response in the window that began at `windowAtMs`, and in the one before. */
+  completed: number;
+  completedBefore: number;
+  windowAtMs: number;
+  /** When its claims were last checked for slow paths. */
+  reviewedAtMs: number;
+}
+
+/** `job`: the target has accepted the run and works on it. The run holds no slot, but counts for its named limit. */
+type Claim = { readonly limit: string | null; readonly sinceMs: number } & (
+  | { state: 'ahead' | 'due' | 'released'; key: SlotKey; pool: Pool; readonly holder: Holder }
+  | { readonly state: 'job' }
+);
+type NodeClaim = Exclude<Claim, { state: 'job' }>;
+
+const NO_CLAIMS: readonly Claim[] = [];
+
+export class Limiter {
+  readonly #options: LimiterOptions;
+  readonly #pools = new Map<string, Pool>();
+  readonly #claims = new YoungMap<TaskId, Map<number, Claim>>();
+  readonly #holders = new ClaimHolders();
+  readonly #ahead = new Heap<{ readonly dueAtMs: number; readonly claim: NodeClaim }>((a, b) => a.dueAtMs - b.dueAtMs);
+  readonly #limits: LimitGates;
+  readonly #openByLimit = new Map<string, number>();
+  readonly #slotsByNamespace = new Map<string | null, number>();
+  #slotsHeld = 0;
+  #capacity: Capacity = { nodes: 1, members: 1, slots: Number.POSITIVE_INFINITY, targets: undefined };
+  #nowMs = 0;
+  #monotonicMs = 0;
+
+  constructor(options: LimiterOptions) {
+    this.#options = options;
+    this.#limits = new LimitGates(options.limits);
+  }
+
+  /** Sets the time. Claims that were made ahead and are due now take their slots, even if that overfills a pool. */
+  advance(nowMs: number, monotonicMs: number): void {
+    this.#nowMs = nowMs;
+    this.#monotonicMs = monotonicMs;
+    for (let next = this.#ahead.first; next !== undefined && next.dueAtMs <= nowMs; next = this.#ahead.first) {
+      this.#ahead.pop();
+      const { claim } = next;
+      if (claim.state !== 'ahead') continue;
+      claim.state = 'due';
+      claim.pool.ahead -= 1;
+      add(claim.pool.dueByNode, claim.holder.nodeId, 1);
+    }
+  }
+
+  /** Returns whether the capacity has changed. */
+  setCapacity(capacity: Capacity): boolean {
+    const { nodes, members, slots, targets } = this.#capacity;
+    this.#capacity = capacity;
+    return (
+      nodes !== capacity.nodes ||
+      members !== capacity.members ||
+      slots !== capacity.slots ||
+      targets !== capacity.targets
+    );
+  }
+
+  /** Why a run of this queue cannot start, or null. The share of its namespace is checked by `admits`. */
+  blockerOf(key: SlotKey): WaitReason | null {
+    if (key.taskId !== null && this.freeForTask(key, key.taskId) <= 0) return 'task_concurrency';
+    return this.#freeInPool(key, null) <= 0 ? 'target_concurrency' : this.limitBlocker(key.limit);
+  }
+
+  limitBlocker(limit: string | null): WaitReason | null {
+    if (limit === null || this.#freeInLimit(limit, null) > 0) return null;
+    return this.nextTokenAtMs(limit) === null ? 'limit_concurrency' : 'rate_limit';
+  }
+
+  /** How many more claims this key may get. The claims of `replacing` end with the new one, so they do not count. */
+  free(key: SlotKey, replacing: TaskId | null = null): number {
+    const inPool = this.#freeInPool(key, replacing);
+    return key.limit === null ? inPool : Math.min(inPool, this.#freeInLimit(key.limit, replacing));
+  }
+
+  /**
+   * The same before the due time, when the other claims that were made ahead count as well. A busy target gets as many
+   * more as it has recently completed within the look-ahead, so a slow one never collects them.
+   */
+  freeAhead(key: SlotKey): number {
+    const pool = this.#pools.get(poolOf(key));
+    if (pool === undefined) return this.#freeInPool(key, null);
+    this.#rollWindow(pool);
+    return this.#freeInPool(key, null) - pool.ahead + Math.min(AHEAD_BONUS_MAX, pool.completedBefore);
+  }
+
+  #rollWindow(pool: Pool): void {
+    const ageMs = this.#monotonicMs - pool.windowAtMs;
+    if (ageMs < LOOK_AHEAD_MS) return;
+    pool.completedBefore = ageMs < 2 * LOOK_AHEAD_MS ? pool.completed : 0;
+    pool.completed = 0;
+    pool.windowAtMs = this.#monotonicMs;
+  }
+
+  /** Half of all slots are kept for runs that are due. */
+  get admitsAhead(): boolean {
+    return 2 * this.#slotsHeld < this.#capacity.slots;
+  }
+
+  /**
+   * How many more claims one task may get: half of the slots that the other tasks of its pool leave. Otherwise a task
+   * with slow requests would come to hold all of them. A named limit is meant for its tasks, and is not divided.
+   */
+  freeForTask(key: SlotKey, taskId: TaskId): number {
+    if (key.limit !== null) return Number.POSITIVE_INFINITY;
+    const pool = this.#pools.get(poolOf(key));
+    const own = this.#countClaims(taskId, (claim) => claim.state === 'due' && claim.pool === pool);
+    const left = this.#concurrencyOf(key) - (dueIn(pool) - own);
+    return Math.max(TASK_PLACES_MIN, Math.ceil(left / 2)) - own;
+  }
+
+  admits(namespace: string | null, priority: Priority): boolean {
+    const free = this.#capacity.slots - this.#slotsHeld;
+    return (this.#slotsByNamespace.get(namespace) ?? 0) < TIMES_FREE[priority] * free;
+  }
+
+  priorityOf(key: SlotKey, isOnTime: boolean): Exclude<Priority, 'responsive'> {
+    const held = this.#pools.get(poolOf(key))?.claims ?? 0;
+    const equalShare = (BACKLOG_SHARE * this.#capacity.slots) / (this.#pools.size + 1);
+    if (held > 0 && held + 1 > equalShare) return 'backlog';
+    return isOnTime && held < RESERVED_SLOTS_PER_TARGET ? 'on_time' : 'below_share';
+  }
+
+  /**
+   * Whether a node holds less than its part of this pool. A node whose requests fail frees its slots at once, and would
+   * attract every run, so it is skipped for a moment.
+   */
+  mayAssign(key: SlotKey, nodeId: string): boolean {
+    const pool = this.#pools.get(poolOf(key));
+    const held = pool?.dueByNode.get(nodeId) ?? 0;
+    const worker = receiverOf(key.target);
+    if (worker !== null) return held < this.#options.workers.at(nodeId, worker);
+    if (pool === undefined) return true;
+    const failedAtMs = pool.failedAtMs.get(nodeId) ?? Number.NEGATIVE_INFINITY;
+    const part = Math.ceil(this.#claimsMax(key) / this.#capacity.nodes);
+    return held < part && this.#monotonicMs - failedAtMs > FAILED_LATELY_MS;
+  }
+
+  hasRate(limit: string): boolean {
+    return this.#limits.hasRate(limit);
+  }
+  /** Claims of an earlier leader have taken their token already, so `acquire` does not. */
+  takeToken(limit: string): void {
+    this.#limits.taken(limit, this.#monotonicMs);
+  }
+  /** By the monotonic clock. Null if the limit has no rate, or is at its concurrency. */
+  nextTokenAtMs(limit: string): number | null {
+    return this.#limits.nextAtMs(limit, this.#openByLimit.get(limit) ?? 0);
+  }
+  /** Whether the requests of this node for the limit have had no response for a while. */
+  isFailing(limit: string, nodeId: string | undefined): boolean {
+    return this.#limits.isFailing(limit, nodeId, this.#monotonicMs);
+  }
+
+  /**
+   * Counts a claim. With `dueAtMs`, it is made ahead of that time. A run number is negative while it is provisional,
+   * because another claim may still get it; `release` accepts both signs.
+   */
+  acquire(key: SlotKey, sender: ClaimHolder, taskId: TaskId, run: number, dueAtMs: number | null = null): void {
+    const claims = this.#claimsOf(taskId);
+    if (claims.has(run)) return;
+    const claim: NodeClaim = {
+      state: dueAtMs === null ? 'due' : 'ahead',
+      limit: key.limit,
+      sinceMs: this.#monotonicMs + (dueAtMs === null ? 0 : dueAtMs - this.#nowMs),
+      key,
+      pool: this.#poolFor(key),
+      holder: this.#holders.take(sender),
+    };
+    claims.set(run, claim);
+    if (dueAtMs !== null) this.#ahead.push({ dueAtMs, claim });
+    this.#count(claim, 1);
+  }
+
+  /** The target has accepted the run as a job, or had done so before this node led. */
+  acceptJob(taskId: TaskId, run: number, limit: string | null = null): void {
+    const claims = this.#claims.get(taskId);
+    const claim = claims?.get(run) ?? claims?.get(-run);
+    const counted = claim?.limit ?? limit;
+    this.release(taskId, run);
+    if (counted === null) return;
+    this.#claimsOf(taskId).set(run, { state: 'job', limit: counted, sinceMs: this.#monotonicMs });
+    add(this.#openByLimit, counted, 1);
+  }
+
+  /**
+   * Frees the slot of an attempt that has ended or was never made. With `ended`, only a claim of that node is released:
+   * the node may have counted as lost, and then the slot belongs to the next attempt. Returns whether a turn is needed
+   * to use the slot, which is not so while the senders have a long local queue.
+   */
+  release(taskId: TaskId, run: number, ended?: { readonly nodeId: string; readonly didRespond: boolean }): boolean {
+    const claims = this.#claims.get(taskId);
+    const number = run > 0 && claims?.has(run) === false ? -run : run;
+    const claim = claims?.get(number);
+    if (claims === undefined || claim === undefined) return false;
+    if (ended !== undefined && (claim.state === 'job' || claim.holder.nodeId !== ended.nodeId)) return false;
+    claims.delete(number);
+    if (claims.size === 0) this.#claims.delete(taskId);
+    if (claim.state === 'job') {
+      if (claim.limit !== null) add(this.#openByLimit, claim.limit, -1);
+      return true;
+    }
+    const { pool, limit, holder } = claim;
+    if (ended !== undefined && claim.state === 'due') {
+      if (limit !== null) this.#limits.ended(limit, ended.nodeId, ended.didRespond, this.#monotonicMs);
+      this.#rollWindow(pool);
+      pool.completed += Number(ended.didRespond);
+      if (ended.didRespond) pool.failedAtMs.delete(ended.nodeId);
+      else pool.failedAtMs.set(ended.nodeId, this.#monotonicMs);
+    }
+    this.#holders.letGo(holder);
+    this.#count(claim, -1);
+    claim.state = 'released';
+    this.#options.onSlotFreed(pool.id);
+    return dueIn(pool) - pool.slots <= TARGET_LINE_SHORT;
+  }
+
+  /**
+   * A path of this origin has turned out to be slow. Its open claims move from full pools to the slow lane, as they do
+   * at their senders, so that they do not keep the quick paths waiting.
+   */
+  moveToSlowLane(target: string, isSlow: (taskId: TaskId) => boolean): void {
+    for (const lane of [null, 'other paths'] as const) {
+      const from = { target, lane, limit: null };
+      const pool = this.#pools.get(poolOf(from));
+      if (pool === undefined || pool.claims < this.#concurrencyOf(from)) continue;
+      if (this.#monotonicMs - pool.reviewedAtMs < LANE_REVIEW_INTERVAL_MS) continue;
+      pool.reviewedAtMs = this.#monotonicMs;
+      for (const [taskId, claims] of this.#claims)
+        for (const claim of claims.values()) {
+          if (claim.state === 'job' || claim.pool !== pool || !isSlow(taskId)) continue;
+          this.#count(claim, -1);
+          claim.key = { ...claim.key, lane: 'slow paths' };
+          claim.pool = this.#poolFor(claim.key);
+          this.#count(claim, 1);
+        }
+      this.#options.onSlotFreed(pool.id);
+    }
+  }
+
+  /** The task was cancelled. Only this process will still report the end of its requests. */
+  releaseOthers(taskId: TaskId, self: ClaimHolder): void {
+    const isOwn = ({ nodeId, incarnation, instance = self.instance }: ClaimHolder): boolean =>
+      nodeId === self.nodeId && incarnation === self.incarnation && instance === self.instance;
+    for (const [run, claim] of [...(this.#claims.get(taskId) ?? [])])
+      if (claim.state === 'job' || !isOwn(claim.holder)) this.release(taskId, run);
+  }
+
+  get openClaims(): number {
+    return this.#holders.open;
+  }
+  openOf(nodeId: string): number {
+    return this.#holders.openOf(nodeId);
+  }
+  /** The incarnations of nodes that have claims. */
+  get holders(): readonly ClaimHolder[] {
+    return this.#holders.all;
+  }
+  hasClaims(taskId: TaskId): boolean {
+    return this.#claims.has(taskId);
+  }
+  holdersOf(taskId: TaskId): readonly string[] {
+    const claims = [...(this.#claims.get(taskId)?.values() ?? [])];
+    return [...new Set(claims.flatMap((claim) => (claim.state === 'job' ? [] : claim.holder.nodeId)))];
+  }
+
+  /** Tasks with a request that has been in flight since this time, by the monotonic clock. */
+  inFlightSince(ms: number): readonly TaskId[] {
+    const isOld = ({ state, sinceMs }: Claim): boolean => state === 'due' && sinceMs <= ms;
+    return [...this.#claims].filter(([, claims]) => [...claims.values()].some(isOld)).map(([taskId]) => taskId);
+  }
+
+  /** Open claims that became due within this span, by the monotonic clock. */
+  claimsBetween(afterMs: number, throughMs: number): readonly RunRef[] {
+    const found: RunRef[] = [];
+    for (const [taskId, claims] of this.#claims)
+      for (const [run, { sinceMs }] of claims)
+        if (afterMs < sinceMs && sinceMs <= throughMs) found.push({ taskId, run: Math.abs(run) });
+    return found;
+  }
+
+  clear(): void {
+    for (const all of [this.#pools, this.#claims, this.#holders, this.#ahead, this.#limits]) all.clear();
+    this.#openByLimit.clear();
+    this.#slotsByNamespace.clear();
+    this.#slotsHeld = 0;
+  }
+
+  #freeInPool(key: SlotKey, replacing: TaskId | null): number {
+    const pool = this.#pools.get(poolOf(key));
+    const replaced = this.#countClaims(replacing, (claim) => claim.state === 'due' && claim.pool === pool);
+    return this.#claimsMax(key) - dueIn(pool) + replaced;
+  }
+
+  #freeInLimit(limit: string, replacing: TaskId | null): number {
+    const open = (this.#openByLimit.get(limit) ?? 0) - this.#countClaims(replacing, (claim) => claim.limit === limit);
+    return this.#limits.roomOf(limit, open, this.#monotonicMs);
+  }
+
+  /** A worker has no local queue, because a worker at another node may be free sooner. */
+  #claimsMax(key: SlotKey): number {
+    const queuedAtSenders = this.#holders.open - this.#slotsHeld;
+    const mayQueue =
+      !key.needsFreeSlot &&
+      !isReceiver(key.target) &&
+      queuedAtSenders < this.#capacity.slots &&
+      !this.#options.needsFreeSlot(poolOf(key));
+    return this.#concurrencyOf(key) + (mayQueue ? TARGET_LINE_MAX : 0);
+  }
+
+  /** How many requests the nodes that get claims may send to this pool at a time. */
+  #concurrencyOf({ target, limit, lane }: PoolKey): number {
+    const worker = receiverOf(target);
+    if (worker !== null) return this.#options.workers.of(worker);
+    const { nodes, members, targets } = this.#capacity;
+    const places = nodes * placesOfEach(targets?.[target]?.concurrency ?? TARGET_CLAIMS_MAX, members);
+    return roomAtTarget({ places, open: 0, inLine: (limit ?? lane) === null ? null : 0 });
+  }
+
+  #count({ state, key, pool, holder }: NodeClaim, change: 1 | -1): void {
+    const concurrency = this.#concurrencyOf(key);
+    const ofNamespace = pool.byNamespace.get(key.namespace) ?? { claims: 0, slots: 0 };
+    this.#slotsHeld += use(pool, change, concurrency);
+    add(this.#slotsByNamespace, key.namespace, use(ofNamespace, change, concurrency));
+    if (ofNamespace.claims === 0) pool.byNamespace.delete(key.namespace);
+    else pool.byNamespace.set(key.namespace, ofNamespace);
+    if (state === 'ahead') pool.ahead += change;
+    else add(pool.dueByNode, holder.nodeId, change);
+    if (key.limit !== null) add(this.#openByLimit, key.limit, change);
+    if (pool.claims === 0) this.#pools.delete(pool.id);
+  }
+
+  #countClaims(taskId: TaskId | null, matches: (claim: Claim) => boolean): number {
+    let count = 0;
+    for (const claim of (taskId === null ? undefined : this.#claims.get(taskId)?.values()) ?? NO_CLAIMS)
+      if (matches(claim)) count += 1;
+    return count;
+  }
+
+  #claimsOf(taskId: TaskId): Map<number, Claim> {
+    const claims = this.#claims.get(taskId) ?? new Map<number, Claim>();
+    this.#claims.set(taskId, claims);
+    return claims;
+  }
+
+  #poolFor(key: SlotKey): Pool {
+    const id = poolOf(key);
+    let pool = this.#pools.get(id);
+    if (pool === undefined) {
+      pool = {
+        id,
+        claims: 0,
+        slots: 0,
+        ahead: 0,
+        byNamespace: new Map(),
+        dueByNode: new Map(),
+        failedAtMs: new Map(),
+        completed: 0,
+        completedBefore: 0,
+        windowAtMs: this.#monotonicMs,
+        reviewedAtMs: Number.NEGATIVE_INFINITY,
+      };
+      this.#pools.set(id, pool);
+    }
+    return pool;
+  }
+}
+
+const dueIn = (pool: Pool | undefined): number => (pool === undefined ? 0 : pool.claims - pool.ahead);
+
+/** Returns how many more slots the claims hold afterwards. */
+function use(usage: Usage, change: number, concurrency: number): number {
+  const before = usage.slots;
+  usage.claims += change;
+  usage.slots = Math.min(usage.claims, concurrency);
+  return usage.slots - before;
+}
+
+function add<Key>(counts: Map<Key, number>, key: Key, change: number): void {
+  const count = (counts.get(key) ?? 0) + change;
+  if (count === 0) counts.delete(key);
+  else counts.set(key, count);
+}

@@ -1,0 +1,90 @@
+import type { AwayTarget } from './outages.ts';
+import type { QueueKey } from './queue-key.ts';
+
+/** What the scheduler reports about its queues: to the API, the metrics and the log. */
+
+/**
+ * - `first_attempt`: runs that have not reached their target yet.
+ * - `retry`: later attempts.
+ * - `unchecked`: runs whose policies (deadline, overlap, misfire) the scheduler has yet to evaluate.
+ * - `circuit_breaker`: runs that an open circuit breaker holds.
+ */
+export const QUEUE_KINDS = ['first_attempt', 'retry', 'unchecked', 'circuit_breaker'] as const;
+export type QueueKind = (typeof QUEUE_KINDS)[number];
+
+export const WAIT_REASONS = [
+  /** The target has as many requests in flight as its concurrency allows. */
+  'target_concurrency',
+  /** The task holds its share of the target's slots. */
+  'task_concurrency',
+  'limit_concurrency',
+  'rate_limit',
+  /** The namespace holds its share of the slots of all nodes (`--max-in-flight`). */
+  'node_concurrency',
+  'target_down',
+  /** Scheduling is paused, or every node is drained or unreachable. */
+  'no_sender',
+] as const;
+export type WaitReason = (typeof WAIT_REASONS)[number];
+
+export interface QueueStats {
+  readonly namespace: string | null;
+  /** An origin or `xcron://NAME`. Null for an overflow queue, which many targets share. */
+  readonly target: string | null;
+  readonly limit: string | null;
+  readonly kind: QueueKind;
+  /** The queue holds runs for paths whose last request was slow. */
+  readonly isSlowPath: boolean;
+  /** The number of runs that are due. Never 0. */
+  readonly depth: number;
+  readonly oldestDueAtMs: number;
+  /** Null if nothing blocks the queue: it only waits for its turn. */
+  readonly blockedBy: WaitReason | null;
+}
+
+export type RunLocation =
+  | { readonly state: 'not_due'; readonly queue: QueueKey }
+  | { readonly state: 'queued'; readonly queue: QueueKey; readonly blockedBy: WaitReason | null }
+  | { readonly state: 'held_by_breaker'; readonly breaker: string };
+
+export interface QueueView extends Pick<QueueStats, 'depth' | 'oldestDueAtMs' | 'blockedBy'> {
+  readonly key: QueueKey;
+}
+
+/** Merges the queues that differ only in internal parts of their keys, and adds the runs that circuit breakers hold. */
+export function collectStats(
+  queues: Iterable<QueueView>,
+  breakers: Iterable<AwayTarget>,
+  hasSender: boolean,
+): readonly QueueStats[] {
+  const merged = new Map<string, QueueStats>();
+  const add = (stats: QueueStats): void => {
+    const id = JSON.stringify([stats.namespace, stats.target, stats.limit, stats.kind, stats.isSlowPath]);
+    const other = merged.get(id);
+    const older = other !== undefined && other.oldestDueAtMs < stats.oldestDueAtMs ? other : stats;
+    merged.set(id, { ...older, depth: stats.depth + (other?.depth ?? 0) });
+  };
+  for (const { key, depth, oldestDueAtMs, blockedBy } of queues) {
+    const { namespace, target, limit, kind } = key;
+    const reason = hasSender ? blockedBy : 'no_sender';
+    add({
+      namespace,
+      target,
+      limit,
+      kind,
+      isSlowPath: key.lane === 'slow paths',
+      depth,
+      oldestDueAtMs,
+      blockedBy: reason,
+    });
+  }
+  for (const { name, line } of breakers) {
+    const depth = line.size - line.overflow();
+    if (depth === 0) continue;
+    let oldestDueAtMs = Number.POSITIVE_INFINITY;
+    for (const { scheduledAtMs } of line.runs) oldestDueAtMs = Math.min(oldestDueAtMs, scheduledAtMs);
+    const queue = { namespace: null, target: name, limit: null, kind: 'circuit_breaker', isSlowPath: false } as const;
+    add({ ...queue, depth, oldestDueAtMs, blockedBy: 'target_down' });
+  }
+  return [...merged.values()];
+}

@@ -1,0 +1,177 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Limiter } from '../../../src/node/due/limiter.ts';
+import { SHARED_KEY, type SlotKey } from '../../../src/node/due/queue-key.ts';
+import {
+  FAILED_LATELY_MS,
+  LOOK_AHEAD_MS,
+  TARGET_CLAIMS_MAX,
+  TARGET_LINE_MAX,
+  TASK_PLACES_MIN,
+} from '../../../src/node/limits.ts';
+import type { TaskId } from '../../../src/tasks/task.ts';
+
+const id = (task: number) => String(task) as TaskId;
+const key = (target: string, more: Partial<SlotKey> = {}): SlotKey => ({
+  ...SHARED_KEY,
+  kind: 'first_attempt',
+  target,
+  ...more,
+});
+const [a, b] = [key('http://a'), key('http://b')];
+const n1 = { nodeId: 'n1', incarnation: 1 };
+/** The concurrency of a target, and the local queue of the senders. */
+const FULL = TARGET_CLAIMS_MAX + TARGET_LINE_MAX;
+
+function setUp({ limits = {}, needsFreeSlot = false, ...capacity } = {}) {
+  const freed: string[] = [];
+  const limiter = new Limiter({
+    limits: () => limits,
+    workers: { of: () => 3, at: () => 3 },
+    needsFreeSlot: () => needsFreeSlot,
+    onSlotFreed: (pool) => freed.push(pool),
+  });
+  limiter.setCapacity({ nodes: 1, members: 1, slots: 512, targets: undefined, ...capacity });
+  let tasks = 1_000_000;
+  const acquire = (to: SlotKey, count: number, dueAtMs: number | null = null) => {
+    for (let left = count; left > 0; left -= 1) limiter.acquire(to, n1, id(++tasks), 1, dueAtMs);
+  };
+  return { limiter, freed, acquire };
+}
+
+test('all namespaces share the concurrency of a target, and other targets are unaffected', () => {
+  const { limiter, acquire } = setUp();
+  acquire(key('http://a', { namespace: 'shop' }), FULL);
+  assert.equal(limiter.blockerOf(a), 'target_concurrency');
+  assert.equal(limiter.free(b), FULL);
+});
+
+test('a namespace gets 3/4 of the slots for backlogs, more for targets on time, and never all', () => {
+  const { limiter, acquire } = setUp();
+  const held = (['backlog', 'on_time', 'responsive'] as const).map((priority) => {
+    while (limiter.admits('shop', priority)) acquire(key(`http://${limiter.openClaims}`, { namespace: 'shop' }), 1);
+    return limiter.openClaims;
+  });
+  assert.deepEqual(held, [384, 448, 480]);
+  assert.equal(limiter.admits('mail', 'backlog'), true);
+});
+
+test('claims that wait at a sender hold no slots, and stop growing at the number of slots', () => {
+  const { limiter, acquire } = setUp();
+  for (const host of [1, 2, 3]) acquire(key(`http://${host}`), FULL);
+  assert.equal(limiter.admits(null, 'backlog'), true);
+  assert.equal(limiter.free(a), TARGET_CLAIMS_MAX);
+});
+
+test('a task gets half of the slots that the other tasks of its target leave', () => {
+  const { limiter, acquire } = setUp();
+  assert.equal(limiter.freeForTask(a, id(1)), TARGET_CLAIMS_MAX / 2);
+  for (let run = 1; run <= 20; run += 1) limiter.acquire(a, n1, id(1), run);
+  assert.equal(limiter.freeForTask(a, id(1)), TARGET_CLAIMS_MAX / 2 - 20);
+  assert.equal(limiter.freeForTask(a, id(2)), (TARGET_CLAIMS_MAX - 20) / 2);
+  acquire(a, 200);
+  assert.equal(limiter.freeForTask(a, id(2)), TASK_PLACES_MIN);
+  assert.equal(limiter.blockerOf({ ...a, taskId: id(1) }), 'task_concurrency');
+  assert.equal(limiter.freeForTask({ ...a, limit: 'mail' }, id(1)), Number.POSITIVE_INFINITY);
+});
+
+test('a claim is counted once, and its release wakes its pool once', () => {
+  const { limiter, freed } = setUp();
+  for (const _ of [1, 2]) limiter.acquire(a, n1, id(1), 1);
+  assert.equal(limiter.openClaims, 1);
+  for (const _ of [1, 2]) limiter.release(id(1), 1);
+  assert.deepEqual([limiter.openClaims, freed], [0, ['http://a']]);
+});
+
+test('two claims that compete for a run number hold a slot each, and the loser frees its own', () => {
+  const { limiter } = setUp();
+  for (const run of [-5, 5]) limiter.acquire(a, n1, id(1), run);
+  for (const _ of [1, 2]) limiter.release(id(1), -5);
+  assert.equal(limiter.openClaims, 1);
+  limiter.release(id(1), 5);
+  limiter.acquire(a, n1, id(2), -7);
+  limiter.release(id(2), 7);
+  assert.equal(limiter.openClaims, 0);
+});
+
+test('claims made ahead count against further claims ahead, and against due runs once they are due', () => {
+  const { limiter, acquire } = setUp();
+  acquire(a, FULL, 1_000);
+  assert.deepEqual([limiter.freeAhead(a), limiter.free(a)], [0, FULL]);
+  limiter.advance(1_000, 1_000);
+  assert.deepEqual([limiter.freeAhead(a), limiter.free(a)], [0, 0]);
+});
+
+test('a target gets as many more claims ahead as it has just completed', () => {
+  const { limiter, acquire } = setUp();
+  acquire(a, 1, 60_000);
+  for (let task = 1; task <= 100; task += 1) {
+    limiter.acquire(a, n1, id(task), 1);
+    limiter.release(id(task), 1, { nodeId: 'n1', didRespond: true });
+  }
+  const freeAt = (ms: number): number => {
+    limiter.advance(ms, ms);
+    return limiter.freeAhead(a);
+  };
+  assert.deepEqual([freeAt(LOOK_AHEAD_MS), freeAt(2 * LOOK_AHEAD_MS)], [FULL - 1 + 100, FULL - 1]);
+});
+
+test('while a run needs a free slot, the local queues of its pool are not refilled', () => {
+  assert.equal(setUp().limiter.free({ ...a, needsFreeSlot: true }), TARGET_CLAIMS_MAX);
+  assert.equal(setUp({ needsFreeSlot: true }).limiter.free(a), TARGET_CLAIMS_MAX);
+});
+
+test('a named limit spans targets and namespaces, counts jobs, and ignores the run that is being replaced', () => {
+  const { limiter } = setUp({ limits: { mail: { concurrency: 3 } } });
+  limiter.acquire(key('http://a', { limit: 'mail', namespace: 'shop' }), n1, id(1), 1);
+  limiter.acquire(key('xcron://billing', { limit: 'mail' }), n1, id(2), 1);
+  limiter.acceptJob(id(2), 1);
+  limiter.acceptJob(id(3), 1, 'mail');
+  const limited = key('http://b', { limit: 'mail' });
+  assert.deepEqual([limiter.blockerOf(limited), limiter.blockerOf(b)], ['limit_concurrency', null]);
+  assert.deepEqual([limiter.free(limited, id(3)), limiter.openClaims], [1, 1]);
+  limiter.release(id(2), 1);
+  assert.equal(limiter.blockerOf(limited), null);
+});
+
+test('a rate limit has a next token only while its concurrency is not reached', () => {
+  const { limiter } = setUp({ limits: { mail: { concurrency: 1, rate: { count: 1, perMs: 1_000 } } } });
+  const limited = key('http://a', { limit: 'mail' });
+  limiter.takeToken('mail');
+  limiter.acquire(limited, n1, id(1), 1);
+  assert.deepEqual([limiter.blockerOf(limited), limiter.nextTokenAtMs('mail')], ['limit_concurrency', null]);
+  limiter.release(id(1), 1);
+  assert.deepEqual([limiter.blockerOf(limited), limiter.nextTokenAtMs('mail')], ['rate_limit', 1_200]);
+  limiter.advance(1_200, 1_200);
+  assert.equal(limiter.blockerOf(limited), null);
+});
+
+test('a node gets at most its part of a target, and is skipped after a request without a response', () => {
+  const { limiter } = setUp({ nodes: 3, members: 30 });
+  const direct = { ...a, needsFreeSlot: true };
+  for (const [task, nodeId] of ['n1', 'n1', 'n2'].entries()) limiter.acquire(a, { ...n1, nodeId }, id(task + 1), 1);
+  const assignable = (to = direct) => ['n1', 'n2', 'n3'].filter((nodeId) => limiter.mayAssign(to, nodeId)).join(' ');
+  assert.equal(assignable(), 'n2 n3');
+  limiter.release(id(3), 1, { nodeId: 'n2', didRespond: false });
+  assert.equal(assignable(), 'n3');
+  limiter.advance(FAILED_LATELY_MS + 1, FAILED_LATELY_MS + 1);
+  assert.deepEqual([assignable(), assignable(a)], ['n2 n3', 'n1 n2 n3']);
+});
+
+test('a target with its own concurrency gets it, less the share of unreachable nodes and of other lanes', () => {
+  const targets = { 'http://a': { concurrency: 600 } };
+  const free = (capacity: object, more = {}) => setUp(capacity).limiter.free({ ...a, needsFreeSlot: true, ...more });
+  assert.equal(free({ targets }), 600);
+  assert.equal(free({ targets, nodes: 2, members: 3 }), 400);
+  assert.equal(free({ targets }, { lane: 'slow paths' }), 450);
+});
+
+test('cancelling a task frees all of its slots but those of this process, whose requests still end', () => {
+  const { limiter } = setUp();
+  const self = { nodeId: 'n1', instance: 'i1', incarnation: 3 };
+  const others = [{ incarnation: 2 }, { instance: 'i0' }, { nodeId: 'n2' }].map((other) => ({ ...self, ...other }));
+  for (const [at, holder] of [self, { nodeId: 'n1', incarnation: 3 }, ...others].entries())
+    limiter.acquire(a, holder, id(1), at + 1);
+  limiter.releaseOthers(id(1), self);
+  assert.equal(limiter.openClaims, 2);
+});
