@@ -1,3 +1,4 @@
+import { benchBacklog } from './backlog.ts';
 import { benchCore } from './core.ts';
 import { benchCounts } from './counts.ts';
 import { benchCreate } from './create.ts';
@@ -12,9 +13,11 @@ import { benchWorkers } from './workers.ts';
 /**
  * `npm run bench` runs all benches, `npm run bench -- create` only one. Each figure is printed with something to
  * compare it with: an upper bound measured in the same run, or a goal. `npm run bench -- peers --bulk` prints only the
- * rows about tasks that are created in bulk.
+ * rows about tasks that are created in bulk. All arguments after `backlog` belong to that bench.
  */
 const ONLY_BULK = '--bulk';
+const args = process.argv.slice(2);
+const backlogArgs = args.includes('backlog') ? args.splice(args.indexOf('backlog') + 1) : [];
 const benches: Readonly<Record<string, () => void | Promise<void>>> = {
   counts: benchCounts,
   core: benchCore,
@@ -22,13 +25,14 @@ const benches: Readonly<Record<string, () => void | Promise<void>>> = {
   create: benchCreate,
   lateness: () => benchLateness(),
   million: () => benchMillion(),
+  backlog: () => benchBacklog(backlogArgs),
   outages: benchOutages,
   peers: () => benchPeers(process.argv.includes(ONLY_BULK)),
   tracing: benchTracing,
   workers: benchWorkers,
 };
 
-const asked = process.argv.slice(2).filter((word) => word !== ONLY_BULK);
+const asked = args.filter((word) => word !== ONLY_BULK);
 const unknown = asked.filter((name) => !(name in benches));
 if (unknown.length > 0) {
   console.error(`no bench is called ${unknown.join(', ')}; there are ${Object.keys(benches).join(', ')}`);

@@ -1,0 +1,105 @@
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { isReady, openCluster, statusOf } from '../../faults/cluster.ts';
+import { freePorts } from '../../faults/free-ports.ts';
+import { createNodeProcess } from '../../faults/node-process.ts';
+import { until } from '../../faults/waiting.ts';
+import { ensureSystemTools, NATS_SERVER, thisMachine } from '../../scripts/system-tools.ts';
+import { folderUntil, serverUntil } from '../own-servers.ts';
+import type { Report } from './targets-process.ts';
+
+/** Starts the processes of one measurement. They stop when `end` is disposed. */
+
+export interface Targets {
+  readonly origins: readonly string[];
+  report(): Promise<Report>;
+}
+
+export interface Deployment {
+  /** The URL of the first leader. */
+  readonly url: string;
+  /** Kills the leader, restarts it if it is the only node, and resolves when a leader is ready again. */
+  killLeader(): Promise<void>;
+}
+
+const READY_TIMEOUT_MS = 120_000;
+const REPORT_TIMEOUT_MS = 30_000;
+
+export async function startTargets(end: AsyncDisposableStack, count: number): Promise<Targets> {
+  const file = fileURLToPath(new URL('targets-process.ts', import.meta.url));
+  const child = serverUntil(end, process.execPath, [file, String(count)], {
+    stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+  });
+  const receive = async <Message>(): Promise<Message> =>
+    (await once(child, 'message', { signal: AbortSignal.timeout(REPORT_TIMEOUT_MS) }))[0];
+  return {
+    origins: await receive<readonly string[]>(),
+    report() {
+      child.send('report');
+      return receive<Report>();
+    },
+  };
+}
+
+export async function startSingleNode(end: AsyncDisposableStack, program: string): Promise<Deployment> {
+  const folder = folderUntil(end, 'backlog');
+  const [port = 0] = await freePorts(1);
+  const node = createNodeProcess({
+    nodeId: 'n1',
+    port,
+    dataDirectory: join(folder, 'n1'),
+    logFile: join(folder, 'n1.log'),
+    flags: [],
+    environment: {},
+    said: () => {},
+  });
+  node.program = program;
+  end.defer(async () => void (await node.end('SIGKILL')));
+  const start = (): Promise<void> => {
+    node.start();
+    const isUp = (): Promise<boolean> => {
+      const exit = node.takeUnasked();
+      if (exit !== null) throw new Error(`the node exited with ${exit.how}:\n${exit.words}`);
+      return isReady({ node });
+    };
+    return until(isUp, () => 'the node is not ready', READY_TIMEOUT_MS);
+  };
+  await start();
+  return { url: node.url, killLeader: () => node.end('SIGKILL').then(start) };
+}
+
+export async function startThreeNodes(end: AsyncDisposableStack, program: string): Promise<Deployment> {
+  if (!(await ensureSystemTools([NATS_SERVER], thisMachine, 'the bench needs'))) throw new Error('no nats-server');
+  const cluster = await openCluster({
+    directory: folderUntil(end, 'backlog'),
+    voters: 3,
+    workers: 0,
+    brokers: 'one',
+    movableClocks: false,
+    cuttableWires: false,
+    program,
+    said: () => {},
+  });
+  end.defer(() => cluster.close());
+  const findLeader = async () => {
+    const statuses = await Promise.all(cluster.voters.map(statusOf));
+    return cluster.voters[statuses.findIndex((status) => status?.role === 'leader' && status.ready)]?.node;
+  };
+  const waitForLeader = async () => {
+    let leader = await findLeader();
+    const isElected = async (): Promise<boolean> => {
+      leader ??= await findLeader();
+      return leader !== undefined;
+    };
+    await until(isElected, () => 'no leader is ready', READY_TIMEOUT_MS);
+    return leader as NonNullable<typeof leader>;
+  };
+  return {
+    url: (await waitForLeader()).url,
+    async killLeader() {
+      await (await waitForLeader()).end('SIGKILL');
+      await waitForLeader();
+    },
+  };
+}

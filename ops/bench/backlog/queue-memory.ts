@@ -1,0 +1,39 @@
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { SHARED_KEY } from '../../../src/node/due/queue-key.ts';
+import { RunQueues } from '../../../src/node/due/run-queues.ts';
+import { QUEUE_LIMITS } from '../../../src/node/limits.ts';
+import type { TaskId } from '../../../src/tasks/task.ts';
+
+function usedBytes(): number {
+  setFlagsFromString('--expose-gc');
+  const collectGarbage = runInNewContext('gc') as () => void;
+  // The second collection frees the array buffers that the first one has found.
+  collectGarbage();
+  collectGarbage();
+  const { heapUsed, arrayBuffers } = process.memoryUsage();
+  return heapUsed + arrayBuffers;
+}
+
+/** Returns the bytes per run of queues that hold a scanned backlog of so many runs, spread over so many origins. */
+export function measureQueueMemory(runs: number, origins: number): number {
+  const before = usedBytes();
+  const gates = {
+    blockerOf: () => null,
+    priorityOf: () => 'backlog' as const,
+    admits: () => false,
+    hasSlotAhead: () => false,
+    isLoaded: () => true,
+    load: () => {},
+  };
+  const queues = new RunQueues(gates, QUEUE_LIMITS.queuesMax);
+  for (let index = 0; index < runs; index += 1) {
+    const key = {
+      ...SHARED_KEY,
+      kind: 'first_attempt',
+      target: `https://customer-${index % origins}.example`,
+    } as const;
+    queues.put(key, { dueAtMs: 0, taskId: String(2n ** 57n + BigInt(index)) as TaskId, run: 0 }, 'bulk');
+  }
+  return (usedBytes() - before) / queues.size;
+}
