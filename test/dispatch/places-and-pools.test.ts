@@ -5,7 +5,6 @@ import fc from 'fast-check';
 import type { CallbackOutcome } from '../../src/dispatch/callback.ts';
 import { checkLimits, lookupsOf, SENDER_LIMITS, scaleLimits } from '../../src/dispatch/limits.ts';
 import type { Sender } from '../../src/dispatch/sender.ts';
-import { fairShare } from '../../src/dispatch/target-places.ts';
 import { createWaitingLines } from '../../src/dispatch/waiting-line.ts';
 import { InvariantBroken } from '../../src/invariant.ts';
 import { IN_FLIGHT_MAX } from '../../src/node/limits.ts';
@@ -113,9 +112,9 @@ test('at its bounds: a target is withheld, a caller that overdoes it throws', as
       ),
     InvariantBroken,
   );
-  await until('two are in flight', () => target.held.length + other.held.length === 2);
+  await until('four are in flight', () => target.held.length + other.held.length === 4);
   await sender.close(0);
-  assert.deepEqual(kinds(await Promise.all(accepted)), { cancelled: 2, closed: 3 });
+  assert.deepEqual(kinds(await Promise.all(accepted)), { cancelled: 4, closed: 1 });
 });
 
 for (const [limits, changes] of [
@@ -280,7 +279,7 @@ test('lines: places are never exceeded, order is kept in a line, and nothing is 
   });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
-      const limits = { inFlightMax: 12, perTargetMax: 2 };
+      const limits = { inFlightMax: 5, perTargetMax: 2 };
       const lines = createWaitingLines<{ origin: string; n: number }>(limits);
       const waiting = new Map<string, number[]>([
         ['a', []],
@@ -305,9 +304,8 @@ test('lines: places are never exceeded, order is kept in a line, and nothing is 
           flying.set(origin, (flying.get(origin) ?? 0) - 1);
         } else if (what === 'take') {
           const total = [...flying.values()].reduce((sum, count) => sum + count, 0);
-          const part = fairShare({ all: limits.inFlightMax, free: limits.inFlightMax - total });
           const eligible = [...waiting].some(
-            ([name, keys]) => keys.length > 0 && (flying.get(name) ?? 0) < Math.min(limits.perTargetMax, part),
+            ([name, keys]) => keys.length > 0 && (flying.get(name) ?? 0) < limits.perTargetMax,
           );
           const item = lines.take();
           assert.equal(item !== null, eligible && total < limits.inFlightMax);
@@ -325,23 +323,6 @@ test('lines: places are never exceeded, order is kept in a line, and nothing is 
       assert.equal(lines.targets, busy.length);
     }),
   );
-});
-
-test('targets that hang, however many, leave places to all others', () => {
-  const { inFlightMax, perTargetMax } = SENDER_LIMITS;
-  const lines = createWaitingLines<string>({ inFlightMax, perTargetMax });
-  const hang = Array.from({ length: 40 }, (_, host) => `hangs${host}`);
-  for (const host of hang) for (let n = 0; n < perTargetMax; n += 1) lines.add(host, `${host}/${n}`, host);
-  while (lines.take() !== null);
-  const free = inFlightMax - lines.inFlight;
-  assert.ok(free > 0, `${lines.inFlight} in flight`);
-  for (let n = 0; n < perTargetMax; n += 1) lines.add('calm', `calm${n}`, 'calm');
-  assert.equal(lines.take(), 'calm');
-  // One after the other, because a target that answers gets all the places it needs.
-  for (let n = 1; n < perTargetMax; n += 1) {
-    lines.release('calm');
-    assert.equal(lines.take(), 'calm');
-  }
 });
 
 test('a single node with the highest limit sends as much to one target as an operator can ask for, and the usual number to others beside it', () => {
@@ -394,7 +375,7 @@ test('names are looked up with half of the threads that the program has', () => 
   assert.deepEqual(lookups, [2, 16, 32, 1, 1, 512]);
 });
 
-test('the work per request does not grow with the number of origins at their fair share', () => {
+test('the work per request does not grow with the number of origins', () => {
   const [origins, requests] = [3_000, 9_000];
   let checks = 0;
   const ownMax = (): undefined => {
@@ -409,7 +390,7 @@ test('the work per request does not grow with the number of origins at their fai
     queues.add(`host${n % origins}`, String(n), `host${n % origins}`);
     startAll();
   }
-  assert.ok(queues.inFlight > origins && queues.inFlight < 4_096, `${queues.inFlight} in flight`);
+  assert.equal(queues.inFlight, 4_096);
   for (const origin of started) {
     queues.release(origin);
     startAll();

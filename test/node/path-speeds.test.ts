@@ -18,7 +18,9 @@ test('a path is slow until it answers in time, and quick for a while after that,
   assert.deepEqual(linesOf(1_000), [undefined, undefined, 'other paths']);
   assert.equal(speeds.lineOf('http://b', 'http://b/', 1_000), undefined, 'no other path needs its places');
   speeds.note('http://a', 'http://a/', 0, 11_000);
-  assert.deepEqual(linesOf(13_000), ['other paths', 'other paths', undefined], 'it may hang by now');
+  assert.deepEqual(linesOf(13_000), [undefined, undefined, undefined], 'beside slow paths, it stays quick for longer');
+  speeds.note('http://a', 'http://a/', 0, 61_000);
+  assert.deepEqual(linesOf(61_000), ['other paths', 'other paths', undefined], 'it may hang by now');
 });
 
 test('the paths that were called last are remembered, however many there were before', () => {

@@ -22,6 +22,7 @@ export function measureQueueMemory(runs: number, origins: number): number {
     blockerOf: () => null,
     priorityOf: () => 'backlog' as const,
     admits: () => false,
+    reservedPerSecond: () => 1,
     hasSlotAhead: () => false,
     isLoaded: () => true,
     load: () => {},

@@ -13,7 +13,7 @@ const supportedInFlight = (filesMax: number): number =>
   Math.max(BASE_IN_FLIGHT, Math.floor((filesMax - RESERVED_FILES) / FILES_PER_SLOT));
 
 export const defaultMaxInFlight = (filesMax = readOpenFilesLimit()): number =>
-  Math.min(DEFAULT_IN_FLIGHT, supportedInFlight(filesMax));
+  Math.min(DEFAULT_IN_FLIGHT, supportedInFlight(filesMax), Math.floor(filesMax / FILES_PER_SLOT));
 
 /** Returns an error message if the file descriptor limit is too low for this value, and null otherwise. */
 export function checkMaxInFlight(maxInFlight: number, filesMax = readOpenFilesLimit()): string | null {

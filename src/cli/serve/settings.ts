@@ -288,7 +288,7 @@ export const SETTINGS = {
   ),
   maxInFlight: optional(
     wholeNumber('N', IN_FLIGHT_MIN, IN_FLIGHT_MAX),
-    `how many callback requests this node may have in flight; by default ${DEFAULT_IN_FLIGHT}, or as many as the file descriptor limit allows, but at least ${BASE_IN_FLIGHT}`,
+    `how many callback requests this node may have in flight; by default ${DEFAULT_IN_FLIGHT}, or fewer under a low file descriptor limit; a value N above ${BASE_IN_FLIGHT} needs 2N + 2048 descriptors`,
   ),
   stopTimeout: setting(
     durationUpTo(STOP_TIMEOUT_MAX_MS),

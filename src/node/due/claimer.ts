@@ -29,7 +29,7 @@ import type { Task, TaskDefinition, TaskId } from '../../tasks/task.ts';
 import { judgeWaiting } from '../../tasks/waiting-for-target.ts';
 import type { DecideEnd, WithNotices } from '../deciding-ends.ts';
 import { randomKey } from '../job-tokens.ts';
-import { CATCH_UP_MAX, ENDING_SLOW_MS, WAITING_LOOK_MS } from '../limits.ts';
+import { CATCH_UP_MAX, ENDING_SLOW_MS, LANE_REVIEW_INTERVAL_MS, ON_TIME_MS, WAITING_LOOK_MS } from '../limits.ts';
 import type { Replica } from '../log/replica.ts';
 import type { DueScanner } from './due-scanner.ts';
 import { followTarget } from './following-targets.ts';
@@ -46,7 +46,7 @@ import {
   targetOf,
   uncheckedKey,
 } from './queue-key.ts';
-import type { QueuedRun, QueueGates, RunQueues } from './run-queues.ts';
+import type { Placement, QueuedRun, QueueGates, RunQueues } from './run-queues.ts';
 import type { Senders } from './senders.ts';
 
 /**
@@ -85,6 +85,9 @@ export class Claimer {
   /** Runs with a decision that is not applied yet. A run has at most one. */
   readonly #deciding = new Set<string>();
   readonly rateHolders: RateHolders;
+  /** Origins with a slow response since the last review of lanes. */
+  readonly #slowTargets = new Set<string>();
+  #reviewedAtMs = Number.NEGATIVE_INFINITY;
   /** Tasks that get no more claims during a graceful shutdown. Null before that. */
   #excluded: Set<TaskId> | null = null;
 
@@ -137,18 +140,26 @@ export class Claimer {
 
   #recordDuration(event: TaskEvent, atMs: number): void {
     if (!('endedAtMs' in event) && event.type !== 'JobAwaited' && event.type !== 'ExecutionDoubted') return;
-    const { projection, clock, speeds, limiter, router, scanner } = this.#options;
+    const { projection, clock, speeds, limiter } = this.#options;
     const task = projection.entities.task(event.taskId);
     const tookMs = task === undefined ? null : tookMsOf(event, task.definition, atMs);
     if (task === undefined || tookMs === null) return;
     const { callback } = task.definition;
     const target = targetOf({ callback });
     speeds.note(target, callback.url, tookMs, clock.monotonicMs());
-    if (tookMs < SLOW_REQUEST_MS || isReceiver(target)) return;
-    limiter.moveToSlowLane(target, (taskId) => {
+    if (tookMs >= SLOW_REQUEST_MS && limiter.openClaims > 0 && !isReceiver(target)) this.#slowTargets.add(target);
+  }
+
+  /** Moves the open claims of paths that have turned out to be slow to their lane. */
+  reviewLanes(): void {
+    const { projection, clock, limiter, router, scanner } = this.#options;
+    if (this.#slowTargets.size === 0 || clock.monotonicMs() - this.#reviewedAtMs < LANE_REVIEW_INTERVAL_MS) return;
+    this.#reviewedAtMs = clock.monotonicMs();
+    limiter.moveToSlowLane(this.#slowTargets, (taskId) => {
       const other = scanner.isLoaded({ dueAtMs: 0, taskId, run: 0 }) ? projection.entities.task(taskId) : undefined;
       return other !== undefined && router.slotKey(other.definition, 'first_attempt').lane === 'slow paths';
     });
+    this.#slowTargets.clear();
   }
 
   /** The rows of the run must be in memory. */
@@ -243,9 +254,11 @@ export class Claimer {
     const hasTurn = due.key.kind === 'first_attempt' || due.key.kind === 'retry' || isReplacing;
     if (ofTask <= 0) this.#block(due, { ...key, taskId }, context.nowMs);
     // Q5: the queue of a replacing run would wait for the slot that this run frees.
-    else if (free <= 0) this.#block(due, isReplacing ? uncheckedKey(key) : key, context.nowMs);
+    else if (free <= 0 && isReplacing && limiter.blockerOf(key) !== 'rate_limit')
+      this.#block(due, uncheckedKey(key), context.nowMs);
+    else if (free <= 0) this.#block(due, key, context.nowMs);
     else if (!hasTurn && (queues.hasDue(key) || !limiter.admits(key.namespace, 'backlog'))) {
-      const to = queues.put(key, queuedPosition(due));
+      const to = queues.put(key, queuedPosition(due), placementOf(due, context.nowMs));
       if (to.kind === 'unchecked') this.#postpone(due, to, context.nowMs);
     } else {
       const assigned = this.#assignSender(key, context);
@@ -274,7 +287,11 @@ export class Claimer {
   /** Queues a run that cannot start. An overflow queue can wait for a named limit, but not for one target. */
   #block(due: DueRun, key: QueueKey, nowMs: number): void {
     const { queues, limiter, blockerOf } = this.#options;
-    const to = queues.put(key, queuedPosition(due), limiter.limitBlocker(key.limit) === null ? 'blocked' : 'normal');
+    const to = queues.put(
+      key,
+      queuedPosition(due),
+      limiter.limitBlocker(key.limit) === null ? 'blocked' : placementOf(due, nowMs),
+    );
     if (blockerOf(to) === null) this.#postpone(due, to, nowMs);
   }
 
@@ -367,7 +384,14 @@ export class Claimer {
       if (key.limit !== null) limiter.takeToken(key.limit);
       // The number of a new run is provisional: another claim may still get it.
       const number = run === 0 ? -claimedRun : claimedRun;
-      limiter.acquire(key, context.sender, taskId, number, run === 0 && dueAtMs > context.nowMs ? dueAtMs : null);
+      limiter.acquire(
+        key,
+        context.sender,
+        taskId,
+        number,
+        Math.max(dueAtMs, position.dueAtMs),
+        run === 0 && dueAtMs > context.nowMs,
+      );
       replica.propose(pair, (outcome) => {
         if (at === claims.length - 1) this.#deciding.delete(keyOfPosition(position));
         if (outcome.kind === 'applied') return;
@@ -418,6 +442,10 @@ function tookMsOf(event: TaskEvent, definition: TaskDefinition, atMs: number): n
     : null;
 }
 
+/** A run that is late, or comes from an overflow queue, is part of a backlog. */
+const placementOf = ({ position, key }: DueRun, nowMs: number): Placement =>
+  key.target === null || nowMs - position.dueAtMs >= ON_TIME_MS ? 'bulk' : 'normal';
+
 /** An attempt that was withheld, or lost with its node, has had its turn. It queues before runs that are due since. */
 function queuedPosition({ position, execution }: DueRun): DuePosition {
   const last = execution?.attempts.at(-1);
@@ -441,11 +469,11 @@ function waitingRun(position: DuePosition, task: Task, execution: Execution | un
   };
 }
 
-/** The decisions of the leader about runs that end without an answer. */
+/** The decisions of the leader about runs that end without a response. */
 export interface DecidingJobs {
   readonly decideEnd: DecideEnd;
   readonly withNotices: WithNotices;
-  /** Makes a secret. If it is left out, that is a random one. */
+  /** Creates a secret. The default is a random key. */
   readonly newKey?: () => string;
 }
 

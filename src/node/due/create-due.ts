@@ -30,7 +30,7 @@ interface DueOptions extends SharedParts {
 export type Due = ReturnType<typeof createDue>;
 
 /**
- * Creates what makes tasks fire: `firing` claims what is due while this node leads, and `duties` is what a leader does
+ * Creates what makes tasks fire: `scheduler` claims what is due while this node leads, and `duties` is what a leader does
  * besides.
  */
 export function createDue(options: DueOptions) {

@@ -7,7 +7,7 @@ import { type EntityRef, refsOfRun } from '../../tasks/entry.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { BULK_RANGES_MAX, CLOCK_JUMP_MS_MIN, DUE_AHEAD_MS, PRELOADED_RUNS_MAX, SCAN_INTERVAL_MS } from '../limits.ts';
 import { type QueueKey, type QueueRouter, uncheckedKey } from './queue-key.ts';
-import type { Placement, RunQueues } from './run-queues.ts';
+import type { RunQueues } from './run-queues.ts';
 
 /**
  * Keeps the queues filled with every run that is due up to a horizon, `DUE_AHEAD_MS` from now. One forward scan of the
@@ -44,6 +44,9 @@ interface Scan {
   readonly bulk: Range[];
   loads: number;
 }
+
+/** Bulk ranges of single instants leave the other ranges for halving, which reaches the present from any distance. */
+const CROWDED_RANGES_MAX = 4;
 
 const refsOf = ({ taskId, run }: DuePosition): readonly EntityRef[] =>
   run === 0 ? [{ kind: 'task', taskId }] : refsOfRun(taskId, run);
@@ -95,7 +98,7 @@ export class DueScanner {
   #readMain(scan: Scan): void {
     const range = scan.main;
     if (range === null) return;
-    this.#readPage(scan, range, 'normal', (page) => {
+    this.#readPage(scan, range, (page) => {
       const last = page[this.#options.pageSize - 1];
       const middle = page[this.#options.pageSize >> 1];
       if (last === undefined) scan.main = null;
@@ -103,7 +106,8 @@ export class DueScanner {
       else {
         // Skip the rest of a crowded instant, or else half of the way to the present.
         const nowMs = Math.min(this.#options.clock.nowMs(), range.untilMs);
-        const skippedMs = middle?.dueAtMs === last.dueAtMs ? 0 : Math.max(0, Math.floor((nowMs - last.dueAtMs) / 2));
+        const isCrowded = middle?.dueAtMs === last.dueAtMs && scan.bulk.length < CROWDED_RANGES_MAX;
+        const skippedMs = isCrowded ? 0 : Math.max(0, Math.floor((nowMs - last.dueAtMs) / 2));
         const untilMs = last.dueAtMs + skippedMs;
         scan.main = { ...range, after: endOfInstant(untilMs) };
         if (scan.bulk.push({ after: last, untilMs }) === 1) this.#readBulk(scan);
@@ -115,7 +119,7 @@ export class DueScanner {
   #readBulk(scan: Scan): void {
     const [range] = scan.bulk;
     if (range === undefined) return;
-    this.#readPage(scan, range, 'bulk', (page) => {
+    this.#readPage(scan, range, (page) => {
       const last = page[this.#options.pageSize - 1];
       scan.bulk.shift();
       if (last !== undefined) scan.bulk.push({ ...range, after: last });
@@ -123,10 +127,11 @@ export class DueScanner {
     });
   }
 
-  #readPage(scan: Scan, range: Range, placement: Placement, next: (page: readonly RoutedPosition[]) => void): void {
+  #readPage(scan: Scan, range: Range, next: (page: readonly RoutedPosition[]) => void): void {
     const { projection, queues, router, pageSize, isDeciding, onRead, failed } = this.#options;
     projection.scanDue(range.after, range.untilMs, pageSize).then((page) => {
       if (this.#scan !== scan) return;
+      const placement = range === scan.main && page.length < pageSize ? 'normal' : 'bulk';
       for (const position of page) {
         const { taskId, run, routing } = position;
         // An entry that arrived while the page was read is newer than the page.
@@ -166,7 +171,7 @@ export class DueScanner {
     const { queues } = this.#options;
     if (this.#scan === null) return;
     if (dueAtMs === null || dueAtMs > this.#scan.horizonMs) queues.remove(taskId, run);
-    else queues.put(this.#initialKey(taskId, run), { dueAtMs, taskId, run });
+    else queues.put(this.#initialKey(taskId, run), { dueAtMs, taskId, run }, run === 0 ? 'normal' : 'bulk');
   }
 
   /** Queues a run for a decision at this time, even if its target has no free slot. */

@@ -3,12 +3,10 @@ import { MISFIRE_AFTER_MS } from '../../tasks/limits.ts';
 import { DUE_LOOK_MS } from '../limits.ts';
 
 interface DueTimerCalls {
-  /** Something may be due. */
-  readonly look: () => void;
-  /**
-   * Nobody has looked for a while: the machine was suspended, or the clock was set. What fell due meanwhile was missed.
-   */
-  readonly overslept: (nowMs: number) => void;
+  /** A run may be due. */
+  readonly poll: () => void;
+  /** No turn has run for a while: the machine was suspended, or the clock was set. Runs due meanwhile were missed. */
+  readonly onStall: (nowMs: number) => void;
 }
 
 /** Sleeps until the next due time, but never for long, because clocks can be set. */
@@ -17,7 +15,7 @@ export class DueTimer {
   readonly #calls: DueTimerCalls;
   #timer: Timer | null = null;
   /** By the wall clock. Infinity while this node does not lead. */
-  #lookedAtMs = Number.POSITIVE_INFINITY;
+  #checkedAtMs = Number.POSITIVE_INFINITY;
 
   constructor(clock: Clock, calls: DueTimerCalls) {
     this.#clock = clock;
@@ -27,7 +25,7 @@ export class DueTimer {
   /** Null means that there is nothing to wait for. Returns whether it is due already. */
   set(nextAtMs: number | null): boolean {
     const nowMs = this.#clock.nowMs();
-    this.notice(nowMs);
+    this.checkStall(nowMs);
     const untilNextMs = (nextAtMs ?? Number.POSITIVE_INFINITY) - nowMs;
     // In a burst, this is called at the end of each request. The timer that is set is good enough.
     if (untilNextMs <= 0 && this.#timer !== null) return true;
@@ -37,7 +35,7 @@ export class DueTimer {
     const delayMs = untilNextMs <= 0 ? DUE_LOOK_MS : Math.min(DUE_LOOK_MS, untilNextMs);
     this.#timer = this.#clock.setTimer(delayMs, () => {
       this.#timer = null;
-      this.#calls.look();
+      this.#calls.poll();
     });
     return untilNextMs <= 0;
   }
@@ -46,15 +44,15 @@ export class DueTimer {
    * Has to be called in each turn, before something is decided on that is due. A node that leads has a turn several
    * times a second, also when nothing is due soon.
    */
-  notice(nowMs: number): void {
-    if (nowMs - this.#lookedAtMs > MISFIRE_AFTER_MS) this.#calls.overslept(nowMs);
-    this.#lookedAtMs = nowMs;
+  checkStall(nowMs: number): void {
+    if (nowMs - this.#checkedAtMs > MISFIRE_AFTER_MS) this.#calls.onStall(nowMs);
+    this.#checkedAtMs = nowMs;
   }
 
   /** This node does not lead any more. */
   stop(): void {
     this.#timer?.cancel();
     this.#timer = null;
-    this.#lookedAtMs = Number.POSITIVE_INFINITY;
+    this.#checkedAtMs = Number.POSITIVE_INFINITY;
   }
 }

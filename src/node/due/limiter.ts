@@ -8,11 +8,11 @@ import { YoungMap } from '../../young-map.ts';
 import {
   AHEAD_BONUS_MAX,
   FAILED_LATELY_MS,
-  LANE_REVIEW_INTERVAL_MS,
   LOOK_AHEAD_MS,
   RESERVED_SLOTS_PER_TARGET,
   TARGET_CLAIMS_MAX,
   TARGET_LINE_MAX,
+  TARGET_LINE_PER_SLOT,
   TARGET_LINE_SHORT,
   TASK_PLACES_MIN,
 } from '../limits.ts';
@@ -20,7 +20,7 @@ import { Heap } from '../queues.ts';
 import { ClaimHolders, type Holder } from './claim-holders.ts';
 import { LimitGates } from './limit-rates.ts';
 import { type PoolKey, poolOf, type SlotKey } from './queue-key.ts';
-import type { WaitReason } from './queue-stats.ts';
+import type { QueueView, WaitReason } from './queue-stats.ts';
 import type { Priority } from './run-queues.ts';
 
 /**
@@ -38,7 +38,13 @@ import type { Priority } from './run-queues.ts';
  * Dynamic thresholds, as switches use them for shared buffers: a namespace may hold this many times the slots that are
  * still free. Alone, it gets 3/4 of all slots for a backlog, and 7/8 or 15/16 for targets that hold few.
  */
-const TIMES_FREE: Readonly<Record<Priority, number>> = { responsive: 15, on_time: 7, below_share: 3, backlog: 3 };
+const TIMES_FREE: Readonly<Record<Priority, number>> = {
+  responsive: 15,
+  on_time: 7,
+  catching_up: 15,
+  below_share: 3,
+  backlog: 3,
+};
 const BACKLOG_SHARE = TIMES_FREE.backlog / (TIMES_FREE.backlog + 1);
 
 /** How many requests the connected workers of a name take at a time: in total, and at one node. */
@@ -70,11 +76,16 @@ interface Usage {
   slots: number;
 }
 
-interface Pool extends Usage {
+/** The pools of a target share its concurrency, so slots are counted per target. */
+interface TargetUsage extends Usage {
+  readonly byNamespace: Map<string | null, Usage>;
+}
+
+interface Pool {
   readonly id: string;
+  claims: number;
   /** How many of `claims` are not due yet. */
   ahead: number;
-  readonly byNamespace: Map<string | null, Usage>;
   readonly dueByNode: Map<string, number>;
   /** When the last request of a node got no response. */
   readonly failedAtMs: Map<string, number>;
@@ -82,13 +93,11 @@ interface Pool extends Usage {
   completed: number;
   completedBefore: number;
   windowAtMs: number;
-  /** When its claims were last checked for slow paths. */
-  reviewedAtMs: number;
 }
 
 /** `job`: the target has accepted the run and works on it. The run holds no slot, but counts for its named limit. */
 type Claim = { readonly limit: string | null; readonly sinceMs: number } & (
-  | { state: 'ahead' | 'due' | 'released'; key: SlotKey; pool: Pool; readonly holder: Holder }
+  | { state: 'ahead' | 'due' | 'released'; readonly dueAtMs: number; key: SlotKey; pool: Pool; readonly holder: Holder }
   | { readonly state: 'job' }
 );
 type NodeClaim = Exclude<Claim, { state: 'job' }>;
@@ -98,9 +107,10 @@ const NO_CLAIMS: readonly Claim[] = [];
 export class Limiter {
   readonly #options: LimiterOptions;
   readonly #pools = new Map<string, Pool>();
+  readonly #targets = new Map<string, TargetUsage>();
   readonly #claims = new YoungMap<TaskId, Map<number, Claim>>();
   readonly #holders = new ClaimHolders();
-  readonly #ahead = new Heap<{ readonly dueAtMs: number; readonly claim: NodeClaim }>((a, b) => a.dueAtMs - b.dueAtMs);
+  readonly #ahead = new Heap<NodeClaim>((a, b) => a.dueAtMs - b.dueAtMs);
   readonly #limits: LimitGates;
   readonly #openByLimit = new Map<string, number>();
   readonly #slotsByNamespace = new Map<string | null, number>();
@@ -119,8 +129,8 @@ export class Limiter {
     this.#nowMs = nowMs;
     this.#monotonicMs = monotonicMs;
     for (let next = this.#ahead.first; next !== undefined && next.dueAtMs <= nowMs; next = this.#ahead.first) {
+      const claim = next;
       this.#ahead.pop();
-      const { claim } = next;
       if (claim.state !== 'ahead') continue;
       claim.state = 'due';
       claim.pool.ahead -= 1;
@@ -198,11 +208,17 @@ export class Limiter {
     return (this.#slotsByNamespace.get(namespace) ?? 0) < TIMES_FREE[priority] * free;
   }
 
-  priorityOf(key: SlotKey, isOnTime: boolean): Exclude<Priority, 'responsive'> {
+  /** A quarter of the slots that are reserved for runs on time. */
+  get reservedPerSecond(): number {
+    return this.#capacity.slots / 32;
+  }
+
+  /** How much the pool holds, compared with an equal share of the slots. */
+  shareOf(key: SlotKey): 'few' | 'below_share' | 'backlog' {
     const held = this.#pools.get(poolOf(key))?.claims ?? 0;
     const equalShare = (BACKLOG_SHARE * this.#capacity.slots) / (this.#pools.size + 1);
     if (held > 0 && held + 1 > equalShare) return 'backlog';
-    return isOnTime && held < RESERVED_SLOTS_PER_TARGET ? 'on_time' : 'below_share';
+    return held < RESERVED_SLOTS_PER_TARGET ? 'few' : 'below_share';
   }
 
   /**
@@ -237,22 +253,23 @@ export class Limiter {
   }
 
   /**
-   * Counts a claim. With `dueAtMs`, it is made ahead of that time. A run number is negative while it is provisional,
+   * Counts the claim of a run that is due at `dueAtMs`. A run number is negative while it is provisional,
    * because another claim may still get it; `release` accepts both signs.
    */
-  acquire(key: SlotKey, sender: ClaimHolder, taskId: TaskId, run: number, dueAtMs: number | null = null): void {
+  acquire(key: SlotKey, sender: ClaimHolder, taskId: TaskId, run: number, dueAtMs = 0, isAhead = false): void {
     const claims = this.#claimsOf(taskId);
     if (claims.has(run)) return;
     const claim: NodeClaim = {
-      state: dueAtMs === null ? 'due' : 'ahead',
+      state: isAhead ? 'ahead' : 'due',
+      dueAtMs,
       limit: key.limit,
-      sinceMs: this.#monotonicMs + (dueAtMs === null ? 0 : dueAtMs - this.#nowMs),
+      sinceMs: this.#monotonicMs + (isAhead ? dueAtMs - this.#nowMs : 0),
       key,
       pool: this.#poolFor(key),
       holder: this.#holders.take(sender),
     };
     claims.set(run, claim);
-    if (dueAtMs !== null) this.#ahead.push({ dueAtMs, claim });
+    if (isAhead) this.#ahead.push(claim);
     this.#count(claim, 1);
   }
 
@@ -296,30 +313,25 @@ export class Limiter {
     this.#count(claim, -1);
     claim.state = 'released';
     this.#options.onSlotFreed(pool.id);
-    return dueIn(pool) - pool.slots <= TARGET_LINE_SHORT;
+    return dueIn(pool) - this.#concurrencyOf(claim.key) <= TARGET_LINE_SHORT;
   }
 
   /**
-   * A path of this origin has turned out to be slow. Its open claims move from full pools to the slow lane, as they do
-   * at their senders, so that they do not keep the quick paths waiting.
+   * Paths of these origins have turned out to be slow. Their open claims move to the slow lane, as they do at their
+   * senders, so that they do not keep the quick paths waiting.
    */
-  moveToSlowLane(target: string, isSlow: (taskId: TaskId) => boolean): void {
-    for (const lane of [null, 'other paths'] as const) {
-      const from = { target, lane, limit: null };
-      const pool = this.#pools.get(poolOf(from));
-      if (pool === undefined || pool.claims < this.#concurrencyOf(from)) continue;
-      if (this.#monotonicMs - pool.reviewedAtMs < LANE_REVIEW_INTERVAL_MS) continue;
-      pool.reviewedAtMs = this.#monotonicMs;
-      for (const [taskId, claims] of this.#claims)
-        for (const claim of claims.values()) {
-          if (claim.state === 'job' || claim.pool !== pool || !isSlow(taskId)) continue;
-          this.#count(claim, -1);
-          claim.key = { ...claim.key, lane: 'slow paths' };
-          claim.pool = this.#poolFor(claim.key);
-          this.#count(claim, 1);
-        }
-      this.#options.onSlotFreed(pool.id);
-    }
+  moveToSlowLane(targets: ReadonlySet<string>, isSlow: (taskId: TaskId) => boolean): void {
+    for (const [taskId, claims] of this.#claims)
+      for (const claim of claims.values()) {
+        if (claim.state === 'job' || !targets.has(claim.key.target)) continue;
+        const { key, pool } = claim;
+        if (key.limit !== null || (key.lane !== null && key.lane !== 'other paths') || !isSlow(taskId)) continue;
+        this.#count(claim, -1);
+        claim.key = { ...key, lane: 'slow paths' };
+        claim.pool = this.#poolFor(claim.key);
+        this.#count(claim, 1);
+        this.#options.onSlotFreed(pool.id);
+      }
   }
 
   /** The task was cancelled. Only this process will still report the end of its requests. */
@@ -328,6 +340,22 @@ export class Limiter {
       nodeId === self.nodeId && incarnation === self.incarnation && instance === self.instance;
     for (const [run, claim] of [...(this.#claims.get(taskId) ?? [])])
       if (claim.state === 'job' || !isOwn(claim.holder)) this.release(taskId, run);
+  }
+
+  /** Returns the due claims beyond the concurrency of their pools. They wait in the local queues of the senders. */
+  listQueuedAtSenders(): readonly QueueView[] {
+    if (this.#holders.open === 0) return [];
+    const due: NodeClaim[] = [];
+    for (const [, claims] of this.#claims)
+      for (const claim of claims.values()) if (claim.state === 'due') due.push(claim);
+    return [...Map.groupBy(due, ({ pool }) => pool).values()].flatMap((claims) =>
+      claims
+        .sort((a, b) => a.sinceMs - b.sinceMs)
+        .slice(this.#concurrencyOf((claims[0] as NodeClaim).key))
+        .map(
+          ({ key, dueAtMs }): QueueView => ({ key, depth: 1, oldestDueAtMs: dueAtMs, blockedBy: 'target_concurrency' }),
+        ),
+    );
   }
 
   get openClaims(): number {
@@ -364,7 +392,7 @@ export class Limiter {
   }
 
   clear(): void {
-    for (const all of [this.#pools, this.#claims, this.#holders, this.#ahead, this.#limits]) all.clear();
+    for (const all of [this.#pools, this.#targets, this.#claims, this.#holders, this.#ahead, this.#limits]) all.clear();
     this.#openByLimit.clear();
     this.#slotsByNamespace.clear();
     this.#slotsHeld = 0;
@@ -389,7 +417,8 @@ export class Limiter {
       !isReceiver(key.target) &&
       queuedAtSenders < this.#capacity.slots &&
       !this.#options.needsFreeSlot(poolOf(key));
-    return this.#concurrencyOf(key) + (mayQueue ? TARGET_LINE_MAX : 0);
+    const concurrency = this.#concurrencyOf(key);
+    return concurrency + (mayQueue ? Math.min(TARGET_LINE_MAX, TARGET_LINE_PER_SLOT * concurrency) : 0);
   }
 
   /** How many requests the nodes that get claims may send to this pool at a time. */
@@ -402,12 +431,14 @@ export class Limiter {
   }
 
   #count({ state, key, pool, holder }: NodeClaim, change: 1 | -1): void {
-    const concurrency = this.#concurrencyOf(key);
-    const ofNamespace = pool.byNamespace.get(key.namespace) ?? { claims: 0, slots: 0 };
-    this.#slotsHeld += use(pool, change, concurrency);
+    const concurrency = this.#concurrencyOf({ target: key.target, limit: null, lane: null });
+    const target = this.#targets.get(key.target) ?? { claims: 0, slots: 0, byNamespace: new Map() };
+    const ofNamespace = target.byNamespace.get(key.namespace) ?? { claims: 0, slots: 0 };
+    this.#slotsHeld += use(target, change, concurrency);
     add(this.#slotsByNamespace, key.namespace, use(ofNamespace, change, concurrency));
-    if (ofNamespace.claims === 0) pool.byNamespace.delete(key.namespace);
-    else pool.byNamespace.set(key.namespace, ofNamespace);
+    keepIfUsed(target.byNamespace, key.namespace, ofNamespace);
+    keepIfUsed(this.#targets, key.target, target);
+    pool.claims += change;
     if (state === 'ahead') pool.ahead += change;
     else add(pool.dueByNode, holder.nodeId, change);
     if (key.limit !== null) add(this.#openByLimit, key.limit, change);
@@ -434,15 +465,12 @@ export class Limiter {
       pool = {
         id,
         claims: 0,
-        slots: 0,
         ahead: 0,
-        byNamespace: new Map(),
         dueByNode: new Map(),
         failedAtMs: new Map(),
         completed: 0,
         completedBefore: 0,
         windowAtMs: this.#monotonicMs,
-        reviewedAtMs: Number.NEGATIVE_INFINITY,
       };
       this.#pools.set(id, pool);
     }
@@ -458,6 +486,11 @@ function use(usage: Usage, change: number, concurrency: number): number {
   usage.claims += change;
   usage.slots = Math.min(usage.claims, concurrency);
   return usage.slots - before;
+}
+
+function keepIfUsed<Key, Used extends Usage>(usages: Map<Key, Used>, key: Key, usage: Used): void {
+  if (usage.claims === 0) usages.delete(key);
+  else if (usage.claims === 1) usages.set(key, usage);
 }
 
 function add<Key>(counts: Map<Key, number>, key: Key, change: number): void {

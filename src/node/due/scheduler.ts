@@ -140,6 +140,7 @@ export class Scheduler {
         blockerOf: (key) => this.#blockerOf(key),
         priorityOf: (key, isOnTime) => this.#priorityOf(key, isOnTime),
         admits: (namespace, priority) => this.#limiter.admits(namespace, priority),
+        reservedPerSecond: () => this.#limiter.reservedPerSecond,
         hasSlotAhead: (key) => !hasSlots(key) || this.#limiter.freeAhead(key) > 0,
         isLoaded: (position) => this.#scanner.isLoaded(position),
         load: (positions, done) => this.#scanner.load(positions, done),
@@ -167,11 +168,11 @@ export class Scheduler {
       workers: this.#workers,
     });
     this.#timer = new DueTimer(clock, {
-      look: () => {
+      poll: () => {
         this.#replica.wake();
         this.#arm();
       },
-      overslept: (nowMs) => {
+      onStall: (nowMs) => {
         this.#presentSinceMs = nowMs;
       },
     });
@@ -187,11 +188,12 @@ export class Scheduler {
   }
 
   #priorityOf(key: QueueKey, isOnTime: boolean): Priority {
-    if (!hasSlots(key)) return 'below_share';
-    const priority = this.#limiter.priorityOf(key, isOnTime);
-    const isFast =
-      priority === 'on_time' && key.lane === null && this.#speeds.isFast(key.target, this.#clock.monotonicMs());
-    return isFast ? 'responsive' : priority;
+    if (!hasSlots(key)) return isOnTime ? 'on_time' : 'below_share';
+    const share = this.#limiter.shareOf(key);
+    if (share !== 'few') return share;
+    const isResponsive = key.lane === null && this.#speeds.isResponsive(key.target, this.#clock.monotonicMs());
+    if (isResponsive) return isOnTime ? 'responsive' : 'catching_up';
+    return isOnTime ? 'on_time' : 'below_share';
   }
 
   /** Returns where a run waits, and why. Null if it does not: it is in flight, finished, or past the horizon. */
@@ -203,16 +205,22 @@ export class Scheduler {
     }
     const { key, position } = queued;
     if (position.dueAtMs > this.#clock.nowMs()) return { state: 'not_due', queue: key };
-    return { state: 'queued', queue: key, blockedBy: this.#hasSender ? this.#queues.blockerOf(key) : 'no_sender' };
+    return {
+      state: 'queued',
+      queue: key,
+      blockedBy: this.#hasSender ? this.#queues.blockerOf(taskId, run) : 'no_sender',
+    };
   }
 
   queueStats(): readonly QueueStats[] {
     if (!this.#active) return [];
-    return collectStats(this.#queues.list(this.#clock.nowMs()), this.#outages.away, this.#hasSender);
+    const queues = [...this.#queues.list(this.#clock.nowMs()), ...this.#limiter.listQueuedAtSenders()];
+    return collectStats(queues, this.#outages.away, this.#hasSender);
   }
   /** The earliest due time of a queued run. It may be in the future. */
   get oldestQueuedAtMs(): number | null {
-    return this.#queues.oldestAtMs;
+    const atSenders = this.#limiter.listQueuedAtSenders().map(({ oldestDueAtMs }) => oldestDueAtMs);
+    return atSenders.reduce(earlier, this.#queues.oldestAtMs);
   }
   /** The number of due runs that wait for a slot or a rate token. */
   get parked(): number {
@@ -244,7 +252,7 @@ export class Scheduler {
     const { count } = this.#senders;
     return this.#aheadMs === 0 || this.#active ? count : Math.max(1, count - 1);
   }
-  /** All starts of nodes that have claims. */
+  /** The incarnations of nodes that have claims. */
   get holders(): readonly ClaimHolder[] {
     return this.#limiter.holders;
   }
@@ -264,7 +272,7 @@ export class Scheduler {
     return this.#active ? this.#limiter.claimsBetween(afterMs, throughMs) : null;
   }
 
-  /** The programs without an address that get callbacks now. */
+  /** The workers that get callbacks now. */
   get programs(): ConnectedPrograms {
     return this.#places.programsAt(this.#senders.nodeIds);
   }
@@ -294,16 +302,24 @@ export class Scheduler {
     if (execution.state === 'running') this.#limiter.acceptJob(taskId, execution.run, definition.limit);
     else {
       const key = this.#router.slotKey(definition, 'first_attempt');
-      this.#limiter.acquire(key, holder, taskId, execution.run, isHeld(execution) ? execution.scheduledAtMs : null);
+      this.#limiter.acquire(
+        key,
+        holder,
+        taskId,
+        execution.run,
+        isHeld(execution) ? execution.scheduledAtMs : holder.claimedAtMs,
+        isHeld(execution),
+      );
     }
   }
 
-  /** This node leads, and the claims of earlier starts are settled. */
+  /** This node leads, and has reclaimed the claims of earlier incarnations. */
   begin(): void {
     this.#active = true;
     this.#presentSinceMs = this.#clock.nowMs();
     this.#activeSinceMs = this.#clock.monotonicMs();
     this.#outages.begin(this.#projection.entities.meta().outages ?? [], this.#clock.nowMs());
+    this.#queues.advance(this.#presentSinceMs);
     this.#scanner.start();
     this.#arm();
   }
@@ -328,13 +344,14 @@ export class Scheduler {
   gather(nowMs: number): void {
     // During a leadership transfer the log accepts nothing. The queues stay, in case the transfer fails.
     if (!this.#active || this.#replica.core.transfer !== null) return;
-    this.#timer.notice(nowMs);
+    this.#timer.checkStall(nowMs);
     this.#senders.look();
     this.#scanner.advance(nowMs);
     this.#limiter.advance(nowMs, this.#clock.monotonicMs());
     // An idle node has a turn with every tick and message. It does not list its senders then.
     if (this.#queues.hasWaiting || (this.#nextAtMs ?? Number.POSITIVE_INFINITY) <= nowMs) this.#updateCapacity();
     this.#areSendersFull = false;
+    this.claimer.reviewLanes();
     this.#pollBreakers(nowMs);
     this.#queues.advance(nowMs);
     const decided = this.#claimDue(nowMs);
@@ -404,7 +421,7 @@ export class Scheduler {
     this.#replica.wake();
   }
 
-  /** A node alone has nobody to hand claims to, but one write for many runs costs it less than one for each. */
+  /** A single node has no follower to give claims to, but it saves writes by claiming many runs at once. */
   get #aheadMs(): number {
     if (this.#lookAheadMs === 0) return 0;
     if (!mayLookAhead(this.#replica.core.configuration, this.#projection.entities.meta())) return 0;
@@ -568,9 +585,9 @@ const earlier = (one: number | null, other: number | null): number | null =>
   one === null || other === null ? (one ?? other) : Math.min(one, other);
 
 /**
- * Whether runs may be claimed before they are due. A node of an older version would show them as under way before their
+ * Whether runs may be claimed before they are due. A node of an older version would show them as in flight before their
  * time. After clocks were set back, tasks are corrected first: if clocks are set back again meanwhile, a run that was
- * claimed ahead in between would look like one that was due by the first wrong clock, and would leave at once.
+ * claimed ahead in between would look like one that was due by the first wrong clock, and would be sent immediately.
  */
 const mayLookAhead = (configuration: Configuration, { setBack }: StateMeta): boolean =>
   featureLevelOf(configuration) >= LOOK_AHEAD_LEVEL && setBack?.isOver !== false;

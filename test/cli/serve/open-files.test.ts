@@ -17,11 +17,11 @@ function evaluate(soft: number, hard: number, module: string, expression: string
   return execFileSync('sh', ['-c', script, process.execPath, code], { encoding: 'utf8' }).trim();
 }
 
-test('the default is 4096 if the file descriptor limit allows it, and never below 512', () => {
+test('the default is 4096 if the file descriptor limit allows it, and at most half of the descriptors', () => {
   const limits = [256, 1_024, 4_096, 10_239, 10_240, Number.POSITIVE_INFINITY];
   assert.deepEqual(
     limits.map((limit) => defaultMaxInFlight(limit)),
-    [512, 512, 1_024, 4_095, 4_096, 4_096],
+    [128, 512, 1_024, 4_095, 4_096, 4_096],
   );
 });
 

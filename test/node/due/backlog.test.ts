@@ -90,14 +90,14 @@ test('hanging origins leave slots to a responsive target of their own namespace'
 });
 
 for (const [paths, pathOf] of [
-  ['one slow path', () => 'slow'],
-  ['slow paths with ids', (index: number) => `slow/${index}`],
+  ['one slow path', () => 'api/slow'],
+  ['slow paths with ids', (index: number) => `api/slow/${index}`],
 ] as const)
   test(`a new quick path is on time once ${paths} of its origin are known to be slow`, () => {
     const tookMs = (request: Request) => (isHealthy(request) ? 10 : 6 * SECOND_MS);
     const { world } = withBacklog(5_000, (index) => calling(`app.test/${pathOf(index)}`), { tookMs });
     world.pass(BACKLOG_AT_MS + SECOND_MS);
-    world.create({ schedule: '* * * * * *', ...calling('app.test/healthy') });
+    world.create({ schedule: '* * * * * *', ...calling('app.test/api/healthy') });
     world.pass(20.5 * SECOND_MS);
     const healthy = world.sent.filter(isHealthy);
     assert.equal(healthy.length, 20);
@@ -140,7 +140,7 @@ test('the scheduler reports where each run waits, and why', () => {
     'not_due',
   ]);
   const slow = () => scheduler.queueStats().find(({ target }) => target === 'http://slow.test');
-  assert.deepEqual([slow()?.depth, slow()?.oldestDueAtMs], [400 - 256, START_MS + BACKLOG_AT_MS]);
+  assert.deepEqual([slow()?.depth, slow()?.oldestDueAtMs], [400 - 64, START_MS + BACKLOG_AT_MS]);
   world.change({ type: 'CancelTask', taskId: backlog.at(-1) as TaskId, version: null });
   world.change({ type: 'PauseTask', taskId: backlog.at(-2) as TaskId, version: null });
   world.change({
@@ -150,7 +150,7 @@ test('the scheduler reports where each run waits, and why', () => {
     changes: calling('healthy.test/'),
   });
   world.pass(20);
-  assert.deepEqual([slow()?.depth, world.sent.filter(isHealthy).length], [400 - 256 - 3, 1]);
+  assert.deepEqual([slow()?.depth, world.sent.filter(isHealthy).length], [400 - 64 - 3, 1]);
 });
 
 test('a task that holds its share of a target waits alone, and then gets every run', () => {
@@ -167,8 +167,8 @@ test('a task that holds its share of a target waits alone, and then gets every r
     .filter(({ taskId }) => taskId === greedy)
     .map((run) => (run.scheduledAtMs - START_MS) / SECOND_MS);
   assert.deepEqual(
-    seconds.slice(0, 45),
-    Array.from({ length: 45 }, (_, index) => index + 1),
+    seconds.slice(0, 40),
+    Array.from({ length: 40 }, (_, index) => index + 1),
   );
 });
 
@@ -182,4 +182,48 @@ test('a job reaches its deadline although its own limit is full, and a run repla
   const countOf = (taskId: TaskId) => world.sent.filter((request) => request.taskId === taskId).length;
   assert.ok(countOf(job) >= 2);
   assert.equal(countOf(replaced), 4);
+});
+
+for (const isRestart of [false, true])
+  test(`a task that is late after a ${isRestart ? 'restart' : 'failover'} catches up beside many slow targets`, () => {
+    const tookMs = (request: Request) => (isHealthy(request) ? 10 : 20 * SECOND_MS);
+    const { world } = withBacklog(4_000, (index) => calling(`slow-${index % 2_000}.test/`), {
+      tookMs,
+      queueLimits: undefined,
+    });
+    world.create({ schedule: '* * * * * *', ...calling('healthy.test/') });
+    world.pass(BACKLOG_AT_MS + 15.5 * SECOND_MS);
+    world.lead(null);
+    if (isRestart) world.restart(1);
+    world.pass(2 * SECOND_MS);
+    world.lead(1);
+    const sinceMs = world.wallMs;
+    world.pass(30 * SECOND_MS);
+    const later = world.sent.filter((request) => isHealthy(request) && request.scheduledAtMs > sinceMs);
+    assert.deepEqual(
+      later.map((request) => lateMs(request) < 100),
+      Array(30).fill(true),
+    );
+  });
+
+test('a backlog that is spread over time leaves queues to other targets', () => {
+  const { world } = withBacklog(4_000, (index) => ({
+    ...calling(`slow-${index % 400}.test/`),
+    ...at(BACKLOG_AT_MS + index),
+  }));
+  world.pass(BACKLOG_AT_MS + 10 * SECOND_MS);
+  const taskId = world.create({ ...at(world.passedMs), ...calling('healthy.test/') });
+  world.pass(200);
+  assert.equal(world.state.execution(taskId, 1)?.state, 'succeeded');
+});
+
+test('a run that replaces its predecessor takes turns at a rate limit', () => {
+  const { world } = withBacklog(2_000, () => ({ ...calling('other.test/'), limit: 'mail' }), {
+    tookMs: () => 10,
+    job: () => ({ tookMs: 3_600_000, status: 'succeeded' }),
+  });
+  const replacing = { completion: 'report', overlap: 'replace', limit: 'mail' } as const;
+  world.create({ schedule: '*/10 * * * * *', ...calling('app.test/healthy'), ...replacing });
+  world.pass(105 * SECOND_MS);
+  assert.equal(world.sent.filter(isHealthy).length, 10);
 });

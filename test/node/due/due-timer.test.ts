@@ -16,7 +16,7 @@ function timerAt() {
         return { cancel() {} };
       },
     },
-    { look: () => {}, overslept: (nowMs) => noticed.push(nowMs) },
+    { poll: () => {}, onStall: (nowMs) => noticed.push(nowMs) },
   );
   return { clock, noticed, timer };
 }
@@ -27,8 +27,8 @@ test('a timer that goes off an hour late was away, whoever looks first', () => {
     timer.set(clock.nowMs + 60_000);
     clock.nowMs += 3_600_000;
     if (look === 'set') timer.set(clock.nowMs + 1);
-    timer.notice(clock.nowMs);
-    timer.notice(clock.nowMs);
+    timer.checkStall(clock.nowMs);
+    timer.checkStall(clock.nowMs);
     assert.deepEqual(noticed, [clock.nowMs]);
   }
 });
@@ -37,7 +37,7 @@ test('so it was with nothing planned: what falls due later is not in memory yet'
   const { clock, noticed, timer } = timerAt();
   timer.set(null);
   clock.nowMs += 3_600_000;
-  timer.notice(clock.nowMs);
+  timer.checkStall(clock.nowMs);
   assert.deepEqual(noticed, [clock.nowMs]);
 });
 
@@ -46,9 +46,9 @@ test('a little late, or while another node led, it was there', () => {
   timer.set(clock.nowMs + 100);
   clock.nowMs += 5_000;
   clock.fire();
-  timer.notice(clock.nowMs);
+  timer.checkStall(clock.nowMs);
   timer.stop();
   clock.nowMs += 3_600_000;
-  timer.notice(clock.nowMs);
+  timer.checkStall(clock.nowMs);
   assert.deepEqual(noticed, []);
 });

@@ -34,7 +34,7 @@ function setUp({ limits = {}, needsFreeSlot = false, ...capacity } = {}) {
   limiter.setCapacity({ nodes: 1, members: 1, slots: 512, targets: undefined, ...capacity });
   let tasks = 1_000_000;
   const acquire = (to: SlotKey, count: number, dueAtMs: number | null = null) => {
-    for (let left = count; left > 0; left -= 1) limiter.acquire(to, n1, id(++tasks), 1, dueAtMs);
+    for (let left = count; left > 0; left -= 1) limiter.acquire(to, n1, id(++tasks), 1, dueAtMs ?? 0, dueAtMs !== null);
   };
   return { limiter, freed, acquire };
 }
@@ -61,6 +61,12 @@ test('claims that wait at a sender hold no slots, and stop growing at the number
   for (const host of [1, 2, 3]) acquire(key(`http://${host}`), FULL);
   assert.equal(limiter.admits(null, 'backlog'), true);
   assert.equal(limiter.free(a), TARGET_CLAIMS_MAX);
+});
+
+test('the pools of one origin hold no more slots than its concurrency', () => {
+  const { limiter, acquire } = setUp();
+  for (let limit = 1; limit <= 9; limit += 1) acquire(key('http://a', { limit: `limit-${limit}` }), 48);
+  assert.equal(limiter.admits(null, 'backlog'), true);
 });
 
 test('a task gets half of the slots that the other tasks of its target leave', () => {

@@ -19,6 +19,7 @@ function createQueues(gates: Partial<QueueGates> = {}, queuesMax = 100) {
     blockerOf: () => null,
     priorityOf: () => 'backlog',
     admits: () => true,
+    reservedPerSecond: () => 1,
     hasSlotAhead: () => true,
     isLoaded: () => true,
     load: () => assert.fail('all rows are loaded'),
