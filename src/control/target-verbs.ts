@@ -1,6 +1,6 @@
 import { type Static, Type } from 'typebox';
 import type { Backlog, SeenTarget, SeenTargets } from '../node/api.ts';
-import { QUEUE_KINDS, type QueueKind, WAIT_REASONS, type WaitReason } from '../node/due/queue-stats.ts';
+import { QUEUE_KINDS, type QueueKind, WAIT_REASONS, type WaitReason } from '../node/due/queue-kinds.ts';
 import { done, unavailable, type Verb } from './verb.ts';
 
 /** Lists targets with their backlogs, and probes a target that is down. */

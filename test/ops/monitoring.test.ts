@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { parse } from 'yaml';
-import { QUEUE_KINDS, WAIT_REASONS } from '../../src/node/due/queue-stats.ts';
+import { QUEUE_KINDS, WAIT_REASONS } from '../../src/node/due/queue-kinds.ts';
 import { readProjectFile } from '../house/project-files.ts';
 import { serving } from '../http/serving.ts';
 import { createQueueStats } from '../node/due/queue-fixture.ts';

@@ -20,7 +20,8 @@ import { Heap } from '../queues.ts';
 import { ClaimHolders, type Holder } from './claim-holders.ts';
 import { LimitGates } from './limit-rates.ts';
 import { type PoolKey, poolOf, type SlotKey } from './queue-key.ts';
-import type { QueueView, WaitReason } from './queue-stats.ts';
+import type { WaitReason } from './queue-kinds.ts';
+import type { QueueView } from './queue-stats.ts';
 import type { Priority } from './run-queues.ts';
 
 /**

@@ -3,7 +3,7 @@ import type { DuePosition, Routing } from '../../store/state/projection.ts';
 import { calledUrl, isReceiver } from '../../tasks/receiver.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { ORIGINS_REMEMBERED_MAX } from '../limits.ts';
-import type { QueueKind } from './queue-stats.ts';
+import type { QueueKind } from './queue-kinds.ts';
 
 /** Identifies a queue. Runs share a queue only if the same things can block them. */
 export interface QueueKey {

@@ -1,31 +1,8 @@
 import type { AwayTarget } from './outages.ts';
 import type { QueueKey } from './queue-key.ts';
+import type { QueueKind, WaitReason } from './queue-kinds.ts';
 
 /** What the scheduler reports about its queues: to the API, the metrics and the log. */
-
-/**
- * - `first_attempt`: runs that have not reached their target yet.
- * - `retry`: later attempts.
- * - `unchecked`: runs whose policies (deadline, overlap, misfire) the scheduler has yet to evaluate.
- * - `circuit_breaker`: runs that an open circuit breaker holds.
- */
-export const QUEUE_KINDS = ['first_attempt', 'retry', 'unchecked', 'circuit_breaker'] as const;
-export type QueueKind = (typeof QUEUE_KINDS)[number];
-
-export const WAIT_REASONS = [
-  /** The target has as many requests in flight as its concurrency allows. */
-  'target_concurrency',
-  /** The task holds its share of the target's slots. */
-  'task_concurrency',
-  'limit_concurrency',
-  'rate_limit',
-  /** The namespace holds its share of the slots of all nodes (`--max-in-flight`). */
-  'node_concurrency',
-  'target_down',
-  /** Scheduling is paused, or every node is drained or unreachable. */
-  'no_sender',
-] as const;
-export type WaitReason = (typeof WAIT_REASONS)[number];
 
 export interface QueueStats {
   readonly namespace: string | null;
