@@ -9,6 +9,7 @@ import type { CallbackOutcome, CallbackRequest, WithheldReason } from './callbac
 import type { CallbackProxy } from './callback-proxy.ts';
 import { type CallbackUrl, rememberingUrlParser } from './callback-url.ts';
 import { createConnectionPools } from './connection-pools.ts';
+import { createConnectionProbes } from './connection-probes.ts';
 import { createGuardedConnector } from './guarded-connector.ts';
 import { checkLimits, lookupsOf, SENDER_LIMITS, type SenderLimits } from './limits.ts';
 import type { Receivers } from './receivers.ts';
@@ -27,6 +28,13 @@ export interface Sender {
    * caller has to limit its claims.
    */
   send(request: CallbackRequest, mayStillSend: () => boolean, settled: (outcome: CallbackOutcome) => void): void;
+  /**
+   * Tests whether a callback to the URL's origin could be written now: connects as a callback would, within
+   * `connectMsMax`, and closes the connection. It writes no request to the target and takes no slot. An `xcron:` URL is
+   * reachable if its worker is connected to this node. `done` is called exactly once, and never during this call.
+   * `close` aborts the probe without a grace period, and the result is then `false`.
+   */
+  connect(url: string, done: (isReachable: boolean) => void): void;
   /** Attempts that were accepted and are not settled yet, in flight and waiting together. */
   readonly inFlight: number;
   /** For metrics and tests. `targets` and `connections` show whether anything is left over. */
@@ -105,12 +113,9 @@ export function createSender(options: SenderOptions): Sender {
   const { clock, sharedBy = () => 1, targets = () => undefined, secrets = NO_SECRETS, receivers } = options;
   const lookupsMax = lookupsOf(process.env.UV_THREADPOOL_SIZE);
   const limits = checkLimits({ ...SENDER_LIMITS, lookupsMax, ...options.limits });
-  const pools = createConnectionPools(
-    createGuardedConnector({ ...options, lookupsMax: limits.lookupsMax }),
-    limits,
-    clock,
-    options.proxy,
-  );
+  const connector = createGuardedConnector({ ...options, lookupsMax: limits.lookupsMax });
+  const pools = createConnectionPools(connector, limits, clock, options.proxy);
+  const probes = createConnectionProbes(connector, clock, limits.connectMsMax);
   const lines = createWaitingLines<Accepted>({
     inFlightMax: limits.inFlightMax,
     get perTargetMax() {
@@ -314,6 +319,12 @@ export function createSender(options: SenderOptions): Sender {
       accepted.set(request.key, item);
       wait(item);
     },
+    connect(text, done) {
+      const url = parseUrl(text);
+      if (!url.ok || closed !== null) queueMicrotask(() => done(false));
+      else if (url.value.protocol === 'xcron:') queueMicrotask(() => done(isSomebodyThere(url.value)));
+      else probes.start(url.value, done);
+    },
     get inFlight() {
       return accepted.size;
     },
@@ -350,6 +361,7 @@ export function createSender(options: SenderOptions): Sender {
   }
 
   async function drain(graceMs: number): Promise<void> {
+    probes.abortAll();
     receivers?.close();
     if (accepted.size > 0) {
       const grace = clock.setTimer(graceMs, () => {

@@ -5,8 +5,8 @@ import { type AddressInfo, connect } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { createCallbackProxy } from '../../src/dispatch/callback-proxy.ts';
 import { selfSigned } from './self-signed.ts';
-import { callback, loopbackGuard, outcomeOf, senderFor } from './sending.ts';
-import { certificateFile, httpTarget, listen } from './targets.ts';
+import { callback, loopbackGuard, outcomeOf, probe, senderFor } from './sending.ts';
+import { certificateFile, closedPort, httpTarget, listen } from './targets.ts';
 
 /** A proxy that takes each name for this machine, and tells what it was asked. */
 async function proxyHere(t: TestContext, login: string | null = null) {
@@ -112,6 +112,26 @@ test('addresses are judged before the proxy is asked', async (t) => {
     assert.equal(outcome.kind === 'error' && outcome.error, 'blocked_address', host);
   }
   assert.deepEqual(asked, []);
+});
+
+test('a probe opens a tunnel for HTTPS, and connects only to the proxy for plain HTTP', async (t) => {
+  const { asked, url } = await proxyHere(t, 'me:pw');
+  const certified = selfSigned('hook.example');
+  const { port } = await listen(t, createTlsServer(certified));
+  const senderVia = (proxy: string, login: string | null) =>
+    senderFor(t, {
+      lookup: () => assert.fail('looked up'),
+      proxy: createCallbackProxy({ url: proxy, login, except: [] }),
+      environment: { SSL_CERT_FILE: certificateFile(t, certified.cert) },
+    });
+  const sender = senderVia(url, 'me:pw');
+  assert.equal(await probe(sender, `http://hook.example:${port}/x`), true);
+  assert.equal(await probe(sender, `https://hook.example:${port}/x`), true);
+  assert.equal(await probe(sender, `https://other.example:${port}/x`), false, 'the certificate has another name');
+  assert.deepEqual(asked, [`CONNECT hook.example:${port}`, `CONNECT other.example:${port}`]);
+  assert.equal(await probe(senderVia(url, null), `https://hook.example:${port}/x`), false, 'no login');
+  const withoutProxy = senderVia(`http://127.0.0.1:${await closedPort()}`, null);
+  assert.equal(await probe(withoutProxy, `http://hook.example:${port}/x`), false);
 });
 
 test('this machine and the exceptions are called directly', () => {

@@ -59,6 +59,19 @@ export function outcomeOf(
   });
 }
 
+/** The result of a connection probe. The test fails if it is reported synchronously, or twice. */
+export function probe(sender: Sender, url: string): Promise<boolean> {
+  const { promise, resolve } = Promise.withResolvers<boolean>();
+  let isPending = false;
+  sender.connect(url, (isReachable) => {
+    assert.ok(isPending, `the probe of ${url} reported synchronously, or twice`);
+    isPending = false;
+    resolve(isReachable);
+  });
+  isPending = true;
+  return promise;
+}
+
 /** Waits for a condition. The time limit only ends a test that would otherwise hang. */
 export async function until(what: string, holds: () => boolean): Promise<void> {
   const giveUpAtMs = performance.now() + 10_000;

@@ -89,3 +89,12 @@ export function certificateFile(t: TestContext, ...certificates: string[]): stri
   writeFileSync(path, certificates.join('\n'));
   return path;
 }
+
+/** A port on loopback that was free a moment ago, and refuses connections. */
+export async function closedPort(): Promise<number> {
+  const server = createRawServer().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  await once(server.close(), 'close');
+  return port;
+}

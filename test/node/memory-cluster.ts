@@ -342,6 +342,8 @@ function recordingSender(
         else clock.setTimer(takesMs, () => settled({ ...outcome, endedAtMs: clock.nowMs() }));
       });
     },
+    // No request of this sender fails before it is sent.
+    connect: (_url, done) => void setImmediate(() => done(!closed)),
     withhold() {},
     cancel() {},
     close() {

@@ -134,6 +134,7 @@ export function keepingRates({ sender, clock, rateOf, holders }: KeepingRatesOpt
       if (limit === undefined || rateOf(limit) === undefined) sender.send(request, mayStillSend, settled);
       else wait(limit, { request, mayStillSend, settled });
     },
+    connect: (url, done) => sender.connect(url, done),
     get inFlight() {
       return [...lines.values()].reduce((sum, { waiting }) => sum + waiting.size, sender.inFlight);
     },

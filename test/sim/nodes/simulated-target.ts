@@ -38,6 +38,8 @@ export class SimulatedTarget {
     let drained: (() => void) | null = null;
     /** Requests that were not sent yet, each with a function that withholds it. */
     const waiting = new Map<string, () => void>();
+    /** Connection probes in flight, each as the function that reports its result. */
+    const probes = new Set<(isReachable: boolean) => void>();
     return {
       get inFlight() {
         return inFlight;
@@ -76,6 +78,18 @@ export class SimulatedTarget {
           later(afterMs, () => end(outcome({ startedAtMs, endedAtMs: nowMs() })));
         });
       },
+      connect: (url, done) => {
+        const finish = (isReachable: boolean): void => {
+          if (probes.delete(finish)) done(isReachable);
+        };
+        probes.add(finish);
+        later(isClosed ? 0 : this.#random.next() * CONNECT_MS_MAX, () => {
+          const receiver = receiverOf(url);
+          if (isClosed || (receiver !== null && programs.placesOf(receiver) === 0)) finish(false);
+          // The target refuses a probe with the same probability as a request.
+          else finish(this.#answer().reached !== null);
+        });
+      },
       withhold(key) {
         const withheld = waiting.get(key);
         if (withheld === undefined) return;
@@ -85,6 +99,7 @@ export class SimulatedTarget {
       cancel() {},
       close(graceMs) {
         isClosed = true;
+        for (const finish of probes) later(0, () => finish(false));
         return new Promise((resolve) => {
           drained = resolve;
           if (inFlight === 0) resolve();
