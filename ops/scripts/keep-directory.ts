@@ -1,4 +1,5 @@
 import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -25,6 +26,9 @@ import { removeOwn } from './remove-own.mjs';
 const YEARLY = '0 0 1 1 *';
 const NODES = ['n1', 'n2'];
 const LOOK_AHEAD_MS = 3_000;
+/** Enough failures to open the circuit breaker of a target. */
+const WAITING_RUNS = 12;
+const OUTAGE_TIMEOUT_MS = 120_000;
 
 const target = createServer((request, response) => {
   request.resume();
@@ -34,6 +38,15 @@ const target = createServer((request, response) => {
 }).listen(0, '127.0.0.1');
 await new Promise((listening) => target.once('listening', listening));
 const origin = `http://127.0.0.1:${(target.address() as AddressInfo).port}`;
+
+/** Returns the origin of a server that has stopped, so that connections to it are refused. */
+async function findClosedOrigin(): Promise<string> {
+  const server = createServer().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  await once(server.close(), 'close');
+  return `http://127.0.0.1:${port}`;
+}
 
 const temporary = mkdtempSync(join(tmpdir(), 'xcron-kept-'));
 const directory = join(temporary, 'n1');
@@ -100,6 +113,19 @@ async function untilWritten(event: string, work: () => Promise<string>): Promise
 const createHeld = (name: string): Promise<string> =>
   untilWritten('claimed', () => create(name, inMs(LOOK_AHEAD_MS + 500)));
 
+/** Creates runs for a target that is down, and waits until the state records the outage. */
+async function recordOutage(): Promise<void> {
+  const { body } = await fetch(`${node.url}/v1/events`, { signal: AbortSignal.timeout(OUTAGE_TIMEOUT_MS) });
+  const callback = { url: `${await findClosedOrigin()}/down` };
+  for (let run = 1; run <= WAITING_RUNS; run += 1) await create(`waiting ${run}`, inMs(0), '', { callback });
+  let events = '';
+  for await (const chunk of body ?? []) {
+    events += Buffer.from(chunk).toString();
+    if (events.includes('TargetsChanged')) return;
+  }
+  throw new Error('the event stream ended before the outage was recorded');
+}
+
 async function xcron(...args: readonly string[]): Promise<void> {
   const { code, err } = await runHere(args);
   if (code !== 0) throw new Error(err);
@@ -125,6 +151,11 @@ try {
   await ask('POST', '/v1/cluster/set-limit', '{"name":"mail","rate":"1/m"}');
   await ask('POST', '/v1/tokens', '{"name":"ci","role":"editor"}');
   await create('limited', YEARLY, '/ok', { key: 'limited', limit: 'mail', max_runs: 12 });
+  await ask('PUT', '/v1/targets', '{"url":"https://api.example","concurrency":400}');
+  await ask('PUT', '/v1/calendars/holidays', '["2099-12-24/2099-12-26"]');
+  const namespaced = { name: 'namespaced', schedule: YEARLY, except: ['holidays'], callback: { url: `${origin}/ok` } };
+  await ask('PUT', '/v1/namespaces/shop/tasks/key:report', JSON.stringify(namespaced));
+  await recordOutage();
   await ask('POST', `/v1/tasks/${await create('paused', '* * * * *')}/pause`);
   await ask('DELETE', `/v1/tasks/${await create('cancelled', '* * * * *')}`);
   const done = await create('done', inMs(500));
