@@ -6,7 +6,7 @@ import { StorageRefused } from './log/log-store.ts';
  * raised with every version of entries since 9. Otherwise an older xcron would start on a state with newer content, and
  * would drop what it does not know.
  */
-export const STORE_FORMAT = 2;
+export const STORE_FORMAT = 3;
 
 /**
  * Until all members are new, the format stays as it is, so that each of them can still go back to the version before.

@@ -7,9 +7,10 @@ import { after, before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import type { TargetList } from '../../src/client/types.ts';
 import { readIdentity } from '../../src/store/data-directory.ts';
-import { STORE_FORMAT } from '../../src/store/store-format.ts';
-import { ENTRY_VERSION, FIRST_RELEASED } from '../../src/tasks/entry-version.ts';
+import { formatFor, STORE_FORMAT } from '../../src/store/store-format.ts';
+import { ENTRY_VERSION, FIRST_RELEASED, NAMESPACES_LEVEL } from '../../src/tasks/entry-version.ts';
 import { runHere } from '../cli/running.ts';
 import { serving } from '../http/serving.ts';
 import { nodeOn } from '../node/running-node.ts';
@@ -39,7 +40,7 @@ describe('data of an earlier version', () => {
 
   test('there is a directory of each version before this one', () => {
     const earlier = Array.from({ length: ENTRY_VERSION - 1 }, (_, at) => `entries-${at + 1}.tgz`);
-    assert.deepEqual(kept.filter((name) => name.endsWith('.tgz')).toSorted(), earlier);
+    assert.deepEqual(kept.filter((name) => name.endsWith('.tgz')).toSorted(), earlier.toSorted());
   });
 
   async function unpack(name: string, into: string): Promise<void> {
@@ -60,7 +61,8 @@ describe('data of an earlier version', () => {
       const dataDirectory = join(directory, name);
       await unpack(name, dataDirectory);
       assert.equal((await runHere(['store', 'check', '--data-dir', dataDirectory])).code, 0);
-      assert.equal(readIdentity(dataDirectory)?.format, 1);
+      const version = Number(/\d+/.exec(name)?.[0]);
+      assert.equal(readIdentity(dataDirectory)?.format, formatFor({ members: [], featureLevel: version }));
       const node = await nodeOn(dataDirectory);
       const { ask } = serving({ node });
       const read = async <T>(url: string): Promise<T> => (await ask('GET', url)).json as T;
@@ -76,6 +78,13 @@ describe('data of an earlier version', () => {
           const tokens = await read<{ readonly items: readonly { readonly name: string }[] }>('/v1/tokens');
           const known = [limited.limit, Object.keys(limits), tokens.items.map((token) => token.name)];
           assert.deepEqual(known, ['mail', ['mail'], ['ci']]);
+        }
+        if (version >= NAMESPACES_LEVEL) {
+          const namespaced = await read<{ readonly except: unknown }>('/v1/namespaces/shop/tasks/key:report');
+          assert.deepEqual(namespaced.except, ['holidays']);
+          assert.deepEqual(node.calendars().days, { holidays: '2099-12-24/2099-12-26' });
+          const targets = await read<TargetList>('/v1/targets');
+          assert.equal(targets.items.find(({ target }) => target === 'https://api.example')?.concurrency, 400);
         }
         const cutOff = items.find((task) => task.name === 'claimed and cut off');
         await until(
