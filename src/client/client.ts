@@ -174,10 +174,12 @@ export interface Xcron {
   /** Refused while a task names it. Returns false if there was none. */
   removeCalendar(name: string, options?: CallOptions): Promise<boolean>;
 
-  /** The targets that are down, have a backlog, or have their own concurrency. */
+  /** The targets that are down, have a backlog, or have their own concurrency, and the health checks. */
   targets(options?: CallOptions): Promise<TargetList>;
   /** How many requests a target gets at a time. Null for the usual number. */
   setTarget(url: string, concurrency: number | null, options?: CallOptions): Promise<Changed>;
+  /** Sets the health check for all URLs below a prefix. Null removes it. */
+  setHealthCheck(prefix: string, url: string | null, options?: CallOptions): Promise<Changed>;
   /** Tries a target now that does not answer. Returns the targets that are tried. */
   retryTarget(url: string, options?: CallOptions): Promise<Some<Target>>;
 }
@@ -372,6 +374,8 @@ export function connect(options: ConnectOptions = {}): Xcron {
     targets: (options) => read('/v1/targets', options),
     setTarget: (url, concurrency, options) =>
       ask('PUT', '/v1/targets', options, { body: { url, concurrency }, headers: onlyOnce() }),
+    setHealthCheck: (prefix, url, options) =>
+      ask('PUT', '/v1/targets', options, { body: { url: prefix, health_check: url }, headers: onlyOnce() }),
     retryTarget: (url, options) => ask('POST', '/v1/targets/retry', options, { body: { url }, headers: onlyOnce() }),
   };
 }

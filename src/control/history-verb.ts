@@ -204,6 +204,17 @@ function operationInWords({ operation, by, ended }: OperationRecord): Told {
   }
 }
 
+function describeTargetChange({
+  target,
+  concurrency,
+  healthCheck,
+}: Extract<ClusterOperation, { type: 'set-target' }>): string {
+  const changes = concurrency === undefined ? [] : [`set the concurrency of ${target}`];
+  if (healthCheck !== undefined)
+    changes.push(`${healthCheck.url === null ? 'remove' : 'set'} the health check of ${healthCheck.prefix}`);
+  return changes.join(' and ');
+}
+
 function wishOf(operation: ClusterOperation): string {
   switch (operation.type) {
     case 'add-member':
@@ -227,7 +238,7 @@ function wishOf(operation: ClusterOperation): string {
     case 'remove-limit':
       return `remove the limit ${operation.name}`;
     case 'set-target':
-      return `set the concurrency of ${operation.target}`;
+      return describeTargetChange(operation);
     case 'set-calendar':
       return `set the calendar ${operation.name}`;
     case 'remove-calendar':

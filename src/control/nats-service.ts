@@ -6,7 +6,14 @@ import { BELONGS_LOOK_MS, BELONGS_YET_LOOK_MS, OPERATIONS_IN_FLIGHT_MAX, OVERLOA
 import { bodyBytesMax, type Endpoint, subjectsOf } from './micro-service.ts';
 import { answerJson, readRequest } from './request.ts';
 import { subjectOf, subjectOfAll, subjectOfNode } from './subjects.ts';
-import { type ControlErrorCode, failed, type HostControls, type Verb, type VerbOutcome } from './verb.ts';
+import {
+  type ControlContext,
+  type ControlErrorCode,
+  failed,
+  type HostControls,
+  type Verb,
+  type VerbOutcome,
+} from './verb.ts';
 import { VERBS } from './verbs.ts';
 
 /**
@@ -21,6 +28,7 @@ export interface NatsServiceOptions {
   readonly version: string;
   readonly node: SchedulerNode;
   readonly host: HostControls;
+  readonly rules: ControlContext['rules'];
   readonly clock: Clock;
   /**
    * False if everybody who reaches the NATS servers could send requests. Then only the reading operations are offered.
@@ -46,7 +54,7 @@ export interface NatsService {
 const SERVICE_NAME = 'xcron';
 
 export function offerOperations(options: NatsServiceOptions): NatsService {
-  const { access, cluster, nodeId, version, node, host, clock, offersAdmin, statusOf, events } = options;
+  const { access, cluster, nodeId, version, node, host, rules, clock, offersAdmin, statusOf, events } = options;
   const verbs = VERBS.filter((verb) => verb.access === 'read' || offersAdmin);
   let offered: ReconnectingConnection | null = null;
   let connection: NatsConnection | null = null;
@@ -62,6 +70,7 @@ export function offerOperations(options: NatsServiceOptions): NatsService {
       asked: { by: 'nats' },
       requestId: request.value.requestId,
       host,
+      rules,
     });
     if (verb.access === 'admin') events.operated(verb.name, outcome);
     return outcome;

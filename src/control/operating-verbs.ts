@@ -1,11 +1,14 @@
 import { type TObject, type TProperties, Type } from 'typebox';
 import type { OperationOutcome } from '../node/api.ts';
+import { ok, type Result, refused } from '../result.ts';
+import { HEALTH_CHECK_URL_CHARS_MAX, parseHealthCheckPrefix, parseHealthCheckUrl } from '../tasks/health-checks.ts';
 import { LIMIT_NAME_PATTERN } from '../tasks/limits.ts';
 import { readRate, TARGET_CONCURRENCY_MAX } from '../tasks/named-limits.ts';
-import type { ClusterOperation, NamedLimit } from '../tasks/operation.ts';
+import type { ClusterOperation, HealthCheckChange, NamedLimit } from '../tasks/operation.ts';
 import { nameInWords, parseTaskName } from '../tasks/task-name.ts';
 import {
   type ControlContext,
+  type ControlError,
   type ControlErrorCode,
   done,
   failed,
@@ -126,39 +129,70 @@ export const setTarget: Verb = {
   name: 'set-target',
   access: 'admin',
   about: 'cluster',
-  summary: 'Set how many requests a target (scheme, host and port) gets at a time',
+  summary: 'Set the concurrency of a target (scheme, host and port), the health check of a URL prefix, or both',
   input: fields({
     url: Type.String({
       pattern: '^[Hh][Tt][Tt][Pp][Ss]?://',
       maxLength: 2_048,
       examples: ['https://api.example'],
-      description: 'the URL of the target, such as https://api.example',
+      description:
+        'the URL of the target, such as https://api.example. For a health check it is a prefix without query, wildcards or credentials, and covers all URLs below it',
     }),
-    concurrency: Type.Unsafe<number | null>({
-      type: ['integer', 'null'],
-      minimum: 1,
-      maximum: TARGET_CONCURRENCY_MAX,
-      description: 'How many requests all nodes together send to it at a time. Null for the usual number, which is 64.',
-    }),
+    concurrency: Type.Optional(
+      Type.Unsafe<number | null>({
+        type: ['integer', 'null'],
+        minimum: 1,
+        maximum: TARGET_CONCURRENCY_MAX,
+        description:
+          'How many requests all nodes together send to the origin at a time. Null for the usual number, which is 64. Unchanged if absent. Required without `health_check`.',
+      }),
+    ),
+    health_check: Type.Optional(
+      Type.Unsafe<string | null>({
+        type: ['string', 'null'],
+        maxLength: HEALTH_CHECK_URL_CHARS_MAX,
+        examples: ['https://api.example/healthz'],
+        description:
+          'The health check of the prefix: an absolute http or https URL without secrets or credentials, or a path on the same origin, such as `/healthz`. Null removes it. Unchanged if absent.',
+      }),
+    ),
   }),
   output: changedSchema,
-  errors: OPERATION_ERRORS,
-  async run({ url, concurrency }, context) {
-    const parsed = URL.parse(text(url));
+  errors: [...OPERATION_ERRORS, 'callback_url_refused'],
+  async run({ url, concurrency, health_check: checkUrl }, context) {
+    if (concurrency === undefined && checkUrl === undefined)
+      return failed('validation_failed', 'there is nothing to set: give concurrency, health_check, or both');
+    const healthCheck = checkUrl === undefined ? undefined : parseHealthCheck(text(url), checkUrl, context);
+    if (healthCheck?.ok === false) return healthCheck;
+    const parsed = URL.parse(healthCheck?.value.prefix ?? text(url));
     if (parsed === null)
       return failed('validation_failed', 'the URL is malformed: use one such as https://api.example');
     const { origin: target, pathname, search } = parsed;
     const operation = {
       type: 'set-target',
       target,
-      concurrency: concurrency === null ? null : Number(concurrency),
+      ...(concurrency === undefined ? {} : { concurrency: concurrency === null ? null : Number(concurrency) }),
+      ...(healthCheck === undefined ? {} : { healthCheck: healthCheck.value }),
     } as const;
     const outcome = await operate(operation, context);
-    const isWhole = pathname + search === '/';
-    const warning = `this holds for all of ${target}, not only for the path that you gave`;
-    return outcomeOf(outcome.outcome === 'done' && !isWhole ? { ...outcome, warning } : outcome);
+    const ignoresPath = concurrency !== undefined && pathname + search !== '/';
+    const subject = healthCheck === undefined ? 'this' : 'the concurrency';
+    const warning = `${subject} holds for all of ${target}, not only for the path that you gave`;
+    return outcomeOf(outcome.outcome === 'done' && ignoresPath ? { ...outcome, warning } : outcome);
   },
 };
+
+function parseHealthCheck(
+  prefixText: string,
+  checkUrl: unknown,
+  { rules }: ControlContext,
+): Result<HealthCheckChange, ControlError> {
+  const prefix = parseHealthCheckPrefix(prefixText);
+  if (!prefix.ok) return refused({ code: 'validation_failed', detail: `the URL prefix is refused: ${prefix.error}` });
+  const url = checkUrl === null ? ok(null) : parseHealthCheckUrl(text(checkUrl), prefix.value, rules);
+  if (!url.ok) return refused({ code: 'callback_url_refused', detail: `the health check is refused: ${url.error}` });
+  return ok({ prefix: prefix.value, url: url.value });
+}
 
 export const operatingVerbs: readonly Verb[] = [
   operatingVerb({

@@ -67,6 +67,19 @@ const targetSchema = Type.Object(
   },
   closed,
 );
+const healthChecksSchema = Type.Array(
+  Type.Object(
+    {
+      prefix: Type.String({ description: 'An origin, or an origin and path. The check covers all URLs below it.' }),
+      url: Type.String({ description: 'The URL of the health check.' }),
+    },
+    closed,
+  ),
+  {
+    description:
+      'All configured health checks, sorted by prefix. Absent if there are none, and in the response to a retry.',
+  },
+);
 const listSchema = Type.Object(
   {
     items: Type.Array(targetSchema, {
@@ -85,6 +98,7 @@ const listSchema = Type.Object(
         },
       ),
     ),
+    health_checks: Type.Optional(healthChecksSchema),
     more: Type.Boolean({ description: 'Whether there are more than these.' }),
   },
   closed,
@@ -128,13 +142,18 @@ export const listTargets: Verb = {
   access: 'read',
   ofAllTasks: true,
   about: 'cluster',
-  summary: 'List the targets that are down, have a backlog or have their own concurrency, with their queues',
+  summary:
+    'List the targets that are down, have a backlog or have their own concurrency, with their queues, and the health checks',
   input: Type.Object({}, closed),
   output: listSchema,
   errors: [],
   async run(_input, { node }) {
-    const read = await node.targets();
-    return read.ok ? done(listJson(read.value)) : unavailable(read);
+    // The task read is a read barrier, so that a follower lists every health check that was acknowledged before. If
+    // only the barrier fails, a possibly stale list is more useful than an error.
+    const [read] = await Promise.all([node.targets(), node.readTask({ key: 'none' })]);
+    if (!read.ok) return unavailable(read);
+    const checks = Object.entries(node.healthChecks()).map(([prefix, url]) => ({ prefix, url }));
+    return done({ ...listJson(read.value), ...(checks.length === 0 ? {} : { health_checks: checks }) });
   },
 };
 

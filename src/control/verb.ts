@@ -1,5 +1,6 @@
 import type { TObject, TSchema } from 'typebox';
 import type { Asked, OperationRefusalCode, SchedulerNode, UnavailableReason } from '../node/api.ts';
+import type { CallbackRules } from '../node/sending/callback-guard.ts';
 import type { CommandId, RefusalCode } from '../tasks/command.ts';
 import type { Role } from '../tasks/grant.ts';
 import type { TaskId } from '../tasks/task.ts';
@@ -41,6 +42,8 @@ export interface ControlContext {
   /** Two requests with the same id are one operation. Null if the request will never be repeated. */
   readonly requestId: CommandId | null;
   readonly host: HostControls;
+  /** The SSRF guard, for URLs that xcron will request. */
+  readonly rules: Pick<CallbackRules, 'refuseUrl'>;
 }
 
 /** Settings of the process around the node. */
@@ -60,6 +63,7 @@ export type ControlErrorCode =
   | RefusalCode
   | 'outcome_unknown'
   | 'validation_failed'
+  | 'callback_url_refused'
   /** The request names another node than the one that received it. */
   | 'other_node'
   | 'token_not_found'

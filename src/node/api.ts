@@ -116,6 +116,8 @@ export interface SchedulerNode {
   traceOf(nodeId: string, place: TracePlace | null, span?: TraceSpan): Promise<TracePage | null>;
   /** Returns the calendars that this node has applied, and those whose tasks may still be due by older days. */
   calendars(): SeenCalendars;
+  /** Returns the health check URLs by URL prefix, as far as this node has applied them. */
+  healthChecks(): Readonly<Record<string, string>>;
   /** Computes due times, with the calendars that this node has applied. */
   readonly planner: SchedulePlanner;
   /** Checks tokens of the API. */

@@ -361,6 +361,7 @@ export class Node implements SchedulerNode {
     const { calendars = {}, calendarsChanged = {} } = this.#shared.meta();
     return { days: calendars, changing: Object.keys(calendarsChanged) };
   };
+  healthChecks: SchedulerNode['healthChecks'] = () => this.#shared.meta().healthChecks ?? {};
   history: SchedulerNode['history'] = () => this.#shared.meta().history ?? [];
   operations: SchedulerNode['operations'] = () => this.#shared.meta().operations ?? [];
   compactLog: SchedulerNode['compactLog'] = () => this.#housekeeping.compactNow();

@@ -146,6 +146,7 @@ export function restrictedNode(node: SchedulerNode, reach: Reach, named?: string
     operate: (...about) => node.operate(...about),
     operateHere: (...about) => node.operateHere(...about),
     targets: () => node.targets(),
+    healthChecks: () => node.healthChecks(),
     retryTarget: (url) => node.retryTarget(url),
     compactLog: () => node.compactLog(),
     backUp: () => node.backUp(),

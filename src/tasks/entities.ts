@@ -50,6 +50,11 @@ export interface StateMeta {
   readonly calendarsChanged?: Readonly<Record<string, number>>;
   /** Targets with a concurrency of their own, sorted by origin. Absent if there are none. */
   readonly targets?: Readonly<Record<string, TargetSettings>>;
+  /**
+   * Health check URLs by URL prefix, sorted by prefix. Absent if there are none. A prefix is an origin and a path
+   * without a trailing slash (health-checks.ts), and covers the URLs below it at segment boundaries.
+   */
+  readonly healthChecks?: Readonly<Record<string, string>>;
   /** Targets that have been away for a while, sorted by name. Absent if there are none. */
   readonly outages?: readonly ToldOutage[];
   /** Tokens of the API, sorted by name. Absent if there are none. */

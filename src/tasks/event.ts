@@ -3,7 +3,7 @@ import type { Election, KnownMember, MemberChange } from './cluster-history.ts';
 import type { CommandId } from './command.ts';
 import type { BackfillPlan, ExecutionId, JobWord } from './execution.ts';
 import type { TokenGrant } from './grant.ts';
-import type { ClusterOperation, NamedLimit, OperationEnd } from './operation.ts';
+import type { ClusterOperation, HealthCheckChange, NamedLimit, OperationEnd } from './operation.ts';
 import type { TargetChanges } from './outage.ts';
 import type { DueSpan, OwnBody, SkipReason, TaskDefinition, TaskId } from './task.ts';
 import type { WholeKey } from './whole-key.ts';
@@ -374,7 +374,10 @@ export interface TargetSet {
   readonly type: 'TargetSet';
   /** Its scheme, host and port, such as `https://api.example`. */
   readonly target: string;
+  /** The value after the event, even if only the health check changes. */
   readonly concurrency: number | null;
+  /** Absent if no health check changes. Since entry version 10. */
+  readonly healthCheck?: HealthCheckChange;
 }
 /** The days off of a calendar, as the state keeps them. Since entry version 9, like the next two events. */
 export interface CalendarSet {

@@ -41,7 +41,7 @@ import {
   OPERATIONS_KEPT,
   TASK_RECORDS_KEPT,
 } from './limits.ts';
-import { withCalendar, withCalendarFollowed, withLimit, withTarget } from './named-limits.ts';
+import { withCalendar, withCalendarFollowed, withHealthCheck, withLimit, withTarget } from './named-limits.ts';
 import { createTask } from './new-task.ts';
 import type { OperationRecord } from './operation.ts';
 import { formerCallback, withFewCallbacks, withoutOpenSecrets } from './sent-then.ts';
@@ -304,8 +304,9 @@ export function evolve(state: Entities, event: TaskEvent, by: string, atMs: numb
       state.putMeta(withLimit(state.meta(), event.name, null));
       return;
     case 'TargetSet': {
-      const { target, concurrency } = event;
-      state.putMeta(withTarget(state.meta(), target, concurrency === null ? null : { concurrency }));
+      const { target, concurrency, healthCheck } = event;
+      const meta = withTarget(state.meta(), target, concurrency === null ? null : { concurrency });
+      state.putMeta(healthCheck === undefined ? meta : withHealthCheck(meta, healthCheck.prefix, healthCheck.url));
       return;
     }
     case 'CalendarSet':

@@ -21,6 +21,11 @@ export function withTarget({ targets, ...meta }: StateMeta, name: string, settin
   return all === null ? meta : { ...meta, targets: all };
 }
 
+export function withHealthCheck({ healthChecks, ...meta }: StateMeta, prefix: string, url: string | null): StateMeta {
+  const all = replaced(healthChecks, prefix, url);
+  return all === null ? meta : { ...meta, healthChecks: all };
+}
+
 /** The tasks that name the calendar are looked through afterwards. */
 export function withCalendar(
   { calendars, calendarsChanged, ...meta }: StateMeta,

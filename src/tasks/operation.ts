@@ -15,6 +15,13 @@ export interface TargetSettings {
   readonly concurrency: number;
 }
 
+/** Sets the health check of a URL prefix. Both values are normalized (health-checks.ts). */
+export interface HealthCheckChange {
+  readonly prefix: string;
+  /** Null removes the health check. */
+  readonly url: string | null;
+}
+
 /**
  * The operations on the cluster. Each one is committed together with who requested it before it is carried out. So the
  * log is the audit, and the state has the newest operations.
@@ -49,8 +56,15 @@ export type ClusterOperation =
   | { readonly type: 'resume-scheduling' }
   | { readonly type: 'set-limit'; readonly name: string; readonly limit: NamedLimit }
   | { readonly type: 'remove-limit'; readonly name: string }
-  /** Null for the usual number. */
-  | { readonly type: 'set-target'; readonly target: string; readonly concurrency: number | null }
+  /** An absent setting stays unchanged. */
+  | {
+      readonly type: 'set-target';
+      readonly target: string;
+      /** Null for the usual number. Always present before entry version 10. */
+      readonly concurrency?: number | null;
+      /** Since entry version 10. */
+      readonly healthCheck?: HealthCheckChange;
+    }
   /** The audit leaves out the days. */
   | { readonly type: 'set-calendar'; readonly name: string; readonly days?: string }
   | { readonly type: 'remove-calendar'; readonly name: string }

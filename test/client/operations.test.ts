@@ -66,6 +66,7 @@ test('the client has a method for each operation that programs need, and each me
     removeCalendar: () => xcron.removeCalendar('holidays'),
     targets: () => xcron.targets(),
     setTarget: () => xcron.setTarget('http://127.0.0.1:9000', 5),
+    setHealthCheck: () => xcron.setHealthCheck('http://127.0.0.1:9000/billing', null),
     retryTarget: () => xcron.retryTarget('http://127.0.0.1:9000'),
     cancel: () => xcron.cancel(failing.id),
   };

@@ -160,3 +160,18 @@ test('when the server was away it is offered again', async () => {
     await again?.kill('SIGTERM');
   }
 });
+
+test('set-target applies the SSRF guard to a health check', async () => {
+  const refuseUrl = (url: string) => (url.includes('127.0.0.1') ? 'loopback is denied' : null);
+  const { node, service } = await offering(server, 'n1', 'checked', { rules: { refuseUrl } });
+  const operator = await operatorOf(server);
+  try {
+    const set = (url: string) => operator.ask('xcron.checked.ops.admin.set-target', { url, health_check: '/up' });
+    assert.equal((await set('http://127.0.0.1:9')).error?.code, 'callback_url_refused');
+    assert.equal((await set('https://api.example')).ok, true);
+    assert.deepEqual(node.healthChecks(), { 'https://api.example': 'https://api.example/up' });
+  } finally {
+    await operator.connection.close();
+    await service.close();
+  }
+});

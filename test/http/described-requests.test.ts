@@ -42,6 +42,8 @@ const RULES: Readonly<Record<string, readonly [refusal: RegExp, said: RegExp]>> 
   ],
   'an Idempotency-Key stands for one request': [/^idempotency_key_reused /, /a different one is refused/],
   'each task of a bulk request has a key, or none has': [/must have one key for each task/, /One for each task/],
+  'a target gets at least one setting': [/there is nothing to set/, /Required without `health_check`/],
+  'a health check covers a plain prefix': [/the URL prefix is refused/, /a prefix without query/],
   'a limit exists': [/^limit_unknown /, /a limit that this task shares/],
   'a cursor comes from the answer before': [/^cursor_refused /, /of the previous (page|answer)/],
   'an event id comes from the cluster': [/^event_id_refused /, /the event with this id/],

@@ -318,6 +318,7 @@ export function createFakeNode(clock = manualClock()): FakeNode {
     traceOf: async () => null,
     tokens,
     calendars: () => ({ days: state.meta().calendars ?? {}, changing: [] }),
+    healthChecks: () => state.meta().healthChecks ?? {},
     operations: () => state.meta().operations ?? [],
     history: () => [
       { type: 'start', atMs: 1, nodeId: 'n1' },

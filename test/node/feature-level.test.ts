@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../src/clock.ts';
 import type { EntryContent, Pair } from '../../src/tasks/entry.ts';
-import { ENTRY_VERSION, FIRST_RELEASED, RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION, FIRST_RELEASED, HEALTH_CHECKS_LEVEL, RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
 import type { ClusterOperation } from '../../src/tasks/operation.ts';
 import { draft } from '../tasks/scenario.ts';
 import { until } from '../whole/serving.ts';
@@ -80,6 +80,39 @@ test('no target gets a concurrency of its own while a member runs version 8', ()
     const outcome = await leaderOf(cluster).node.operate(operation, by, null);
     assert.equal(outcome.outcome === 'refused' && outcome.code, 'feature_level_too_low', JSON.stringify(outcome));
   }));
+
+const SET_HEALTH_CHECK = {
+  type: 'set-target',
+  target: 'http://a',
+  healthCheck: { prefix: 'http://a/b', url: 'http://a/up' },
+} as const;
+
+test('at feature level 9, health checks are refused and the features of version 9 work', () =>
+  withClusterOfLevel(HEALTH_CHECKS_LEVEL - 1, async (cluster) => {
+    for (const { node } of [leaderOf(cluster), followerOf(cluster)]) {
+      const outcome = await node.operate(SET_HEALTH_CHECK, by, null);
+      assert.equal(outcome.outcome === 'refused' && outcome.code, 'feature_level_too_low', JSON.stringify(outcome));
+    }
+    const { node } = followerOf(cluster);
+    const concurrency = { type: 'set-target', target: 'http://a', concurrency: 400 } as const;
+    assert.equal((await node.operate(concurrency, by, null)).outcome, 'done');
+    const namespaced = { ...draft({ schedule: '0 0 1 1 *' }), key: 'report', namespace: 'shop' };
+    taskIdOf(await node.submit({ type: 'PutTask', draft: namespaced, version: null }, by));
+  }));
+
+test('a follower of a new cluster accepts a health check as soon as the feature level is known', async () => {
+  const cluster = startMemoryCluster(['n1', 'n2', 'n3'], systemClock, 0, ENTRY_VERSION, 1);
+  try {
+    await until(
+      () => cluster.leader() !== undefined,
+      () => 'there is no leader',
+    );
+    assert.equal((await followerOf(cluster).node.operate(SET_HEALTH_CHECK, by, null)).outcome, 'done');
+    assert.deepEqual(leaderOf(cluster).node.healthChecks(), { 'http://a/b': 'http://a/up' });
+  } finally {
+    await cluster.stop();
+  }
+});
 
 test('a new cluster takes keys at once, before its leader has heard what the others can read', async () => {
   const cluster = startMemoryCluster(['n1', 'n2', 'n3'], systemClock, 0, ENTRY_VERSION, 1);

@@ -69,6 +69,7 @@ test('what belongs to no task comes back with everything that it may have', () =
     reportKey: 'k',
     limits: { mail: { concurrency: 2, rate: { count: 1, perMs: 1_000 } } },
     targets: { 'https://a.example': { concurrency: 400 } },
+    healthChecks: { 'https://a.example': 'https://a.example/up', 'https://a.example/b': 'https://a.example/b/up' },
     outages: [{ target: 'https://a.example', sinceMs: 1, reason: '502', waitingTold: ['https://b.example'] }],
     tokens: { one: { hash: 'h', role: 'writer', createdBy: 'me', createdAtMs: 1 } },
     drained: ['a'],

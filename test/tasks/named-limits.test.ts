@@ -23,3 +23,19 @@ test('I4: limits and targets are sorted, and nothing is left of them when the la
   }
   assert.deepEqual(Object.keys(state.meta()), before);
 });
+
+test('I4: health checks are sorted, and the field is absent after the last one is removed', () => {
+  const scenario = new Scenario();
+  const { state } = scenario;
+  const set = (path: string, url: string | null): void => {
+    const healthCheck = { prefix: `http://a${path}`, url };
+    const event = { type: 'TargetSet', target: 'http://a', concurrency: null, healthCheck } as const;
+    scenario.apply({ requires: [], events: [event], by: 'test' });
+  };
+  const before = Object.keys(state.meta());
+  for (const path of ['/b', '', '/a']) set(path, 'http://a/up');
+  assert.deepEqual(Object.keys(state.meta().healthChecks ?? {}), ['http://a', 'http://a/a', 'http://a/b']);
+  assert.equal(state.meta().targets, undefined);
+  for (const path of ['', '/a', '/b']) set(path, null);
+  assert.deepEqual(Object.keys(state.meta()), before);
+});

@@ -10,7 +10,9 @@ export function addTargetCommands(program: Command, run: Run): void {
   const target = program.command('target').description('operate the targets of callbacks');
 
   withServerOptions(target.command('list'))
-    .description('list the targets that are down, have a backlog or have their own concurrency, with their queues')
+    .description(
+      'list the targets that are down, have a backlog or have their own concurrency, with their queues, and the health checks',
+    )
     .option('--json', "print the API's JSON")
     .action((options: TargetOptions) => run((asked) => listTargets(options, asked)));
 
@@ -21,17 +23,37 @@ export function addTargetCommands(program: Command, run: Run): void {
     .action((url: string, options: TargetOptions) => run((asked) => retryTarget(url, options, asked)));
 
   withServerOptions(target.command('set'))
-    .description('set how many requests a target gets at a time')
-    .argument('<URL>', 'scheme, host and port, such as https://api.example')
-    .requiredOption('--concurrency <N>', 'how many requests all nodes together send to it at a time, or "default"')
+    .description('set the concurrency of a target, the health check of a URL prefix, or both')
+    .argument(
+      '<URL>',
+      'scheme, host and port, such as https://api.example; a health check can be limited to a path below it',
+    )
+    .option('--concurrency <N>', 'how many requests all nodes together send to the origin at a time, or "default"')
+    .option('--health-check <URL>', 'the URL or path of the health check for all URLs below the prefix, or "none"')
     .option('--json', "print the API's JSON")
-    .action((url: string, options: ClusterOptions) =>
-      run((asked) => askVerb('set-target', { url, concurrency: readConcurrency(options.concurrency) }, options, asked)),
-    );
+    .action((url: string, options: SetOptions) => run((asked) => setTarget(url, options, asked)));
+}
+
+interface SetOptions extends ClusterOptions {
+  readonly healthCheck?: string;
+}
+
+async function setTarget(url: string, options: SetOptions, asked: Asked): Promise<ExitCode> {
+  const { concurrency, healthCheck } = options;
+  if (concurrency === undefined && healthCheck === undefined) {
+    asked.terminal.err('xcron: there is nothing to set: give --concurrency, --health-check, or both');
+    return EXIT.usage;
+  }
+  const input = {
+    url,
+    ...(concurrency === undefined ? {} : { concurrency: readConcurrency(concurrency) }),
+    ...(healthCheck === undefined ? {} : { health_check: /^none$/i.test(healthCheck) ? null : healthCheck }),
+  };
+  return askVerb('set-target', input, options, asked);
 }
 
 /** What is no number is left to the node to refuse. */
-function readConcurrency(given = ''): number | string | null {
+function readConcurrency(given: string): number | string | null {
   if (given === 'default') return null;
   return /^\d+$/.test(given) ? Number(given) : given;
 }
@@ -46,9 +68,10 @@ async function listTargets(options: TargetOptions, asked: Asked): Promise<ExitCo
   if (answer === undefined) return EXIT.usage;
   if (!answer.ok) return sayFailure(terminal, answer);
   const { items: targets } = readPage(answer.json);
-  const lines = formatTables(targets, member(answer.json, 'overflow'));
+  const lines = formatTables(targets, member(answer.json, 'overflow'), member(answer.json, 'health_checks'));
   if (options.json === true) terminal.out(answer.text.trimEnd());
-  else if (lines.length === 0) terminal.err('no run waits for a target, and no target has a concurrency of its own');
+  else if (lines.length === 0)
+    terminal.err('no run waits for a target, and no target has its own concurrency or a health check');
   else for (const line of lines) terminal.out(line);
   if (member(answer.json, 'more') === true) terminal.err(`these are the first ${targets.length}; there are more`);
   return EXIT.done;
@@ -58,15 +81,21 @@ const COLUMNS = ['TARGET', 'STATE', 'SINCE', 'REASON', 'WAITING', 'OLDEST', 'CON
 
 const QUEUE_COLUMNS = ['TARGET', 'NAMESPACE', 'LIMIT', 'QUEUE', 'DEPTH', 'OLDEST', 'BLOCKED BY'];
 
-/** Formats a table of targets and a table of their queues. An empty table is omitted. */
-function formatTables(targets: readonly unknown[], overflow: unknown): readonly string[] {
+/** Formats the tables of targets, of their queues and of health checks. An empty table is omitted. */
+function formatTables(targets: readonly unknown[], overflow: unknown, healthChecks: unknown): readonly string[] {
   const queueRows = [
     ...targets.flatMap((target) => formatQueueRows(text(target, 'target'), target)),
     ...formatQueueRows('(overflow)', overflow),
   ];
-  const targetLines = targets.length === 0 ? [] : table(COLUMNS, targets.map(rowOf));
-  if (queueRows.length === 0) return targetLines;
-  return [...targetLines, ...(targetLines.length === 0 ? [] : ['']), ...table(QUEUE_COLUMNS, queueRows)];
+  const checks: readonly unknown[] = Array.isArray(healthChecks) ? healthChecks : [];
+  const checkRows = checks.map((check) => [printable(text(check, 'prefix')), printable(text(check, 'url'))]);
+  return [
+    { columns: COLUMNS, rows: targets.map(rowOf) },
+    { columns: QUEUE_COLUMNS, rows: queueRows },
+    { columns: ['PREFIX', 'HEALTH CHECK'], rows: checkRows },
+  ]
+    .filter(({ rows }) => rows.length > 0)
+    .flatMap(({ columns, rows }, index) => [...(index === 0 ? [] : ['']), ...table(columns, rows)]);
 }
 
 /** The response contains only the largest queues, so a last row accounts for the rest of the backlog. */

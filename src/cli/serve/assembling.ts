@@ -11,7 +11,12 @@ import { createHttpServer } from '../../http/server.ts';
 import type { SchedulerNode } from '../../node/api.ts';
 import type { BegunAhead } from '../../node/begun-ahead.ts';
 import { DEFAULT_IN_FLIGHT } from '../../node/limits.ts';
-import { createCallbackGuard, createClusterAddresses, createSecrets } from '../../node/sending/callback-guard.ts';
+import {
+  type CallbackRules,
+  createCallbackGuard,
+  createClusterAddresses,
+  createSecrets,
+} from '../../node/sending/callback-guard.ts';
 import { type Peering, Receivers, startNode } from '../../node/start-node.ts';
 import type { NodeId } from '../../raft/types.ts';
 import { ok, type Result, refused } from '../../result.ts';
@@ -177,7 +182,7 @@ async function open(options: AssemblingOptions, parts: OpenedParts): Promise<Res
     return refused(error as NodeJS.ErrnoException);
   }
   if (peering !== null) {
-    const operations = await offerOverNats(node, values, peering, host, manifest.version, log);
+    const operations = await offerOverNats(node, values, peering, host, rules, manifest.version, log);
     parts.door(() => operations.close());
     const events = await publishOverNats(node, values, peering, log);
     parts.door(() => events?.close());
@@ -266,6 +271,7 @@ async function offerOverNats(
   values: SettingValues,
   { access }: PeeringSettings,
   host: HostControls,
+  rules: CallbackRules,
   version: string,
   log: Logger,
 ): Promise<NatsService> {
@@ -278,6 +284,7 @@ async function offerOverNats(
   }
   return offerOperations({
     access,
+    rules,
     cluster: values.cluster,
     nodeId: values.nodeId,
     version,

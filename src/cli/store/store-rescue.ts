@@ -54,7 +54,7 @@ function lossInWords({ missing, missingAtMost, doubtful, lostEntries, hasSetting
     ...(hasSettings && lostEntries.length === 0
       ? []
       : [
-          'Limits, tokens and a pause of all scheduling may be lost or out of date. "xcron store restore --paused" lets you look first.',
+          'Limits, calendars, target settings, health checks, tokens and a pause of all scheduling may be lost or out of date. "xcron store restore --paused" lets you look first.',
         ]),
   ];
 }

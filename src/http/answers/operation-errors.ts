@@ -17,7 +17,11 @@ export interface CatalogueEntry {
 /** The errors that only cluster operations have, and `feature_level_too_low`. */
 type OperationErrorCode = Exclude<
   ControlErrorCode,
-  Exclude<RefusalCode, 'feature_level_too_low'> | UnavailableReason | 'outcome_unknown' | 'validation_failed'
+  | Exclude<RefusalCode, 'feature_level_too_low'>
+  | UnavailableReason
+  | 'outcome_unknown'
+  | 'validation_failed'
+  | 'callback_url_refused'
 >;
 
 /** The part of the error catalogue for cluster operations. */

@@ -48,11 +48,11 @@ export function operationOf(verb: Verb): Operation {
       schema: output,
     },
     errors: reads ? errors : [...errors, 'idempotency_key_refused'],
-    async handle(request, { node, asked, host }) {
+    async handle(request, { node, asked, host, rules }) {
       const requestId = reads ? ok(null) : requestIdOf(request, verb);
       if (!requestId.ok) return requestId.error;
       const given = reads ? fromQuery(request.query, input) : ((request.json?.value ?? {}) as VerbInput);
-      const outcome = await verb.run(given, { node, asked, host, requestId: requestId.value });
+      const outcome = await verb.run(given, { node, asked, host, rules, requestId: requestId.value });
       return outcome.ok ? { status: 200, body: JSON.stringify(outcome.result) } : errorOf(outcome.error);
     },
   };

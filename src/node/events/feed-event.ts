@@ -197,8 +197,10 @@ function detailsOf(event: TaskEvent): EventDetails | null {
     case 'CalendarSet':
     case 'CalendarRemoved':
       return { name: event.name };
-    case 'TargetSet':
-      return { target: event.target, concurrency: event.concurrency };
+    case 'TargetSet': {
+      const { target, concurrency, healthCheck } = event;
+      return { target, concurrency, ...(healthCheck === undefined ? {} : { health_check: healthCheck }) };
+    }
     case 'TargetsChanged':
       return {
         down: event.down.map(({ target, sinceMs, reason }) => ({ target, since: instant(sinceMs), reason })),

@@ -151,6 +151,7 @@ export class FindingNode implements SchedulerNode {
     this.#node?.operateHere(operation, asked, requestId, work) ?? { audited: false, result: (await work()).result };
   targets: SchedulerNode['targets'] = () => this.#node?.targets() ?? notReadable();
   retryTarget: SchedulerNode['retryTarget'] = (url) => this.#node?.retryTarget(url) ?? notReadable();
+  healthChecks: SchedulerNode['healthChecks'] = () => this.#node?.healthChecks() ?? {};
   calendars: SchedulerNode['calendars'] = () => this.#node?.calendars() ?? { days: {}, changing: [] };
   history: SchedulerNode['history'] = () => this.#node?.history() ?? [];
   operations: SchedulerNode['operations'] = () => this.#node?.operations() ?? [];

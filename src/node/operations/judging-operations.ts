@@ -3,6 +3,7 @@ import type { LogIndex, Member } from '../../raft/types.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import type { TaskEvent } from '../../tasks/event.ts';
 import { isExpired } from '../../tasks/grant.ts';
+import { HEALTH_CHECKS_MAX } from '../../tasks/health-checks.ts';
 import { CALENDARS_CHARS_MAX, CALENDARS_MAX, LIMITS_MAX } from '../../tasks/named-limits.ts';
 import type { ClusterOperation } from '../../tasks/operation.ts';
 import { TOKENS_MAX, tokenOf } from '../../tasks/tokens.ts';
@@ -119,14 +120,8 @@ export function judge(operation: ClusterOperation, view: OperationView): Judgeme
       return Object.hasOwn(meta.limits ?? {}, operation.name)
         ? go({ type: 'LimitRemoved', name: operation.name })
         : ALREADY;
-    case 'set-target': {
-      const { target, concurrency } = operation;
-      const known = meta.targets?.[target]?.concurrency ?? null;
-      if (known === concurrency) return ALREADY;
-      if (known === null && Object.keys(meta.targets ?? {}).length >= LIMITS_MAX)
-        return refuse('operation_refused', `${LIMITS_MAX} targets already have their own, which is the maximum`);
-      return go({ type: 'TargetSet', target, concurrency });
-    }
+    case 'set-target':
+      return judgeTarget(operation, meta);
     case 'set-calendar':
       return judgeCalendar(operation, meta);
     case 'remove-calendar':
@@ -145,6 +140,25 @@ export function judge(operation: ClusterOperation, view: OperationView): Judgeme
     default:
       return unreachable(operation);
   }
+}
+
+function judgeTarget(
+  operation: Extract<ClusterOperation, { type: 'set-target' }>,
+  { targets = {}, healthChecks = {} }: StateMeta,
+): Judgement {
+  const { target, healthCheck } = operation;
+  const known = targets[target]?.concurrency ?? null;
+  const { concurrency = known } = operation;
+  if (known === null && concurrency !== null && Object.keys(targets).length >= LIMITS_MAX)
+    return refuse('operation_refused', `${LIMITS_MAX} targets already have their own, which is the maximum`);
+  if (healthCheck === undefined || healthCheck.url === (healthChecks[healthCheck.prefix] ?? null))
+    return concurrency === known ? ALREADY : go({ type: 'TargetSet', target, concurrency });
+  if (!Object.hasOwn(healthChecks, healthCheck.prefix) && Object.keys(healthChecks).length >= HEALTH_CHECKS_MAX)
+    return refuse(
+      'operation_refused',
+      `there are already ${HEALTH_CHECKS_MAX} health checks, which is the maximum: remove one, or use a shorter prefix for several`,
+    );
+  return go({ type: 'TargetSet', target, concurrency, healthCheck });
 }
 
 function judgeCalendar(

@@ -7,6 +7,7 @@ import type { StateMeta } from '../../tasks/entities.ts';
 import {
   DAYS_OFF_LEVEL,
   FIRST_RELEASED,
+  HEALTH_CHECKS_LEVEL,
   NAMESPACES_LEVEL,
   RUNS_LEVEL,
   TARGETS_LEVEL,
@@ -97,6 +98,30 @@ export class Operating {
     // An older leader would not answer. In a new cluster, the leader may not have heard yet what the members can read.
     if (core.leading === null && level !== NEW_CLUSTER_LEVEL && level < neededFor(operation))
       return Promise.resolve(tooLow(level));
+    if (level < HEALTH_CHECKS_LEVEL && neededFor(operation) >= HEALTH_CHECKS_LEVEL)
+      return this.#awaitLevel(neededFor(operation)).then(
+        (refusal) => refusal ?? this.#submit(operation, by, requestId),
+      );
+    return this.#submit(operation, by, requestId);
+  }
+
+  /**
+   * Resolves to null once this node sees the feature level, or to a refusal. A leader of version 9 would accept
+   * `set-target` and ignore its health check, so the operation must not be forwarded while the level is unknown.
+   */
+  async #awaitLevel(needed: number): Promise<OperationOutcome | null> {
+    const { replica, clock } = this.#options;
+    for (const untilMs = clock.monotonicMs() + LEVEL_KNOWN_MAX_MS; ; ) {
+      if (replica.core.leading !== null) return this.#notWritten(needed);
+      const level = featureLevelOf(replica.core.configuration);
+      if (level >= needed) return null;
+      if (clock.monotonicMs() >= untilMs)
+        return replica.core.leaderHeard === null ? unavailable('no_leader') : tooLow(level);
+      await new Promise<void>((resolve) => clock.setTimer(LEVEL_KNOWN_LOOK_MS, resolve));
+    }
+  }
+
+  #submit(operation: ClusterOperation, by: string, requestId: CommandId): Promise<OperationOutcome> {
     return this.#options.throughLeader.untilKnown<OperationOutcome>({
       askId: requestId,
       ask: { type: 'operate', operation, by },
@@ -289,7 +314,7 @@ export class Operating {
 /** The version of entries that every member must be able to read. */
 const neededFor = (operation: ClusterOperation): number => {
   const { type } = operation;
-  if (type === 'set-target') return TARGETS_LEVEL;
+  if (type === 'set-target') return operation.healthCheck === undefined ? TARGETS_LEVEL : HEALTH_CHECKS_LEVEL;
   if (type === 'set-calendar' || type === 'remove-calendar') return DAYS_OFF_LEVEL;
   if (type === 'create-token' && (operation.namespace ?? operation.receivers) !== undefined) return NAMESPACES_LEVEL;
   return ['set-limit', 'remove-limit', 'create-token', 'revoke-token'].includes(type) ? RUNS_LEVEL : FIRST_RELEASED;

@@ -89,8 +89,10 @@ export function eventInWords(event: LiveEvent): EventWords {
       return { words: `the calendar ${of('name')} was set`, tone: 'accent' };
     case 'CalendarRemoved':
       return { words: `the calendar ${of('name')} was removed`, tone: 'accent' };
-    case 'TargetSet':
+    case 'TargetSet': {
+      if ('health_check' in event) return { words: `a health check of ${of('target')} was changed`, tone: 'accent' };
       return { words: `the concurrency of ${of('target')} was set`, tone: 'accent' };
+    }
     case 'TargetsChanged':
       return targetsInWords(event);
     case 'TokenCreated':

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { EXIT } from '../../../src/cli/action.ts';
 import { fakeNode, runHere } from '../running.ts';
 
 test('the concurrency of a target is a number, or the usual one again', async (t) => {
@@ -91,4 +92,32 @@ test('whoever has a target tried hears what becomes of its runs', async (t) => {
   assert.deepEqual(JSON.parse((await retry('--json')).out), { items, more: false });
   const { method, url, body } = node.requests.at(-1) ?? {};
   assert.deepEqual([method, url, body], ['POST', '/v1/targets/retry', '{"url":"api.example/billing"}']);
+});
+
+test('target set sends only the settings that are given, and needs at least one', async (t) => {
+  const node = await fakeNode(t, () => ({ status: 200, body: '{"changed":true}' }));
+  const url = 'https://api.example/billing';
+  const set = (...flags: string[]) => runHere(['target', 'set', url, ...flags, '--server', node.url]);
+  for (const [flags, expected] of [
+    [['--health-check', '/up'], { health_check: '/up' }],
+    [['--health-check', 'none'], { health_check: null }],
+    [['--health-check', '/up', '--concurrency', '5'], { health_check: '/up', concurrency: 5 }],
+  ] as const) {
+    assert.equal((await set(...flags)).code, 0);
+    assert.deepEqual(JSON.parse(node.requests.at(-1)?.body ?? ''), { url, ...expected });
+  }
+  const { code, err } = await set();
+  assert.deepEqual([code, node.requests.length], [EXIT.usage, 3]);
+  assert.match(err, /--concurrency, --health-check/);
+});
+
+test('target list prints the health checks in their own table', async (t) => {
+  const health_checks = [{ prefix: 'https://api.example/billing', url: 'https://api.example/up' }];
+  const node = await fakeNode(t, () => ({
+    status: 200,
+    body: JSON.stringify({ items: [], more: false, health_checks }),
+  }));
+  const { out, err } = await runHere(['target', 'list', '--server', node.url]);
+  assert.match(out, /^PREFIX +HEALTH CHECK\nhttps:\/\/api\.example\/billing +https:\/\/api\.example\/up$/);
+  assert.equal(err, '');
 });
