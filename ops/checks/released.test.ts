@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { commandLine } from '../../src/cli/launch/build.mjs';
+import { RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 import { checkOut, historyIsMissing, RELEASED } from './released/checkout.ts';
 import { restoreByMistake, startByMistake } from './released/going-back.ts';
@@ -18,7 +19,7 @@ describe('released versions', { skip: historyIsMissing() ?? false }, () => {
   const programs = new Map<string, string>();
   before(() => {
     folder = mkdtempSync(join(tmpdir(), 'xcron-released-'));
-    for (const commit of RELEASED) programs.set(commit, checkOut(commit, join(folder, commit)));
+    for (const { commit } of RELEASED) programs.set(commit, checkOut(commit, join(folder, commit)));
   });
   after(() => removeOwn(folder));
 
@@ -32,20 +33,21 @@ describe('released versions', { skip: historyIsMissing() ?? false }, () => {
   test('they refuse a backup of the present version', (t) =>
     restoreByMistake(t, mkdtempSync(join(folder, 'restored-')), [...programs.values()]));
 
-  for (const commit of RELEASED) {
+  for (const { commit, entryVersion } of RELEASED) {
     test(`three nodes of ${commit} are upgraded under load, and one goes back meanwhile`, async (t) => {
       const directory = mkdtempSync(join(tmpdir(), 'xcron-upgraded-'));
       t.diagnostic(`logs and data of all nodes, if it fails: ${directory}`);
       const released = programs.get(commit) ?? '';
-      const knowsLimits = commit !== '2226a6d';
-      assert.deepEqual(await upgradeUnderLoad({ directory, released, present: PRESENT, knowsLimits }), []);
+      assert.deepEqual(await upgradeUnderLoad({ directory, released, present: PRESENT, entryVersion }), []);
       removeOwn(directory);
     });
   }
 
-  test('a cluster of 0d77eb82 and the present version has one state', async () => {
-    const directory = mkdtempSync(join(folder, 'shared-'));
-    const released = programs.get('0d77eb82') ?? '';
-    assert.deepEqual(await shareState({ directory, released, present: PRESENT }), []);
-  });
+  for (const { commit, entryVersion } of RELEASED.filter((release) => release.entryVersion >= RUNS_LEVEL)) {
+    test(`a cluster of ${commit} and the present version has one state`, async () => {
+      const directory = mkdtempSync(join(folder, 'shared-'));
+      const released = programs.get(commit) ?? '';
+      assert.deepEqual(await shareState({ directory, released, present: PRESENT, entryVersion }), []);
+    });
+  }
 });

@@ -7,12 +7,16 @@ import { strangersEnvironment } from '../stranger.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
-/** Versions that people run, as commits in the history of this repository. */
-export const RELEASED = ['2226a6d', '0d77eb82'] as const;
+/** Versions that people run, as commits in the history of this repository, with the newest entries that each reads. */
+export const RELEASED = [
+  { commit: '2226a6d', entryVersion: 7 },
+  { commit: '0d77eb82', entryVersion: 8 },
+  { commit: '428038b2', entryVersion: 9 },
+] as const;
 
 /** Why the released versions cannot be had from this clone. Undefined if they can. */
 export const historyIsMissing = (): string | undefined =>
-  RELEASED.every((commit) => run('git', ['cat-file', '-e', `${commit}^{commit}`], ROOT).isDone)
+  RELEASED.every(({ commit }) => run('git', ['cat-file', '-e', `${commit}^{commit}`], ROOT).isDone)
     ? undefined
     : 'the history of this clone ends before the released versions: run "git fetch --unshallow"';
 

@@ -13,6 +13,9 @@ import { until } from '../../faults/waiting.ts';
 
 const START_MS_MAX = 120_000;
 
+/** A `set-target` request that no released version supports. It covers no task, and nothing listens on the port. */
+export const HEALTH_CHECK = { url: 'http://127.0.0.1:9/billing', health_check: 'http://127.0.0.1:9/healthz' };
+
 /**
  * The present version makes what released versions do not know, and ends by the signal. Each released version is then
  * started on the directory by mistake, and has to refuse and to leave it as it is.
@@ -78,13 +81,14 @@ export async function refusesToStart(node: NodeProcess, program: string): Promis
 
 function refuses({ code, said }: { readonly code: number | string | null; readonly said: string }): void {
   assert.equal(code, 74, said);
-  assert.match(said, /this xcron knows 1\b/);
+  assert.match(said, /this xcron knows (up to )?\d+\b/);
   assert.match(said, /newer xcron/);
 }
 
 async function fill(node: NodeProcess): Promise<void> {
   await ask(node, { method: 'POST', path: '/v1/cluster/set-limit', body: { name: 'mail', rate: '2/m' } });
   await ask(node, { method: 'POST', path: '/v1/tokens', body: { name: 'ci', role: 'editor' } });
+  await ask(node, { method: 'PUT', path: '/v1/targets', body: HEALTH_CHECK });
   await ask(node, { method: 'POST', path: '/v1/tasks', body: YEARLY });
   const limited = { ...YEARLY, limit: 'mail', max_runs: 3, ends_at: '2999-01-01T00:00:00Z' };
   await ask(node, { method: 'POST', path: '/v1/tasks', body: limited });
@@ -96,7 +100,9 @@ async function contentOf(node: NodeProcess) {
   const { items: tasks } = await read('/v1/tasks');
   const { items: tokens } = await read('/v1/tokens');
   const { limits } = await read('/v1/cluster');
-  return { tasks, tokens, limits };
+  const { health_checks: healthChecks } = await read('/v1/targets');
+  assert.deepEqual(healthChecks, [{ prefix: HEALTH_CHECK.url, url: HEALTH_CHECK.health_check }]);
+  return { tasks, tokens, limits, healthChecks };
 }
 
 async function ask({ url }: NodeProcess, { path, ...what }: Omit<Call, 'url'> & { readonly path: string }) {

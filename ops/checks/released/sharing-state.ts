@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { NAMESPACES_LEVEL, NOTICE_CALLS_LEVEL } from '../../../src/tasks/entry-version.ts';
 import { FIELDS } from '../../../src/tasks/fields/task-fields.ts';
 import { YEARLY } from '../../../test/whole/client.ts';
 import { EVERY_FIELD } from '../../../test/whole/every-field.ts';
@@ -10,21 +11,25 @@ import { checkStates } from '../../faults/state-check.ts';
 import { until } from '../../faults/waiting.ts';
 import { replace, type Upgrade, untilDone } from './upgrading.ts';
 
-/** The newest entries that 0d77eb82 can read. Fields that are newer are refused in its cluster. */
-const ENTRIES_KNOWN = 8;
 const FAILED_MS_MAX = 60_000;
 
-const later = new Set<string>(FIELDS.filter(([, { since }]) => since > ENTRIES_KNOWN).map(([name]) => name));
-const { key: _, ...known } = Object.fromEntries(Object.entries(EVERY_FIELD).filter(([name]) => !later.has(name)));
-const { on_failure, on_success } = EVERY_FIELD;
-const full = { ...known, on_failure: { url: on_failure.url }, on_success: { url: on_success.url } };
+/** A task with every field that this version of entries supports. Newer fields are refused in a mixed cluster. */
+function createFullTask(entryVersion: number): object {
+  const later = new Set<string>(FIELDS.filter(([, { since }]) => since > entryVersion).map(([name]) => name));
+  const { key: _, ...known } = Object.fromEntries(Object.entries(EVERY_FIELD).filter(([name]) => !later.has(name)));
+  if (entryVersion >= NOTICE_CALLS_LEVEL) return known;
+  const { on_failure, on_success } = EVERY_FIELD;
+  return { ...known, on_failure: { url: on_failure.url }, on_success: { url: on_success.url } };
+}
+
 const FAILING = { ...YEARLY, schedule: '* * * * * *', max_runs: 1, retry: { attempts: 2, backoff: '100ms' } };
 
 /**
  * Two members of a released version and a present one keep tasks with every field, first with a released leader and
  * then with the present one. Resolves to where the state of a member is not what the present version makes of the log.
  */
-export function shareState({ directory, released, present }: Omit<Upgrade, 'knowsLimits'>): Promise<readonly string[]> {
+export function shareState({ directory, released, present, entryVersion }: Upgrade): Promise<readonly string[]> {
+  const full = createFullTask(entryVersion);
   const secrets = join(directory, 'secrets');
   mkdirSync(secrets);
   writeFileSync(join(secrets, EVERY_FIELD.signature), Buffer.alloc(32, 7).toString('base64'));
@@ -43,6 +48,7 @@ export function shareState({ directory, released, present }: Omit<Upgrade, 'know
         { ...full, key: filled },
         { ...YEARLY, key: emptied },
       ]);
+      if (entryVersion >= NAMESPACES_LEVEL) await useVersion9(upgraded.node.url, at);
       await until(
         async () => {
           const answer = await call({ method: 'GET', url: `${node.url}/v1/dead-letters` });
@@ -56,6 +62,18 @@ export function shareState({ directory, released, present }: Omit<Upgrade, 'know
     await checkStates(cluster, (what) => found.push(what));
     return found;
   });
+}
+
+/** An upgraded member must accept the features of version 9 while a member of that version is left. */
+async function useVersion9(url: string, round: number): Promise<void> {
+  for (const [path, body] of [
+    ['/v1/targets', { url: 'https://api.example', concurrency: 400 + round }],
+    [`/v1/calendars/holidays-${round}`, ['2099-12-24']],
+    [`/v1/namespaces/shop/tasks/key:report-${round}`, { ...YEARLY, except: [`holidays-${round}`] }],
+  ] as const) {
+    const response = await call({ method: 'PUT', url: url + path, body });
+    assert.ok(response.kind === 'answered' && response.status < 300, `${path}: ${JSON.stringify(response)}`);
+  }
 }
 
 /** Creates tasks, or changes those whose key exists. */
