@@ -1,13 +1,13 @@
 import { createMachine } from 'xstate';
 
 /**
- * What the leader knows of a target. Every node follows the same failures and answers in the log, so a new leader
+ * What the leader knows of a target. Every node follows the same results in the log, so a new leader
  * knows it too.
  */
 export type TargetLifeEvent =
-  /** Several runs in a row had no answer of the target itself. */
+  /** A circuit breaker has opened, or a route has had consecutive gateway errors or timeouts. */
   | { type: 'FALL' }
-  /** A run has succeeded, or the target has refused it for good. */
+  /** A probe has succeeded, a worker has connected, or the application has responded to a run. */
   | { type: 'ANSWER' }
   /** Everything that waited was sent. */
   | { type: 'CATCH_UP' };
@@ -19,11 +19,12 @@ export const targetMachine = createMachine({
   states: {
     up: { description: 'Its runs are sent when they are due.', on: { FALL: 'down' } },
     down: {
-      description: 'It does not answer. Its runs wait, and one of them after the other is sent to try it.',
+      description:
+        'An origin is unreachable or a health check fails, so a circuit breaker holds the runs. Or a route gets only gateway errors and timeouts, so its retries are paced.',
       on: { ANSWER: 'returning' },
     },
     returning: {
-      description: 'It answers again. Its runs go out in the order of their due times, a few at first, and then more.',
+      description: 'It has recovered. The runs that have waited are released with slow start.',
       on: { FALL: 'down', CATCH_UP: 'up' },
     },
   },

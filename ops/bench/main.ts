@@ -4,8 +4,9 @@ import { benchCounts } from './counts.ts';
 import { benchCreate } from './create.ts';
 import { benchLateness } from './lateness.ts';
 import { benchMillion } from './million.ts';
-import { benchOutages } from './outages.ts';
 import { benchPeers } from './peers.ts';
+import { benchRecovery } from './recovery.ts';
+import { benchRetries, TOPOLOGY_FLAGS } from './retries.ts';
 import { benchSchedule } from './schedule.ts';
 import { benchTracing } from './tracing.ts';
 import { benchWorkers } from './workers.ts';
@@ -14,6 +15,7 @@ import { benchWorkers } from './workers.ts';
  * `npm run bench` runs all benches, `npm run bench -- create` only one. Each figure is printed with something to
  * compare it with: an upper bound measured in the same run, or a goal. `npm run bench -- peers --bulk` prints only the
  * rows about tasks that are created in bulk. All arguments after `backlog` belong to that bench.
+ * `--one-node` and `--three-nodes` select the topology of `retries`.
  */
 const ONLY_BULK = '--bulk';
 const args = process.argv.slice(2);
@@ -26,13 +28,14 @@ const benches: Readonly<Record<string, () => void | Promise<void>>> = {
   lateness: () => benchLateness(),
   million: () => benchMillion(),
   backlog: () => benchBacklog(backlogArgs),
-  outages: benchOutages,
+  retries: () => benchRetries(args),
   peers: () => benchPeers(process.argv.includes(ONLY_BULK)),
+  recovery: benchRecovery,
   tracing: benchTracing,
   workers: benchWorkers,
 };
 
-const asked = args.filter((word) => word !== ONLY_BULK);
+const asked = args.filter((word) => word !== ONLY_BULK && !TOPOLOGY_FLAGS.includes(word));
 const unknown = asked.filter((name) => !(name in benches));
 if (unknown.length > 0) {
   console.error(`no bench is called ${unknown.join(', ')}; there are ${Object.keys(benches).join(', ')}`);

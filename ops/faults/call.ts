@@ -7,7 +7,7 @@ export type Answer =
   | { readonly kind: 'unknown'; readonly why: string; readonly tookMs: number };
 
 export interface Call {
-  readonly method: 'GET' | 'POST' | 'DELETE';
+  readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
   readonly url: string;
   readonly key?: string;
   readonly body?: object;

@@ -103,6 +103,7 @@ tests:
       - { series: 'xcron_queue_oldest_age_seconds{job="xcron",instance="n1",target="https://rate.example",kind="first_attempt",blocked_by="rate_limit"}', values: "0+60x60" }
       - { series: 'xcron_queue_oldest_age_seconds{job="xcron",instance="n1",target="https://limit.example",kind="first_attempt",blocked_by="limit_concurrency"}', values: "0+60x60" }
       - { series: 'xcron_queue_oldest_age_seconds{job="xcron",instance="n1",target="https://down.example",kind="circuit_breaker",blocked_by="target_down"}', values: "0+60x60" }
+      - { series: 'xcron_queue_oldest_age_seconds{job="xcron",instance="n1",target="https://failing.example/sync",kind="retry",blocked_by="retry_budget"}', values: "0+60x60" }
       - { series: 'xcron_queue_oldest_age_seconds{job="xcron",instance="n1",target="https://paused.example",kind="first_attempt",blocked_by="no_sender"}', values: "0+60x60" }
     promql_expr_test:
       - expr: 'count by (alertname, severity, target) (ALERTS)'

@@ -69,10 +69,10 @@ groups:
           description: "`xcron target list` shows the queues. Raise `--max-in-flight` or add nodes."
 
       - alert: XcronQueueBehind
-        # A configured limit and a pause delay runs on purpose. XcronTargetDown covers targets that are down.
+        # A configured limit and a pause delay runs on purpose. XcronTargetDown covers targets that are down, and their retry budgets.
         expr: |
           max by (job, target, task_namespace) (
-            xcron_queue_oldest_age_seconds{job="xcron",blocked_by!~"rate_limit|limit_concurrency|target_down|no_sender"}
+            xcron_queue_oldest_age_seconds{job="xcron",blocked_by!~"rate_limit|limit_concurrency|target_down|retry_budget|no_sender"}
           ) > 300
         for: 10m
         labels: { severity: ticket }
@@ -85,8 +85,8 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.target }} does not answer, and {{ $value }} runs wait for it"
-          description: "They are sent when it answers again. `xcron target retry URL` tries it at once."
+          summary: "{{ $labels.target }} is down, and {{ $value }} runs wait for it"
+          description: "`xcron target list` shows the reason. Once the target has recovered, `xcron target retry URL` sends the waiting runs at once."
 
       - alert: XcronAttemptsFail
         expr: |

@@ -153,7 +153,7 @@ export const setTarget: Verb = {
         maxLength: HEALTH_CHECK_URL_CHARS_MAX,
         examples: ['https://api.example/healthz'],
         description:
-          'The health check of the prefix: an absolute http or https URL without secrets or credentials, or a path on the same origin, such as `/healthz`. Null removes it. Unchanged if absent.',
+          'The health check of the prefix: an absolute http or https URL without secrets or credentials, or a path on the same origin, such as `/healthz`. Runs wait while it fails with an error or a status of 500 or more. The longest matching prefix applies. Null removes it. Unchanged if absent.',
       }),
     ),
   }),

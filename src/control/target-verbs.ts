@@ -3,7 +3,7 @@ import type { Backlog, SeenTarget, SeenTargets } from '../node/api.ts';
 import { QUEUE_KINDS, type QueueKind, WAIT_REASONS, type WaitReason } from '../node/due/queue-kinds.ts';
 import { done, unavailable, type Verb } from './verb.ts';
 
-/** Lists targets with their backlogs, and probes a target that is down. */
+/** Lists targets with their backlogs, and retries a target that is down. */
 
 const closed = { additionalProperties: false } as const;
 const orNull = <T extends string | number>(type: 'string' | 'integer', description: string) =>
@@ -25,7 +25,8 @@ const queueSchema = Type.Object(
     blocked_by: Type.Unsafe<WaitReason | null>({
       type: ['string', 'null'],
       enum: [...WAIT_REASONS, null],
-      description: 'What blocks the queue. Null if it only waits for its turn.',
+      description:
+        'What blocks the queue. Null if it only waits for its turn. `retry_budget` means that nothing succeeds on the route, so it gets at most 10 timed retries a second.',
     }),
   },
   closed,
@@ -40,11 +41,16 @@ const targetSchema = Type.Object(
     state: Type.Unsafe<SeenTarget['state']>({
       type: 'string',
       enum: ['up', 'down', 'returning'],
-      description: '`down`: it does not answer. `returning`: it answers again, and gets the runs that have waited.',
+      description:
+        '`down`: it is unreachable, fails its health check, or gets only gateway errors and timeouts. `returning`: it has recovered, and gets the runs that have waited.',
     }),
-    since: orNull<string>('string', 'Since when it has not answered. Null if it is up.'),
-    reason: orNull<string>('string', 'Its last answer or error, such as `502` or `connect_refused`.'),
-    waiting: Type.Integer({ minimum: 0, description: 'How many runs wait because it is or was down. 0 if it is up.' }),
+    since: orNull<string>('string', 'When the outage began. Null if it is up.'),
+    reason: orNull<string>('string', 'Its last status or error, such as `502` or `connect_refused`.'),
+    waiting: Type.Integer({
+      minimum: 0,
+      description:
+        'How many runs wait behind its circuit breaker or for a retry. 0 if it is up, except in the response to a retry.',
+    }),
     oldest_scheduled_at: orNull<string>('string', 'When the first of them was due.'),
     concurrency: orNull<number>('integer', 'How many requests it gets at a time. Null for the usual number.'),
     connected: Type.Optional(
@@ -163,13 +169,14 @@ export const retryTarget: Verb = {
   role: 'editor',
   ofAllTasks: true,
   about: 'cluster',
-  summary: 'Try a target now that does not answer; if it does, all runs that wait for it are sent',
-  answer: 'The targets that are tried. The list is empty if none of them is away.',
+  summary: 'Probe the targets below a URL now, and send their waiting retries with slow start',
+  answer: 'The matching targets that are down, are recovering or have waiting retries.',
   input: Type.Object(
     {
       url: Type.String({
         minLength: 1,
-        description: 'The URL of a task, or a target as it is listed. An origin stands for all of its paths.',
+        description:
+          'The URL of a task, a URL prefix, or a target as it is listed. A retry still waits for a custom backoff or a `Retry-After`, and the last of the default number of attempts waits for its deadline.',
       }),
     },
     closed,

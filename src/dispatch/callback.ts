@@ -22,8 +22,7 @@ export interface CallbackRequest {
   readonly attempt: number;
   readonly term: number;
   readonly url: string;
-  /** `OPTIONS` asks whether the target is there. It has no headers of a callback. */
-  readonly method: CallbackMethod | 'OPTIONS';
+  readonly method: CallbackMethod;
   /** The headers that the task defines. */
   readonly headers: Readonly<Record<string, string>>;
   /** The secret that signs the request. Absent: it is not signed. */

@@ -11,7 +11,7 @@ import { decideJob, type JobOutcome } from '../tasks/job.ts';
 import { withNotice } from '../tasks/notice.ts';
 import { type AttemptOutcome, decideOutcome } from '../tasks/outcome.ts';
 import { isLaterTaskId, nextTaskId, type Task, type TaskId, timeOfTaskId } from '../tasks/task.ts';
-import type { Outages } from './due/outages.ts';
+import type { TargetHealth } from './due/target-health.ts';
 
 interface DecidingOptions {
   readonly core: RaftCore;
@@ -22,7 +22,7 @@ interface DecidingOptions {
   readonly onFailureUrl?: string | null;
   readonly onTargetUrl?: string | null;
   readonly noticeFormat?: NoticeFormat;
-  readonly outages: Outages;
+  readonly health: TargetHealth;
 }
 
 /**
@@ -67,7 +67,7 @@ export function createWithNotices(
 }
 
 export function createDecideEnd(options: DecidingOptions, withNotices: WithNotices): DecideEnd {
-  const { core, clock, random, outages } = options;
+  const { core, clock, random, health } = options;
   return (task, execution, outcome) => {
     const nowMs = clock.nowMs();
     const chance = random();
@@ -75,7 +75,7 @@ export function createDecideEnd(options: DecidingOptions, withNotices: WithNotic
     const context =
       featureLevelOf(core.configuration) < OUTAGES_LEVEL
         ? { nowMs, random: chance }
-        : { nowMs, random: chance, outage: outages.of(task.definition) };
+        : { nowMs, random: chance, target: health.viewOf(task.definition) };
     const pairs =
       outcome.kind === 'job' || outcome.kind === 'silent'
         ? [decideJob(task, execution, outcome, context)]

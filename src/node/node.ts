@@ -12,9 +12,9 @@ import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type { ClusterStatus, NodeHealth, NodeMetrics, Overview, QueueMetrics, SchedulerNode } from './api.ts';
 import { createDecideEnd, createTaskIds, createWithNotices } from './deciding-ends.ts';
 import { createDue, type Due } from './due/create-due.ts';
-import { Outages } from './due/outages.ts';
 import { ReceivingPlaces } from './due/receiving-places.ts';
 import { plannerWith } from './due/schedule-planner.ts';
+import { TargetHealth } from './due/target-health.ts';
 import type { EventFeed } from './events/event-feed.ts';
 import { AskingLeader } from './log/asking.ts';
 import { Leadership, Readiness } from './log/leadership.ts';
@@ -82,10 +82,10 @@ export class Node implements SchedulerNode {
     const isAlone = (): boolean => this.#isAlone;
     const nextAskId = (): CommandId => this.#nextAskId();
     const taskIdAt = createTaskIds({ ...parts, meta });
-    const outages = new Outages();
-    const withNotices = createWithNotices({ ...parts, core, clock, meta, outages }, taskIdAt);
-    const decideEnd = createDecideEnd({ ...parts, core, clock, meta, outages }, withNotices);
-    const deciding = { taskIdAt, withNotices, decideEnd, outages };
+    const health = new TargetHealth(isAlone);
+    const withNotices = createWithNotices({ ...parts, core, clock, meta, health }, taskIdAt);
+    const decideEnd = createDecideEnd({ ...parts, core, clock, meta, health }, withNotices);
+    const deciding = { taskIdAt, withNotices, decideEnd, health };
     const shared = {
       ...parts,
       planner: plannerWith(parts.planner, () => meta().calendars),

@@ -1,8 +1,8 @@
 import type { Clock } from '../clock.ts';
 import { endOfInstant, type Projection } from '../store/state/projection.ts';
 import type { ExpectingSuccess } from './due/expecting-success.ts';
+import type { OutageNotifier } from './due/outage-notifier.ts';
 import type { Scheduler } from './due/scheduler.ts';
-import type { TellingOutages } from './due/telling-outages.ts';
 import type { Leadership } from './log/leadership.ts';
 import type { Replica } from './log/replica.ts';
 import type { Reporting } from './sending/reporting.ts';
@@ -15,7 +15,7 @@ interface SettlingOptions {
   readonly leadership: Leadership;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  readonly telling: TellingOutages;
+  readonly notifier: OutageNotifier;
   readonly expecting: ExpectingSuccess;
   readonly sending: Sending;
   readonly reporting: Reporting;
@@ -40,8 +40,8 @@ export class Settling {
    * when something is due next, or null if that is after `untilMs`.
    */
   async settle(untilMs: number): Promise<number | null> {
-    const { projection, replica, leadership, clock, scheduler, telling, expecting, sending } = this.#options;
-    const isBusy = (): boolean => scheduler.isBusy || telling.isTelling || expecting.isLooking || sending.inHand > 0;
+    const { projection, replica, leadership, clock, scheduler, notifier, expecting, sending } = this.#options;
+    const isBusy = (): boolean => scheduler.isBusy || notifier.isProposing || expecting.isLooking || sending.inHand > 0;
     for (let wasBusy = true; wasBusy; ) {
       // This takes a turn, which claims what is due.
       await replica.readBarrier();
@@ -55,7 +55,7 @@ export class Settling {
     }
     const [next] = await projection.scanDue(endOfInstant(clock.nowMs()), untilMs, 1);
     const nextAtMs = Math.min(
-      ...[next?.dueAtMs, scheduler.nextRoomAtMs, telling.returnToldAtMs, expecting.nextAtMs].map(
+      ...[next?.dueAtMs, scheduler.nextRoomAtMs, notifier.nextAtMs, expecting.nextAtMs].map(
         (atMs) => atMs ?? Number.POSITIVE_INFINITY,
       ),
     );

@@ -3,7 +3,7 @@ import type { CommandId } from '../tasks/command.ts';
 import type { StateMeta } from '../tasks/entities.ts';
 import type { TaskId } from '../tasks/task.ts';
 import type { DecideEnd, WithNotices } from './deciding-ends.ts';
-import type { Outages } from './due/outages.ts';
+import type { TargetHealth } from './due/target-health.ts';
 import type { Leadership } from './log/leadership.ts';
 import type { Replica } from './log/replica.ts';
 import type { Tracing } from './log/tracing.ts';
@@ -23,8 +23,7 @@ export interface SharedParts extends Omit<NodeParts, 'clock'> {
   readonly taskIdAt: (nowMs: number) => TaskId;
   readonly decideEnd: DecideEnd;
   readonly withNotices: WithNotices;
-  /** The targets that are away, and what waits for them. */
-  readonly outages: Outages;
+  readonly health: TargetHealth;
   /** Whether this node is its cluster: it is the only voter, and there are no other members. */
   readonly isAlone: () => boolean;
   /** Returns an id that no other question of any node has. */

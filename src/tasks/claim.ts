@@ -28,15 +28,11 @@ export interface ClaimContext {
   readonly isAwaited?: true;
   /** Since when the target was away. What the task has missed since then is told with this reason. */
   readonly awaySinceMs?: number;
-  /** Runs of the task that wait for its target. They have not begun, as far as `overlap` is concerned. */
-  readonly awaiting?: readonly number[];
   /** See PassingContext. Absent if it is not known. */
   readonly presentSinceMs?: number;
   /** The newest version of log entries that every member can read. */
   readonly level?: number;
 }
-
-const NONE: readonly number[] = [];
 
 /** Why there is no claim. `busy` means that the task has to wait until one of its open executions ends. */
 type NoClaim = 'not-due' | 'busy';
@@ -46,7 +42,7 @@ interface DueClaim {
   readonly claimed: ExecutionClaimed;
 }
 
-export interface PassingContext extends Pick<ClaimContext, 'nowMs' | 'planner' | 'awaiting' | 'awaySinceMs' | 'level'> {
+export interface PassingContext extends Pick<ClaimContext, 'nowMs' | 'planner' | 'awaySinceMs' | 'level'> {
   /**
    * Since when a leader has looked at due times without a pause. Only what fell due before that can have been missed.
    */
@@ -61,8 +57,8 @@ export function decidePassingOver(task: Task, passing: PassingContext): Pair | n
   const { nowMs, planner } = passing;
   const { taskId, version, nextAtMs: dueAtMs } = task;
   if (task.state !== 'scheduled' || dueAtMs === null || dueAtMs > nowMs) return null;
-  const { awaiting = NONE, awaySinceMs } = passing;
-  const isBusy = task.definition.overlap === 'skip' && begunRuns(task).some((run) => !awaiting.includes(run));
+  const { awaySinceMs } = passing;
+  const isBusy = task.definition.overlap === 'skip' && begunRuns(task).length > 0;
   const throughMs = isBusy ? nowMs : missedThrough(task, dueAtMs, passing);
   if (throughMs === null) return null;
   const cause = causeOfSkip(isBusy ? 'overlap' : awaySinceMs === undefined ? 'no_sender' : 'target_down', passing);
@@ -212,7 +208,7 @@ export function decideLeavingOut(task: Task, execution: Execution, passing: Pass
 }
 
 export function decideClaim(task: Task, context: ClaimContext): Result<DueClaim, NoClaim> {
-  const { nowMs, aheadMs, planner, sender, awaiting = NONE } = context;
+  const { nowMs, aheadMs, planner, sender } = context;
   const { taskId, definition, openRuns, nextAtMs: dueAtMs } = task;
   // A run that waits for the end of days off would be sent at once if a node had it ahead of time.
   const dueByMs = nowMs + (mayBeClaimedAhead(definition) && task.putOff === undefined ? aheadMs : 0);
@@ -220,7 +216,7 @@ export function decideClaim(task: Task, context: ClaimContext): Result<DueClaim,
     return refused('not-due');
   const { overlap, maxRuns } = definition;
   const begun = begunRuns(task);
-  const mustWait = (overlap === 'skip' || overlap === 'queue') && begun.some((run) => !awaiting.includes(run));
+  const mustWait = (overlap === 'skip' || overlap === 'queue') && begun.length > 0;
   if (mustWait || openRuns.length >= OPEN_RUNS_MAX) return refused('busy');
   const scheduledAtMs = context.goesOn === true ? dueAtMs : firstToSend(task, dueAtMs, context);
   const run = task.runCount + 1;

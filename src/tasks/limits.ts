@@ -71,7 +71,17 @@ export const RETRY_AFTER_MAX_MS = 86_400_000;
  * target. Webhook services often retry for a day and more, but their long pauses do not suit a schedule.
  */
 export const DEFAULT_RETRY = { attempts: 16, backoffMs: 1_000, backoffMaxMs: 1_200_000 } as const;
+/** The default of the first version, which stored tasks still have. */
+export const FIRST_DEFAULT_RETRY = { attempts: 5, backoffMs: 1_000, backoffMaxMs: 300_000 } as const;
 export const BACKOFF_FACTOR = 2;
+/** How many more requests a run with the default policy gets while a gateway reports its target as unavailable. */
+export const SPARE_ATTEMPTS = 32;
+/** How many retries follow the normal backoff before the rest is paced. */
+export const QUICK_RETRIES = 3;
+/** Paced delays grow with the age of the failure plus this offset, so that the first ones are not tiny. */
+export const PACING_OFFSET_MS = 10_000;
+/** How long before `give_up_after` the last paced attempt is made. */
+export const LAST_CHANCE_MS = 5_000;
 /**
  * The time limit for one attempt, from connecting to the end of the answer. This value must not change, because stored
  * tasks without a timeout rely on it.

@@ -113,10 +113,14 @@ export interface Alarm {
   readonly labels: Labels;
 }
 
-/** If the runs of a task become stale, one of them fails after an hour. That is alarm enough. */
-export function alarmOfWaiting(definition: TaskDefinition): Alarm | null {
+/** If the due times of a task are skipped meanwhile, one of them fails after an hour. That needs no other alarm. */
+export function alarmOfWaiting(definition: TaskDefinition, hasBegun: boolean): Alarm | null {
   const { onFailure, schedule, misfire } = definition;
-  if (onFailure?.waiting !== true || onFailure.url === null || (schedule.kind !== 'once' && misfire !== 'all'))
+  if (
+    onFailure?.waiting !== true ||
+    onFailure.url === null ||
+    (!hasBegun && schedule.kind !== 'once' && misfire !== 'all')
+  )
     return null;
   return { receiver: receiverOf({ ...onFailure, url: onFailure.url }, definition), labels: labelsOf(definition) };
 }

@@ -1,9 +1,7 @@
+import type { Attempt } from './execution.ts';
 import { receiverOf, urlOfReceiver } from './receiver.ts';
 
-/**
- * Targets that do not answer at all. Retries are for runs that fail: each has its own pauses, and its attempts come to
- * an end. If the target itself is away, all of its runs wait for it instead, and that costs no attempts.
- */
+/** An origin, a route or the prefix of a health check that is down. */
 export interface Outage {
   /** An origin and path, such as `https://api.example/billing/*`, or the origin alone. */
   readonly target: string;
@@ -27,26 +25,37 @@ export interface TargetChanges {
   readonly back: readonly TargetReturn[];
 }
 
-/** Without an answer, nobody knows what the target thinks of the run. */
-const NO_ANSWER: ReadonlySet<string> = new Set([
-  'dns_failed',
-  'connect_refused',
-  'connect_timeout',
-  'connect_failed',
-  'tls_failed',
-  'headers_timeout',
-  'total_timeout',
-  'connection_closed',
-]);
-
 /**
- * Whether a failure speaks of the target, and not of the run. 502 and 504 come from a proxy that does not reach it. A
- * 503 that names a time is an answer of the target to this run.
+ * A failure that says nothing about the application's opinion of the run.
+ * - `unreachable`: the request was never written.
+ * - `unavailable`: a gateway reports that it has no application to forward the request to.
+ * - `no_response`: the application may have worked on the request.
  */
-export function isAway({ error, status, retryAfterMs }: Failure): boolean {
-  if (error !== undefined) return NO_ANSWER.has(error);
-  return status === 502 || status === 504 || (status === 503 && retryAfterMs === null);
+export type FailureKind = 'unreachable' | 'unavailable' | 'no_response';
+
+const UNREACHABLE = new Set(['dns_failed', 'connect_refused', 'connect_timeout', 'connect_failed', 'tls_failed']);
+const NO_RESPONSE = new Set(['headers_timeout', 'total_timeout', 'connection_closed']);
+/** Cloudflare reports the failures of an origin as 520 to 530, and its timeout as 524. */
+const GATEWAY_TIMEOUTS = new Set([504, 524]);
+
+export const isUnreachable = (error: string): boolean => UNREACHABLE.has(error);
+export const isGatewayError = (status: number): boolean =>
+  (status >= 502 && status <= 504) || (status >= 520 && status <= 530);
+
+/** Whether a failure has a `FailureKind`. A 503 with `Retry-After` is a response of the application. */
+export function isAway({ error, status = 0, retryAfterMs }: Failure): boolean {
+  if (error !== undefined) return UNREACHABLE.has(error) || NO_RESPONSE.has(error);
+  return isGatewayError(status) && (status !== 503 || retryAfterMs === null);
 }
+
+/** The kind of a stored failure, or null if it is the run's own. */
+export function failureKindOf(failure: Pick<Attempt, 'isAway' | 'status' | 'error'>): FailureKind | null {
+  const { status, error } = failure;
+  if (failure.isAway !== true) return null;
+  if (status === null) return UNREACHABLE.has(error ?? '') ? 'unreachable' : 'no_response';
+  return GATEWAY_TIMEOUTS.has(status) ? 'no_response' : 'unavailable';
+}
+
 interface Failure {
   readonly kind?: string;
   readonly error?: string;
@@ -58,14 +67,14 @@ interface Failure {
 const isOfOneRun = (part: string): boolean => /[0-9]/.test(part) || part.length > LONG_PART_CHARS;
 const LONG_PART_CHARS = 24;
 
-/** The origin of a URL, and its path without the query. Many services can share an origin. */
-export function targetsIn(url: string): { readonly origin: string; readonly path: string } {
+/** The origin of a URL, its route, and the URL without its query. */
+export function targetsIn(url: string): { readonly origin: string; readonly path: string; readonly location: string } {
   const { origin: written, pathname } = new URL(url);
   const receiver = receiverOf(url);
   // Only the schemes of browsers have an origin.
   const origin = receiver === null ? written : urlOfReceiver(receiver);
   const parts = pathname.split('/').map((part) => (isOfOneRun(part) ? '*' : part));
-  return { origin, path: `${origin}${parts.join('/')}` };
+  return { origin, path: `${origin}${parts.join('/')}`, location: `${origin}${pathname}` };
 }
 
 /** Whether runs of this URL wait for the target while it is away. */

@@ -41,7 +41,7 @@ export type AttemptOutcome =
 
 /** After these statuses, another attempt may succeed. All others, except 2xx, fail immediately. */
 const RETRYABLE_STATUSES: ReadonlySet<number> = new Set([408, 425, 429]);
-export const isRetryable = (status: number): boolean => RETRYABLE_STATUSES.has(status) || status >= 500;
+const isRetryable = (status: number): boolean => RETRYABLE_STATUSES.has(status) || status >= 500;
 const GONE = 410;
 
 export function decideOutcome(
@@ -86,7 +86,7 @@ function outcomeEvent(
   const { delivery } = task.definition;
   const notBeforeMs = isHeld(execution) ? execution.scheduledAtMs : 0;
   // Members of version 8 do not know this.
-  const away = context.outage !== undefined && isAway(outcome) ? ({ isAway: true } as const) : {};
+  const away = context.target !== undefined && isAway(outcome) ? ({ isAway: true } as const) : {};
   switch (outcome.kind) {
     case 'withheld':
       return {

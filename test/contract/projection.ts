@@ -246,6 +246,38 @@ export function projectionContract(name: string, runs: number, create: Create, w
       assert.equal(projection.missing([{ kind: 'task', taskId: given.taskId }]).length, 1);
     });
 
+    test('a scan for runs omits the due times of tasks, page by page, from memory and from the file', async () => {
+      const ids = await createMany(projection, 30, START_MS + 60_000);
+      // The runs are due before, at and after the due time of all tasks.
+      const expected = [1, 60_000, 90_000].flatMap((afterMs, group) =>
+        ids.slice(5 * group, 5 * group + 5).map((taskId) => ({ dueAtMs: START_MS + afterMs, taskId, run: 1 })),
+      );
+      const request = async (runs: readonly DuePosition[]): Promise<void> => {
+        for (const { dueAtMs: atMs, taskId, run } of runs) {
+          const events = [
+            { type: 'ExecutionRequested', taskId, run, executionId: `${taskId}-run-1` as never },
+          ] as const;
+          const pairs: Pair[] = [{ requires: [{ type: 'task-exists', taskId }], events, by: 'test' }];
+          await applyTo(projection, projection.appliedIndex + 1, { v: ENTRY_VERSION, atMs, pairs });
+        }
+      };
+      const scan = (untilMs = FAR_MS) =>
+        allPages<DuePosition, DuePosition>(
+          async (after) =>
+            (await projection.scanDue(after, untilMs, 2, 'runs')).map(({ routing: _routing, ...position }) => position),
+          (position) => position,
+        );
+      assert.deepEqual(await scan(), []);
+      await request(expected.slice(0, 7));
+      assert.deepEqual(await scan(), expected.slice(0, 7), 'from memory');
+      await projection.flush();
+      await request(expected.slice(7));
+      assert.deepEqual(await scan(), expected, 'from both');
+      await reopen(true);
+      assert.deepEqual(await scan(), expected, 'from the file');
+      assert.deepEqual(await scan(START_MS + 60_000), expected.slice(0, 10));
+    });
+
     test('what is named as due is in memory: the leader decides on it next', async () => {
       const given = new Scenario().create();
       given.when({ type: 'RunTask', version: null });

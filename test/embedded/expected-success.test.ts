@@ -114,7 +114,7 @@ describe('a success that is expected', () => {
     assert.deepEqual(told, ['03-03 10:00 once-more']);
   });
 
-  test('is told beside targets that are away, and so is its return after a repair', async (t) => {
+  test('is told beside targets that are down, and so is its return after a repair', async (t) => {
     const { clock, target, client, put } = await nodeThatIsOff(t, '2027-03-02T05:00:00Z');
     const told: string[] = [];
     target.answer = ({ path, body }) => {
@@ -123,7 +123,7 @@ describe('a success that is expected', () => {
       return 204;
     };
     const tells = { on_failure: { url: `${target.url}/told`, recovered: true, format: 'chat' } } as const;
-    await put('away', { schedule: '* * * * *' });
+    await put('away', { schedule: '0 */6 * * *' });
     await put('paused', { ...tells, schedule: '0 6 * * *', expect: { succeeded_by: '07:00' } });
     await client().pause({ key: 'paused' });
     await clock.advance('2027-03-02T08:00:00Z');

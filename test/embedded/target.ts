@@ -3,6 +3,7 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 
 export interface Received {
+  readonly method: string;
   readonly path: string;
   readonly headers: IncomingHttpHeaders;
   readonly body: string;
@@ -25,7 +26,8 @@ export async function openTarget(): Promise<Target> {
     close: () => new Promise((closed) => server.close(() => closed())),
   };
   const server = createServer(async (request, response) => {
-    const one = { path: request.url ?? '', headers: request.headers, body: await text(request) };
+    const { method = '', url: path = '', headers } = request;
+    const one = { method, path, headers, body: await text(request) };
     received.push(one);
     response.writeHead(await target.answer(one)).end();
   });

@@ -6,9 +6,9 @@ import type {
   SchedulerNode,
   SubmitOutcome,
 } from '../../src/node/api.ts';
-import { Outages } from '../../src/node/due/outages.ts';
 import type { QueueStats } from '../../src/node/due/queue-stats.ts';
 import { plannerWith, schedulePlanner } from '../../src/node/due/schedule-planner.ts';
+import { TargetHealth } from '../../src/node/due/target-health.ts';
 import { NO_FEED, NO_FEED_COUNTERS } from '../../src/node/events/event-feed.ts';
 import { keyTaken } from '../../src/node/key-holder.ts';
 import { Tracing } from '../../src/node/log/tracing.ts';
@@ -47,7 +47,7 @@ import { manualClock } from './manual-clock.ts';
 export interface FakeNode extends SchedulerNode {
   readonly tasks: ReadonlyMap<TaskId, Task>;
   readonly submitted: Command[];
-  readonly outages: Outages;
+  readonly targetHealth: TargetHealth;
   /** The queues that the node reports. Tests add to this list. */
   readonly queues: QueueStats[];
   /** Answers every command with this from now on, without deciding on it. With null, commands are decided again. */
@@ -66,7 +66,7 @@ export function createFakeNode(clock = manualClock()): FakeNode {
   const planner = plannerWith({ ...schedulePlanner, tzdata: 'of this node' }, () => state.meta().calendars);
   const statistics = new Statistics(state);
   const submitted: Command[] = [];
-  const outages = new Outages();
+  const targetHealth = new TargetHealth();
   const queues: QueueStats[] = [];
   const tokens = new CheckingTokens({
     meta: () => state.meta(),
@@ -172,7 +172,7 @@ export function createFakeNode(clock = manualClock()): FakeNode {
   return {
     tasks: state.tasks,
     submitted,
-    outages,
+    targetHealth,
     queues,
     answerWith(outcome) {
       forced = outcome;
@@ -301,8 +301,9 @@ export function createFakeNode(clock = manualClock()): FakeNode {
       apply([{ requires: [], events: [{ type: 'OperationEnded', requestId: id, operation, end }], by: asked.by }]);
       return { audited: outcome === 'done', result };
     },
-    targets: async () => read(seenTargets(outages, state.meta(), {}, queues)),
-    retryTarget: async (url) => read(retryTargets(outages, url)),
+    targets: async () => read(seenTargets(targetHealth.outages, state.meta(), {}, queues)),
+    retryTarget: async (url) =>
+      read(retryTargets({ retryTargets: (matches) => targetHealth.expedite(matches, clock.nowMs()) }, url)),
     compactLog: async () => null,
     backUp: async () => refused('a node in memory is not backed up'),
     tracing: new Tracing('n1', clock),

@@ -10,7 +10,7 @@ import type { Replica } from '../../src/node/log/replica.ts';
 import { Sending } from '../../src/node/sending/sending.ts';
 import type { Projection } from '../../src/store/state/projection.ts';
 import { Scenario, START_MS } from '../tasks/scenario.ts';
-import { noOutages } from './due/no-outages.ts';
+import { healthyTargets } from './due/healthy-targets.ts';
 import { ANSWERED } from './sending-over.ts';
 
 /**
@@ -39,7 +39,7 @@ test('a place is free though its request was over before this node led, and its 
     planner: schedulePlanner,
     identity: { clusterId: 'c1' } as never,
     lookAheadMs: 0,
-    ...noOutages(),
+    ...healthyTargets(),
     senders,
   });
   t.after(() => scheduler.end());
@@ -49,7 +49,7 @@ test('a place is free though its request was over before this node led, and its 
     ...shared,
     identity: { clusterId: 'c1' } as never,
     lease: { isHeld: true, keep: () => true, acquire: async () => true },
-    outages: noOutages().outages,
+    health: healthyTargets().health,
     planner: schedulePlanner,
     sender: {
       send: (...[, , settled]: Parameters<Sender['send']>) => {

@@ -8,7 +8,7 @@ import type { Replica } from '../../src/node/log/replica.ts';
 import { type Lease, Sending } from '../../src/node/sending/sending.ts';
 import type { Projection, RunRef } from '../../src/store/state/projection.ts';
 import { type Scenario, START_MS } from '../tasks/scenario.ts';
-import { noOutages } from './due/no-outages.ts';
+import { healthyTargets } from './due/healthy-targets.ts';
 
 export interface Given {
   readonly request: CallbackRequest;
@@ -73,7 +73,7 @@ export function sendingOver(
     clock,
     self,
     lease,
-    outages: noOutages().outages,
+    health: healthyTargets().health,
     planner: schedulePlanner,
     identity: { clusterId: 'c1' } as never,
     async report(report) {

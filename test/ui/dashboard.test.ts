@@ -91,13 +91,16 @@ describe('the pages of a node', () => {
     await page.goto(`${open.url}/#/tasks`);
     await page.getByText('waits for its target: 502').first().waitFor();
     await page.goto(`${open.url}/#/tasks/${first?.taskId}`);
-    await page.getByText('Runs wait for it').waitFor();
-    await page.getByText('as soon as its target answers').waitFor();
+    await page.getByText('Runs that wait for it').waitFor();
+    await page
+      .getByText(/^Next attempt/)
+      .first()
+      .waitFor();
     await assertAccessible(page, 'a task whose target does not answer');
     status = 200;
     await page.getByRole('button', { name: /^Try now/ }).click();
     await page.getByText('succeeded with 200').waitFor();
-    await page.getByText('Runs wait for it').waitFor({ state: 'hidden' });
+    await page.getByText('Runs that wait for it').waitFor({ state: 'hidden' });
     assert.deepEqual(complaints, []);
   });
 

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
@@ -8,12 +10,14 @@ import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import type { TargetList } from '../../src/client/types.ts';
+import type { NodeEvents } from '../../src/node/node-parts.ts';
 import { readIdentity } from '../../src/store/data-directory.ts';
 import { formatFor, STORE_FORMAT } from '../../src/store/store-format.ts';
 import { ENTRY_VERSION, FIRST_RELEASED, NAMESPACES_LEVEL } from '../../src/tasks/entry-version.ts';
 import { runHere } from '../cli/running.ts';
 import { serving } from '../http/serving.ts';
-import { nodeOn } from '../node/running-node.ts';
+import { unheard } from '../node/ignored-events.ts';
+import { nodeOn, shiftedClock } from '../node/running-node.ts';
 import { createTask, readJson, YEARLY } from './client.ts';
 import { openClusterHere } from './nats-cluster.ts';
 import { until } from './serving.ts';
@@ -116,6 +120,63 @@ describe('data of an earlier version', () => {
       assert.match(out, /: the same\.|every row of the state is as it was written/);
     });
   }
+
+  test('entries-9.tgz: its stored outage continues, and its 12 waiting runs arrive when the target is back', async (t) => {
+    const port = 35_867;
+    const stored = { target: `http://127.0.0.1:${port}/down`, sinceMs: 1_798_250_449_307 };
+    let status = 502;
+    const delivered: string[] = [];
+    const server = createServer((request, response) => {
+      if (status === 204) delivered.push(String(request.headers['xcron-task-id']));
+      response.writeHead(status, { connection: 'close' }).end();
+    });
+    t.after(() => server.close());
+    // The fixture fixes the port, which a connection of another test may hold for a moment.
+    await until(
+      () => once(server.listen(port, '127.0.0.1'), 'listening').then(Boolean, () => false),
+      () => `port ${port} is in use`,
+    );
+    const dataDirectory = join(directory, 'outage');
+    await unpack('entries-9.tgz', dataDirectory);
+    // The runs wait for a day at most.
+    const clock = shiftedClock();
+    clock.shift(stored.sinceMs + 600_000 - Date.now());
+    const failures: Error[] = [];
+    const returned: string[] = [];
+    const events: NodeEvents = {
+      ...unheard(failures),
+      targetsChanged: ({ back }) => returned.push(...back.map(({ target, sinceMs }) => `${target} ${sinceMs}`)),
+    };
+    const node = await nodeOn(dataDirectory, failures, clock, { events });
+    try {
+      const { ask } = serving({ node });
+      const readOutage = async () =>
+        ((await ask('GET', '/v1/targets')).json as TargetList).items.find(({ target }) => target === stored.target);
+      let outage: TargetList['items'][number] | undefined;
+      await until(
+        async () => {
+          outage = await readOutage();
+          return outage?.waiting === 12;
+        },
+        () => `the runs do not wait: ${JSON.stringify(outage)}`,
+      );
+      assert.deepEqual([outage?.state, outage?.since], ['down', new Date(stored.sinceMs).toISOString()]);
+      const { items } = (await ask('GET', '/v1/tasks')).json as { readonly items: readonly SeenTask[] };
+      const waiting = items.filter(({ name }) => name.startsWith('waiting ')).map(({ id }) => id);
+      status = 204;
+      await until(
+        async () => {
+          await node.retryTarget(stored.target);
+          return delivered.length >= 12 && returned.length > 0;
+        },
+        () => `${delivered.length} runs have arrived, and ${returned.length} recoveries were reported`,
+      );
+      assert.deepEqual(delivered.toSorted(), waiting.toSorted());
+      assert.deepEqual([returned, failures], [[`${stored.target} ${stored.sinceMs}`], []]);
+    } finally {
+      await node.stop();
+    }
+  });
 });
 
 describe('a cluster that is upgraded node by node', () => {

@@ -19,6 +19,8 @@ export interface Targets {
 export interface Deployment {
   /** The URL of the first leader. */
   readonly url: string;
+  /** The URLs of all nodes. */
+  readonly urls: readonly string[];
   /** Kills the leader, restarts it if it is the only node, and resolves when a leader is ready again. */
   killLeader(): Promise<void>;
 }
@@ -66,7 +68,7 @@ export async function startSingleNode(end: AsyncDisposableStack, program: string
     return until(isUp, () => 'the node is not ready', READY_TIMEOUT_MS);
   };
   await start();
-  return { url: node.url, killLeader: () => node.end('SIGKILL').then(start) };
+  return { url: node.url, urls: [node.url], killLeader: () => node.end('SIGKILL').then(start) };
 }
 
 export async function startThreeNodes(end: AsyncDisposableStack, program: string): Promise<Deployment> {
@@ -97,6 +99,7 @@ export async function startThreeNodes(end: AsyncDisposableStack, program: string
   };
   return {
     url: (await waitForLeader()).url,
+    urls: cluster.voters.map(({ node }) => node.url),
     async killLeader() {
       await (await waitForLeader()).end('SIGKILL');
       await waitForLeader();

@@ -57,8 +57,8 @@ const LIMIT = 'backlog';
 class CreationOverrun extends Error {}
 
 const roundUpToSecond = (atMs: number): number => Math.ceil(atMs / SECOND_MS) * SECOND_MS;
-const restUntil = (atMs: number): Promise<void> => rest(Math.max(0, atMs - Date.now()));
-const once = (atMs: number): string => new Date(atMs).toISOString();
+export const restUntil = (atMs: number): Promise<void> => rest(Math.max(0, atMs - Date.now()));
+export const once = (atMs: number): string => new Date(atMs).toISOString();
 
 function daily(atMs: number): string {
   const at = new Date(atMs);
@@ -72,7 +72,7 @@ async function post(url: string, body: object) {
 }
 
 /** Resolves to the task ids. */
-async function createTasks(api: string, tasks: readonly object[]): Promise<string[]> {
+export async function createTasks(api: string, tasks: readonly object[]): Promise<string[]> {
   const items = (await post(`${api}/tasks/bulk`, { tasks })).items as readonly { result: string; task_id: string }[];
   const rejected = items.find(({ result }) => result !== 'created');
   if (rejected !== undefined) throw new Error(`a task was rejected: ${JSON.stringify(rejected)}`);

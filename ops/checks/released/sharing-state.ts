@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { NAMESPACES_LEVEL, NOTICE_CALLS_LEVEL } from '../../../src/tasks/entry-version.ts';
+import { NAMESPACES_LEVEL, NOTICE_CALLS_LEVEL, OUTAGES_LEVEL } from '../../../src/tasks/entry-version.ts';
 import { FIELDS } from '../../../src/tasks/fields/task-fields.ts';
 import { YEARLY } from '../../../test/whole/client.ts';
 import { EVERY_FIELD } from '../../../test/whole/every-field.ts';
@@ -22,7 +22,12 @@ function createFullTask(entryVersion: number): object {
   return { ...known, on_failure: { url: on_failure.url }, on_success: { url: on_success.url } };
 }
 
-const FAILING = { ...YEARLY, schedule: '* * * * * *', max_runs: 1, retry: { attempts: 2, backoff: '100ms' } };
+/** From version 9 on, a run waits for a target that refuses connections, so it needs a deadline to fail. */
+function createFailingTask(entryVersion: number): object {
+  const retry = { attempts: 2, backoff: '100ms' };
+  if (entryVersion < OUTAGES_LEVEL) return { ...YEARLY, schedule: '* * * * * *', max_runs: 1, retry };
+  return { ...YEARLY, schedule: new Date(Date.now() + 1_000).toISOString(), retry, give_up_after: '5s' };
+}
 
 /**
  * Two members of a released version and a present one keep tasks with every field, first with a released leader and
@@ -43,7 +48,12 @@ export function shareState({ directory, released, present, entryVersion }: Upgra
     for (const [at, { node }] of [old, upgraded].entries()) {
       await untilDone(cluster, 'transfer', { node_id: node.nodeId });
       const [filled, emptied] = [`filled-${at}`, `emptied-${at}`];
-      await put(node.url, [full, FAILING, { ...YEARLY, key: filled }, { ...full, key: emptied }]);
+      await put(node.url, [
+        full,
+        createFailingTask(entryVersion),
+        { ...YEARLY, key: filled },
+        { ...full, key: emptied },
+      ]);
       await put(node.url, [
         { ...full, key: filled },
         { ...YEARLY, key: emptied },

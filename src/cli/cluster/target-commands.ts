@@ -17,8 +17,10 @@ export function addTargetCommands(program: Command, run: Run): void {
     .action((options: TargetOptions) => run((asked) => listTargets(options, asked)));
 
   withServerOptions(target.command('retry'))
-    .description('try a target now that did not answer; if it does, all runs that wait for it are sent')
-    .argument('<URL>', 'the URL of a task, or a target as "xcron target list" shows it')
+    .description(
+      'probe the targets below a URL now, and send their waiting retries; use it as the last step of a deploy',
+    )
+    .argument('<URL>', 'the URL of a task, a URL prefix, or a target as "xcron target list" shows it')
     .option('--json', "print the API's JSON")
     .action((url: string, options: TargetOptions) => run((asked) => retryTarget(url, options, asked)));
 
@@ -29,7 +31,10 @@ export function addTargetCommands(program: Command, run: Run): void {
       'scheme, host and port, such as https://api.example; a health check can be limited to a path below it',
     )
     .option('--concurrency <N>', 'how many requests all nodes together send to the origin at a time, or "default"')
-    .option('--health-check <URL>', 'the URL or path of the health check for all URLs below the prefix, or "none"')
+    .option(
+      '--health-check <URL>',
+      'a URL, a path such as /healthz, or "none"; runs below the prefix wait while the check fails',
+    )
     .option('--json', "print the API's JSON")
     .action((url: string, options: SetOptions) => run((asked) => setTarget(url, options, asked)));
 }
@@ -138,8 +143,8 @@ async function retryTarget(url: string, options: TargetOptions, asked: Asked): P
   const { items: targets } = readPage(answer.json);
   if (options.json === true) terminal.out(answer.text.trimEnd());
   else if (targets.length === 0) {
-    terminal.out(`no run waits for ${printable(url)}: as far as xcron knows, it answers`);
-    terminal.err('Runs that it has refused are sent now by "xcron task retry --waiting --target URL".');
+    terminal.out(`no run waits for ${printable(url)}, and it is not known to be down`);
+    terminal.err('To retry its dead letters, use "xcron task retry --target URL".');
   } else for (const target of targets) terminal.out(retriedInWords(target));
   return EXIT.done;
 }
@@ -148,6 +153,7 @@ function retriedInWords(target: unknown): string {
   const name = printable(text(target, 'target'));
   const waiting = text(target, 'waiting');
   const runs = `${waiting} ${waiting === '1' ? 'run' : 'runs'}`;
-  if (text(target, 'state') !== 'down') return `${name} answers again; left to send: ${runs}`;
-  return waiting === '0' ? `${name} is tried with the next run that is due` : `${name} is tried now, for ${runs}`;
+  const state = text(target, 'state');
+  if (state === 'returning') return `${name} has recovered; left to send: ${runs}`;
+  return waiting === '0' ? `${name} is down, and no run waits for it` : `${name} is retried now, for ${runs}`;
 }

@@ -65,7 +65,10 @@ export function nodeEvents(log: Logger, dataDir: string, broken: Broken, { full,
     targetsChanged({ down, back }, nowMs) {
       const targets = ({ target }: Outage): string => target;
       if (down.length > 0)
-        log.warn({ targets: down.map(targets) }, `${downInWords(down, nowMs).join('; ')}: runs wait until it is back`);
+        log.warn(
+          { targets: down.map(targets) },
+          `${downInWords(down, nowMs).join('; ')}: failed runs are retried until it is back`,
+        );
       if (back.length > 0) log.warn({ targets: back.map(targets) }, backInWords(back).join('; '));
     },
     heartbeat(problem) {

@@ -326,7 +326,7 @@ export const SETTINGS = {
   ),
   onTargetUrl: optional(
     callbackUrl,
-    'URL to call when a target has not answered for a while, and when it answers again; set it alike on every node',
+    'URL to notify when a target has been down for 30 seconds, and when it has recovered; set the same on every node',
   ),
   heartbeatUrl: optional(
     callbackUrl,

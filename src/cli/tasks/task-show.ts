@@ -1,7 +1,7 @@
 import { EXECUTION_PAGE_ITEMS_MAX, PAGE_ITEMS_MAX } from '../../http/limits.ts';
 import { asTyped } from '../../tasks/fields/kinds.ts';
 import { FIELDS } from '../../tasks/fields/task-fields.ts';
-import { isCalledBy } from '../../tasks/outage.ts';
+import { isCalledBy, isPartOf, targetsIn } from '../../tasks/outage.ts';
 import { type Asked, EXIT, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { openClient, type ServerOptions, sayFailure, sayUsage } from '../client/server-options.ts';
@@ -109,12 +109,16 @@ export async function showTask(id: string, options: ShowOptions, asked: Asked): 
 async function awayTargetOf({ url }: TaskAnswer, client: ApiClient): Promise<unknown> {
   const answer = await client.send({ method: 'GET', path: '/v1/targets' });
   const targets = answer.ok ? readPage(answer.json).items : [];
-  return targets.find((target) => text(target, 'state') === 'down' && isCalledBy(text(target, 'target'), url));
+  const checks = answer.ok ? member(answer.json, 'health_checks') : undefined;
+  const prefixes = Array.isArray(checks) ? checks.map((check) => text(check, 'prefix')) : [];
+  const covers = (name: string): boolean =>
+    isCalledBy(name, url) || (prefixes.includes(name) && isPartOf(`${targetsIn(url).location}/`, name));
+  return targets.find((target) => text(target, 'state') === 'down' && covers(text(target, 'target')));
 }
 
 /** The reason why a task is due and does not run. */
 const outageInWords = (target: unknown): string =>
-  `has not answered since ${text(target, 'since')} (${text(target, 'reason')}), so runs wait for it`;
+  `has been down since ${text(target, 'since')} (${text(target, 'reason')}), so runs may be delayed`;
 
 function lastRunOf({ lastRun: { state, at, answer, attempts } }: TaskAnswer): string {
   const tries = Number(attempts) > 1 ? `${attempts} attempts` : '';

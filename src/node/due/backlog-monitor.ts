@@ -58,7 +58,8 @@ export class BacklogMonitor {
   }
 }
 
-const hasOwnMessage = ({ blockedBy }: QueueStats): boolean => blockedBy === 'target_down' || blockedBy === 'no_sender';
+const hasOwnMessage = ({ blockedBy }: QueueStats): boolean =>
+  blockedBy === 'target_down' || blockedBy === 'retry_budget' || blockedBy === 'no_sender';
 
 const isThrottled = ({ blockedBy }: QueueStats): boolean =>
   blockedBy === 'rate_limit' || blockedBy === 'limit_concurrency';

@@ -21,33 +21,24 @@ import type { Execution } from '../../tasks/execution.ts';
 import { decideGivingUp } from '../../tasks/giving-up.ts';
 import { decideMoreTime } from '../../tasks/job.ts';
 import { DEFAULT_TIMEOUT_MS } from '../../tasks/limits.ts';
-import { alarmOfWaiting } from '../../tasks/notice.ts';
-import { targetsIn } from '../../tasks/outage.ts';
 import { calledUrl, isReceiver, NOT_CONNECTED, receiverOf } from '../../tasks/receiver.ts';
 import { replanFromBehind } from '../../tasks/replan.ts';
+import { earliestRetryMs, isAwaitingRetry, lastChanceMs, mayWake } from '../../tasks/retrying.ts';
 import type { Task, TaskDefinition, TaskId } from '../../tasks/task.ts';
-import { judgeWaiting } from '../../tasks/waiting-for-target.ts';
+import { decideWaiting, decideYielding } from '../../tasks/waiting-for-target.ts';
 import type { DecideEnd, WithNotices } from '../deciding-ends.ts';
 import { randomKey } from '../job-tokens.ts';
 import { CATCH_UP_MAX, ENDING_SLOW_MS, LANE_REVIEW_INTERVAL_MS, ON_TIME_MS, WAITING_LOOK_MS } from '../limits.ts';
 import type { Replica } from '../log/replica.ts';
+import type { CircuitBreaker } from './circuit-breaker.ts';
 import type { DueScanner } from './due-scanner.ts';
-import { followTarget } from './following-targets.ts';
 import { RateHolders, type RateHoldersOptions } from './limit-rates.ts';
 import type { Limiter, WorkerSlots } from './limiter.ts';
-import type { OutageLine, WaitingRun } from './outage-line.ts';
-import type { AwayTarget, Outages } from './outages.ts';
-import {
-  breakerKey,
-  keyOfPosition,
-  type QueueKey,
-  type QueueRouter,
-  type SlotKey,
-  targetOf,
-  uncheckedKey,
-} from './queue-key.ts';
-import type { Placement, QueuedRun, QueueGates, RunQueues } from './run-queues.ts';
+import { keyOfPosition, type QueueKey, type QueueRouter, type SlotKey, targetOf, uncheckedKey } from './queue-key.ts';
+import type { RetryQueues } from './retry-queues.ts';
+import type { Placement, QueuedRun, QueuePolicy, RunQueues } from './run-queues.ts';
 import type { Senders } from './senders.ts';
+import type { TargetHealth } from './target-health.ts';
 
 /**
  * Evaluates the run at the head of a queue with the pure functions of `src/tasks`. It proposes a claim or another
@@ -56,12 +47,13 @@ import type { Senders } from './senders.ts';
 export interface ClaimerOptions
   extends DecidingJobs,
     Omit<RateHoldersOptions, 'projection'>,
-    Pick<QueueGates, 'blockerOf'> {
+    Pick<QueuePolicy, 'blockerOf'> {
   readonly projection: Projection;
   readonly replica: Replica;
   readonly senders: Senders;
   readonly limiter: Limiter;
-  readonly outages: Outages;
+  readonly health: TargetHealth;
+  readonly retries: RetryQueues;
   readonly queues: RunQueues;
   readonly scanner: DueScanner;
   readonly router: QueueRouter;
@@ -75,6 +67,8 @@ interface DueRun extends QueuedRun {
   readonly task: Task;
   /** Undefined for the next due time of the task. */
   readonly execution: Execution | undefined;
+  /** Whether this is a retry whose time has come, rather than one that was woken or released. */
+  readonly isTimed?: boolean;
 }
 
 /** From the lane that may use all slots of a target to the slowest one. */
@@ -124,18 +118,7 @@ export class Claimer {
   applied(content: EntryContent, results: readonly PairResult[]): void {
     this.rateHolders.applied(content, results);
     for (const [at, { events }] of content.pairs.entries())
-      if (results[at]?.applied === true) for (const event of events) this.#follow(event, content.atMs);
-  }
-
-  #follow(event: TaskEvent, atMs: number): void {
-    this.#recordDuration(event, atMs);
-    const { outages, projection } = this.#options;
-    // A command may have changed nothing. Then its task need not be in memory.
-    if (!('taskId' in event) || event.type === 'CommandDone' || (outages.isQuiet && !('isAway' in event))) return;
-    const task = projection.entities.task(event.taskId);
-    if (task === undefined) return;
-    const attempt = 'attempt' in event ? projection.entities.execution(event.taskId, event.run)?.attempts.at(-1) : null;
-    followTarget(event, task, { atMs, claimedAtMs: attempt?.claimedAtMs ?? atMs }, outages);
+      if (results[at]?.applied === true) for (const event of events) this.#recordDuration(event, content.atMs);
   }
 
   #recordDuration(event: TaskEvent, atMs: number): void {
@@ -164,7 +147,7 @@ export class Claimer {
 
   /** The rows of the run must be in memory. */
   decide({ position, key }: QueuedRun, context: Context): void {
-    const { projection, outages, workers } = this.#options;
+    const { projection, health, workers } = this.#options;
     const { taskId, run } = position;
     const stored = projection.entities.task(taskId);
     // Resuming a paused task queues its runs again.
@@ -179,13 +162,72 @@ export class Claimer {
       return;
     }
     const due: DueRun = { position, key, task: sinceChanged(stored), execution };
-    if (this.#yieldsToEarlierRun(due)) return;
-    const url = calledUrl(stored.definition);
-    const worker = receiverOf(url);
-    if (worker !== null && workers.of(worker) === 0) outages.deserted(url, context.nowMs);
-    const breaker = outages.of(stored.definition);
-    if (breaker === null) this.#applyPolicies(due, context);
-    else this.#applyBreaker(due, context, breaker);
+    const worker = receiverOf(calledUrl(stored.definition));
+    if (worker !== null && workers.of(worker) === 0) health.onNoWorker(stored.definition, context.nowMs);
+    const breaker = health.breakerOf(stored.definition);
+    const { waitedSinceMs: _, ...unwaited } = context;
+    const then = breaker === null ? context : { ...unwaited, awaySinceMs: breaker.sinceMs };
+    if (execution !== undefined) this.#admitRun({ ...due, execution }, then, breaker);
+    else if (!this.#yieldsToEarlierRun(due) && !this.#endsStaleRunsFirst(due, then))
+      this.#applyBreaker(due, then, breaker);
+  }
+
+  /** Checks that it is time for the next attempt of a run, and that the retry budget of its route admits it. */
+  #admitRun(due: DueRun & { readonly execution: Execution }, context: Context, breaker: CircuitBreaker | null): void {
+    const { queues, retries, scanner } = this.#options;
+    const { position, key, task, execution } = due;
+    const { nowMs } = context;
+    if (this.#endIfStale(task, execution, context)) return;
+    const isDue = (execution.nextAttemptAtMs ?? Number.POSITIVE_INFINITY) <= nowMs;
+    const admit = (isTimed: boolean): void =>
+      this.#applyBreaker({ ...due, isTimed }, { ...context, isAwaited: true }, breaker);
+    const park = (): void => {
+      if (retries.park(task, execution, nowMs, true)) return;
+      if (isDue) admit(true);
+      else scanner.refresh(task.taskId, execution.run);
+    };
+    if (key.kind === 'first_attempt' || key.kind === 'retry' || key.kind === 'circuit_breaker')
+      admit(key.lane === 'failing');
+    else if (!isAwaitingRetry(execution)) {
+      if (isDue) admit(false);
+      else scanner.refresh(task.taskId, execution.run);
+    } else if (key.kind === 'released') {
+      const earliestMs = earliestRetryMs(task, execution);
+      if (!isDue && !mayWake(task, execution, 'operator')) park();
+      else if (earliestMs > nowMs) queues.put(key, { ...position, dueAtMs: earliestMs }, 'blocked');
+      else admit(false);
+    } else if (isDue && (key.gate !== null || breaker?.state === 'down' || nowMs >= lastChanceMs(task, execution))) {
+      if (breaker?.state !== 'down') key.gate?.take(nowMs);
+      admit(true);
+    } else park();
+  }
+
+  #endIfStale(task: Task, execution: Execution, context: Context): boolean {
+    const { health, withNotices } = this.#options;
+    const { taskId, run, scheduledAtMs } = execution;
+    const use = isAwaitingRetry(execution) ? health.useOf(task.definition) : undefined;
+    const ended = decideYielding(task, execution, context, use?.streak.isOutage === true);
+    if (ended === null) return false;
+    if (use?.gate.oldestScheduledAtMs === scheduledAtMs) use.gate.oldestScheduledAtMs = Number.POSITIVE_INFINITY;
+    const position = { dueAtMs: context.nowMs, taskId, run };
+    if (!this.isDeciding(position)) this.#propose(position, withNotices(ended.pair, task, ended.run));
+    return true;
+  }
+
+  /** A stale retry must end before `overlap` or `max_runs` decides about the next run. Its end refreshes the task. */
+  #endsStaleRunsFirst(due: DueRun, context: Context): boolean {
+    const { projection, scanner } = this.#options;
+    const { taskId, definition, openRuns } = due.task;
+    if (definition.overlap === 'allow' && definition.maxRuns === undefined) return false;
+    const open = openRuns.map((run) => ({ dueAtMs: 0, taskId, run }));
+    if (!open.every((position) => scanner.isLoaded(position))) {
+      scanner.load([...open, due.position], () => scanner.refresh(taskId, 0));
+      return true;
+    }
+    const executions = openRuns.flatMap((run) => projection.entities.execution(taskId, run) ?? []);
+    const isEnding = executions.filter((execution) => this.#endIfStale(due.task, execution, context)).length > 0;
+    if (isEnding) this.#postpone(due, uncheckedKey(this.#slotKeyOf(due)), context.nowMs);
+    return isEnding;
   }
 
   /** After a failover, a run that a lost node held goes out before the later due times of its task. */
@@ -201,29 +243,35 @@ export class Claimer {
     return false;
   }
 
-  /** The circuit breaker of the target is open or half-open. */
-  #applyBreaker(due: DueRun, { waitedSinceMs: _, ...context }: Context, breaker: AwayTarget): void {
-    const { withNotices, queues } = this.#options;
-    const { position, task, execution } = due;
-    const { name, line, sinceMs, reason } = breaker;
-    const awaiting = line.awaiting(task.taskId, task.openRuns);
-    const then = { ...context, awaySinceMs: sinceMs, awaiting, isDeserted: reason === NOT_CONNECTED };
-    const judged = judgeWaiting(task, execution, then);
-    if (judged.kind === 'ends') this.#propose(position, withNotices(judged.pair, task, judged.run));
-    else if (judged.kind === 'goes-on') this.#applyPolicies(due, then);
-    else if (line.isLetGo(keyOfPosition(position))) this.#applyPolicies(due, { ...then, isAwaited: true }, line);
+  #applyBreaker(due: DueRun, context: Context, breaker: CircuitBreaker | null): void {
+    const { withNotices, retries } = this.#options;
+    const { position, key, task, execution } = due;
+    const isReleased = breaker !== null && key.gate === breaker.gate;
+    if (breaker === null || (breaker.state !== 'down' && !isReleased)) {
+      this.#applyPolicies(due, context);
+      return;
+    }
+    const verdict = decideWaiting(task, execution, {
+      ...context,
+      awaySinceMs: breaker.sinceMs,
+      hasNoWorker: breaker.reason === NOT_CONNECTED,
+    });
+    if (verdict.kind === 'ends') this.#propose(position, withNotices(verdict.pair, task, verdict.run));
+    else if (
+      verdict.kind === 'waits' &&
+      !isReleased &&
+      (!retries.isTrial(position) || breaker.reason === NOT_CONNECTED)
+    )
+      retries.hold(position, task, execution, breaker, Math.max(verdict.untilMs, context.nowMs + WAITING_LOOK_MS));
     else {
-      // An earlier run of the task may keep it from ending.
-      const untilMs = Math.max(judged.untilMs, context.nowMs + WAITING_LOOK_MS);
-      if (line.add(waitingRun(position, task, execution, untilMs))) return;
-      const key = breakerKey(name);
-      line.overflow = () => queues.sizeOf(key);
-      this.#block(due, key, context.nowMs);
+      if (isReleased) breaker.gate.take(context.nowMs);
+      if (isReleased && breaker.state === 'down') retries.allowTrial(position);
+      this.#applyPolicies(due, context);
     }
   }
 
   /** Proposes what the task's policies require instead of a request, if anything. */
-  #applyPolicies(due: DueRun, context: Context, line: OutageLine | null = null): void {
+  #applyPolicies(due: DueRun, context: Context): void {
     const { projection, withNotices } = this.#options;
     const { position, task, execution } = due;
     const skipped =
@@ -238,11 +286,11 @@ export class Claimer {
       skipped ??
       (untilMs === null ? null : putOff(task, execution, untilMs)) ??
       keyForReports(task, projection.entities.meta(), this.#options);
-    if (decision === null) this.#startOrEnqueue(due, context, line);
+    if (decision === null) this.#startOrEnqueue(due, context);
     else this.#propose(position, decision);
   }
 
-  #startOrEnqueue(due: DueRun, context: Context, line: OutageLine | null): void {
+  #startOrEnqueue(due: DueRun, context: Context): void {
     const { limiter, queues } = this.#options;
     const { position, task, execution } = due;
     const { taskId, definition } = task;
@@ -260,28 +308,43 @@ export class Claimer {
     else if (!hasTurn && (queues.hasDue(key) || !limiter.admits(key.namespace, 'backlog'))) {
       const to = queues.put(key, queuedPosition(due), placementOf(due, context.nowMs));
       if (to.kind === 'unchecked') this.#postpone(due, to, context.nowMs);
-    } else {
+    } else if (
+      execution === undefined ||
+      due.isTimed !== true ||
+      this.#options.retries.admitClaim(task, execution, context.nowMs)
+    ) {
       const assigned = this.#assignSender(key, context);
-      // A half-open breaker admits one request for each run that it has released.
-      const claimsMax = key.needsFreeSlot || line !== null ? 1 : Math.min(free, ofTask, CATCH_UP_MAX);
+      // During an outage, each run passes the circuit breaker on its own.
+      const claimsMax =
+        key.needsFreeSlot || context.awaySinceMs !== undefined ? 1 : Math.min(free, ofTask, CATCH_UP_MAX);
       const claims =
         execution === undefined
           ? this.#decideDueTimes(task, claimsMax, assigned)
           : this.#decideAttempt(task, execution, assigned);
-      for (const { run } of claims) line?.began(keyOfPosition(position), keyOfPosition({ ...position, run }));
       this.#proposeClaims(position, key, claims, assigned);
     }
   }
 
   /** A queued run only moves to a slower lane. Otherwise a backlog would move each time that its path changes speed. */
-  #slotKeyOf({ key: from, task, execution }: DueRun): SlotKey {
+  #slotKeyOf(due: DueRun): SlotKey {
     const { router, limiter } = this.#options;
-    const key = router.slotKey(
-      task.definition,
-      execution?.attempts.at(-1)?.result === 'failed' ? 'retry' : 'first_attempt',
-    );
+    const { key: from, task, execution, isTimed = false } = due;
+    const isRetry = execution?.attempts.at(-1)?.result === 'failed';
+    const key = router.slotKey(task.definition, isRetry ? 'retry' : 'first_attempt');
+    if (isRetry ? isTimed : this.#isLikelyToFail(task)) return { ...key, lane: 'failing' };
+    if (from.lane === 'failing') return key;
     const isFaster = from.target === key.target && LANES.indexOf(key.lane) < LANES.indexOf(from.lane);
     return isFaster && limiter.free(key) <= 0 ? { ...key, lane: from.lane } : key;
+  }
+
+  /** A named limit is scarce, so a task without a success also counts as failing there if its route is. */
+  #isLikelyToFail({ taskId, definition, lastSuccessMs }: Task): boolean {
+    const { health } = this.#options;
+    if (health.isQuiet) return false;
+    if (health.isFailing(taskId)) return true;
+    return (
+      definition.limit !== undefined && lastSuccessMs === undefined && (health.useOf(definition)?.streak.count ?? 0) > 0
+    );
   }
 
   /** Queues a run that cannot start. An overflow queue can wait for a named limit, but not for one target. */
@@ -290,7 +353,7 @@ export class Claimer {
     const to = queues.put(
       key,
       queuedPosition(due),
-      limiter.limitBlocker(key.limit) === null ? 'blocked' : placementOf(due, nowMs),
+      limiter.limitBlocker(key) === null ? 'blocked' : placementOf(due, nowMs),
     );
     if (blockerOf(to) === null) this.#postpone(due, to, nowMs);
   }
@@ -313,7 +376,7 @@ export class Claimer {
    * queue, so that it does not keep the runs behind it from being claimed ahead.
    */
   decideAhead({ position, key: from }: QueuedRun, context: ClaimContext): boolean {
-    const { projection, limiter, outages, queues } = this.#options;
+    const { projection, limiter, health, queues } = this.#options;
     const task = projection.entities.task(position.taskId);
     if (task?.state !== 'scheduled' || this.isDeciding(position)) return false;
     const key = this.#slotKeyOf({ position, key: from, task, execution: undefined });
@@ -325,7 +388,7 @@ export class Claimer {
       projection.entities.meta().logTimeMs < position.dueAtMs &&
       // The leader cannot know which workers will be free by then.
       !isReceiver(key.target) &&
-      outages.of(task.definition) === null &&
+      health.breakerOf(task.definition) === null &&
       limiter.freeForTask(key, task.taskId) > 0;
     const free = mayClaim ? limiter.freeAhead(key) : 0;
     const assigned = this.#assignSender(key, context);
@@ -376,12 +439,13 @@ export class Claimer {
   }
 
   #proposeClaims(position: DuePosition, key: SlotKey, claims: readonly Claim[], context: ClaimContext): void {
-    const { replica, limiter, scanner } = this.#options;
+    const { replica, limiter, scanner, retries } = this.#options;
     const { taskId, run } = position;
     if (claims.length === 0) return;
+    retries.forget(taskId, run);
     this.#deciding.add(keyOfPosition(position));
     for (const [at, { pair, run: claimedRun, dueAtMs }] of claims.entries()) {
-      if (key.limit !== null) limiter.takeToken(key.limit);
+      limiter.takeToken(key);
       // The number of a new run is provisional: another claim may still get it.
       const number = run === 0 ? -claimedRun : claimedRun;
       limiter.acquire(
@@ -452,21 +516,6 @@ function queuedPosition({ position, execution }: DueRun): DuePosition {
   if (execution === undefined || (last?.result !== 'lost' && last?.result !== 'withheld')) return position;
   const isFirst = execution.trigger === 'schedule' && execution.failures === 0;
   return { ...position, dueAtMs: Math.min(position.dueAtMs, isFirst ? execution.scheduledAtMs : last.claimedAtMs) };
-}
-
-function waitingRun(position: DuePosition, task: Task, execution: Execution | undefined, untilMs: number): WaitingRun {
-  const { delivery } = task.definition;
-  const url = calledUrl(task.definition);
-  return {
-    position,
-    scheduledAtMs: execution?.scheduledAtMs ?? lookAtMs(task) ?? position.dueAtMs,
-    triedAtMs: execution?.attempts.at(-1)?.endedAtMs ?? 0,
-    url,
-    path: targetsIn(url).path,
-    isOnce: delivery === 'at_most_once',
-    alarm: alarmOfWaiting(task.definition),
-    untilMs,
-  };
 }
 
 /** The decisions of the leader about runs that end without a response. */

@@ -1,16 +1,15 @@
 import type { Member, MemberId } from '../../raft/types.ts';
 import type { SharedParts } from '../shared-parts.ts';
-import { askingTargets } from './asking-targets.ts';
 import { BacklogMonitor } from './backlog-monitor.ts';
 import { ExpectingSuccess } from './expecting-success.ts';
 import { Heartbeat } from './heartbeat.ts';
 import { KeepingHistory } from './keeping-history.ts';
 import { LeaderDuties } from './leader-duties.ts';
 import { NotingDueRuns } from './noting-due-runs.ts';
+import { OutageNotifier } from './outage-notifier.ts';
 import type { ReceivingPlaces } from './receiving-places.ts';
 import { Scheduler } from './scheduler.ts';
 import { Senders } from './senders.ts';
-import { TellingOutages } from './telling-outages.ts';
 
 interface DueOptions extends SharedParts {
   /** Whether this member is about to end, and must not be given any more claims. */
@@ -40,14 +39,13 @@ export function createDue(options: DueOptions) {
     self: identity,
     lookAheadMs,
     senders: (openOf) => new Senders({ core, meta, openOf, isRetired, startOf, maxInFlightOf }),
-    askTarget: askingTargets(options),
   });
-  const telling = new TellingOutages(options);
+  const notifier = new OutageNotifier({ ...options, retries: scheduler.retries });
   const heartbeat = new Heartbeat({ ...options, senders: scheduler.senders });
   const expecting = new ExpectingSuccess(options);
   const others = [
     new KeepingHistory(options),
-    telling,
+    notifier,
     heartbeat,
     expecting,
     new NotingDueRuns({ ...options, scheduler }),
@@ -55,5 +53,5 @@ export function createDue(options: DueOptions) {
   ];
   const settled = (count: number): void => events.settled(count);
   const duties = new LeaderDuties({ ...options, scheduler, expecting, others, settled });
-  return { scheduler, duties, telling, expecting };
+  return { scheduler, duties, notifier, expecting };
 }

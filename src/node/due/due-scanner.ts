@@ -5,8 +5,16 @@ import { dueAtOf } from '../../store/state/row-columns.ts';
 import { lookAtMs } from '../../tasks/due-times.ts';
 import { type EntityRef, refsOfRun } from '../../tasks/entry.ts';
 import type { TaskId } from '../../tasks/task.ts';
-import { BULK_RANGES_MAX, CLOCK_JUMP_MS_MIN, DUE_AHEAD_MS, PRELOADED_RUNS_MAX, SCAN_INTERVAL_MS } from '../limits.ts';
+import {
+  BULK_RANGES_MAX,
+  CLOCK_JUMP_MS_MIN,
+  DUE_AHEAD_MS,
+  PRELOADED_RUNS_MAX,
+  RETRY_PAGE,
+  SCAN_INTERVAL_MS,
+} from '../limits.ts';
 import { type QueueKey, type QueueRouter, uncheckedKey } from './queue-key.ts';
+import type { RetryQueues } from './retry-queues.ts';
 import type { RunQueues } from './run-queues.ts';
 
 /**
@@ -21,6 +29,7 @@ interface DueScannerOptions {
   readonly clock: Clock;
   readonly queues: RunQueues;
   readonly router: QueueRouter;
+  readonly retries: RetryQueues;
   readonly pageSize: number;
   /** Whether a decision about the run is in flight. Its result refreshes the run. */
   readonly isDeciding: (position: DuePosition) => boolean;
@@ -69,11 +78,33 @@ export class DueScanner {
     const horizonMs = this.#options.clock.nowMs() + DUE_AHEAD_MS;
     this.#scan = { horizonMs, main: { after: null, untilMs: horizonMs }, bulk: [], loads: 0 };
     this.#readMain(this.#scan);
+    this.#readRetries(this.#scan, endOfInstant(horizonMs - DUE_AHEAD_MS));
+  }
+
+  /** Retries that are not due yet go to the queues of their route, however far away, so that a success can wake them. */
+  #readRetries(scan: Scan, after: DuePosition): void {
+    const { projection, queues, isDeciding, failed } = this.#options;
+    scan.loads += 1;
+    projection.scanDue(after, Number.MAX_SAFE_INTEGER, RETRY_PAGE, 'runs').then((page) => {
+      scan.loads -= 1;
+      if (this.#scan !== scan || page.length === 0) return;
+      this.load(page, () => {
+        for (const position of page) {
+          // The main cursor may have queued the run already, but not for its route.
+          const key = queues.find(position.taskId, position.run)?.key;
+          if (!isDeciding(position) && key?.gate == null && key?.kind !== 'released')
+            this.refresh(position.taskId, position.run);
+        }
+        const last = page[RETRY_PAGE - 1];
+        if (last !== undefined) this.#readRetries(scan, last);
+      });
+    }, failed);
   }
 
   stop(): void {
     this.#scan = null;
     this.#options.queues.clear();
+    this.#options.retries.clear();
   }
 
   restart(): void {
@@ -203,6 +234,8 @@ export class DueScanner {
       if (backfill !== undefined) this.refresh(taskId, backfill.run);
     } else {
       const execution = entities.execution(taskId, run);
+      const { retries, clock } = this.#options;
+      if (execution !== undefined && retries.park(task, execution, clock.nowMs())) return;
       this.update(taskId, run, execution === undefined ? null : dueAtOf(execution));
     }
   }

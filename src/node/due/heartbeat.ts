@@ -1,6 +1,6 @@
 import { HEARTBEAT_EVERY_MS, HEARTBEAT_TIMEOUT_MS } from '../limits.ts';
 import type { SharedParts } from '../shared-parts.ts';
-import { plainRequest } from './asking-targets.ts';
+import { plainRequest } from './prober.ts';
 import type { Senders } from './senders.ts';
 
 interface HeartbeatOptions extends Pick<SharedParts, 'clock' | 'events' | 'heartbeatUrl' | 'replica' | 'sender'> {
@@ -51,7 +51,7 @@ export class Heartbeat {
     const { clock, events, sender } = this.#options;
     this.#beats += 1;
     sender.send(
-      plainRequest('GET', url, `heartbeat ${this.#beats}`, clock.nowMs(), HEARTBEAT_TIMEOUT_MS),
+      plainRequest(url, `heartbeat ${this.#beats}`, clock.nowMs(), HEARTBEAT_TIMEOUT_MS),
       () => true,
       (outcome) => {
         if (outcome.kind === 'withheld') return;

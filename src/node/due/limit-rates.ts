@@ -4,6 +4,7 @@ import type { StateMeta } from '../../tasks/entities.ts';
 import type { EntryContent, PairResult } from '../../tasks/entry.ts';
 import type { ClaimHolder } from '../../tasks/event.ts';
 import { pauseMs } from '../../tasks/named-limits.ts';
+import type { NamedLimit } from '../../tasks/operation.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { LIMIT_PAUSE_MAX_MS, RATE_FAILING_MS, SEND_LEASE_OVER_MS } from '../limits.ts';
 import { keyOfHolder } from './claim-holders.ts';
@@ -15,13 +16,21 @@ import { keyOfHolder } from './claim-holders.ts';
  */
 export class LimitGates {
   readonly #limits: () => StateMeta['limits'];
+  readonly #share: number;
   /** When the pause of each limit ends, by the monotonic clock. */
   readonly #pausedUntilMs = new Map<string, number>();
   /** Nodes whose requests for a limit had no answer, and since when. */
   readonly #failing = new Map<string, { readonly nodeId: string; readonly sinceMs: number }>();
 
-  constructor(limits: () => StateMeta['limits']) {
+  /** With `share`, the gates admit only that part of each limit. */
+  constructor(limits: () => StateMeta['limits'], share = 1) {
     this.#limits = limits;
+    this.#share = share;
+  }
+
+  #limitOf(name: string): { readonly concurrency: number; readonly rate: NamedLimit['rate'] } {
+    const { concurrency = Number.POSITIVE_INFINITY, rate } = this.#limits()?.[name] ?? {};
+    return { concurrency: Math.max(1, Math.floor(this.#share * concurrency)), rate };
   }
 
   hasRate(name: string): boolean {
@@ -30,7 +39,7 @@ export class LimitGates {
 
   /** `open` is the number of callbacks of this limit that are in progress. */
   roomOf(name: string, open: number, nowMs: number): number {
-    const { concurrency = Number.POSITIVE_INFINITY, rate } = this.#limits()?.[name] ?? {};
+    const { concurrency, rate } = this.#limitOf(name);
     const room = concurrency - open;
     if (rate === undefined || room <= 0) return room;
     return (this.#pausedUntilMs.get(name) ?? 0) > nowMs ? 0 : 1;
@@ -42,14 +51,14 @@ export class LimitGates {
     else
       this.#pausedUntilMs.set(
         name,
-        Math.max(this.#pausedUntilMs.get(name) ?? 0, nowMs - BEHIND_MS) + pauseMs(rate, SPARE_MS),
+        Math.max(this.#pausedUntilMs.get(name) ?? 0, nowMs - BEHIND_MS) + pauseMs(rate, SPARE_MS) / this.#share,
       );
   }
 
-  /** When the pause ends. Null if there is none, or if too many callbacks are in progress anyway. */
+  /** When the pause ends. Null if there is no rate, or if too many callbacks are in progress anyway. */
   nextAtMs(name: string, open: number): number | null {
-    const { concurrency = Number.POSITIVE_INFINITY, rate } = this.#limits()?.[name] ?? {};
-    return rate === undefined || open >= concurrency ? null : (this.#pausedUntilMs.get(name) ?? null);
+    const { concurrency, rate } = this.#limitOf(name);
+    return rate === undefined || open >= concurrency ? null : (this.#pausedUntilMs.get(name) ?? 0);
   }
 
   /** A request of this node has ended. */

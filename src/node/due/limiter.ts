@@ -32,6 +32,8 @@ import type { Priority } from './run-queues.ts';
  * - the task's named limit: a concurrency and a rate;
  * - the namespace's share of the slots of all nodes.
  *
+ * Runs in the `failing` lane get at most half of a target's slots, and half of a named limit.
+ *
  * A claim is not a slot: claims beyond a pool's concurrency wait at a sender and hold none.
  */
 
@@ -87,6 +89,7 @@ interface Pool {
   claims: number;
   /** How many of `claims` are not due yet. */
   ahead: number;
+  failing: number;
   readonly dueByNode: Map<string, number>;
   /** When the last request of a node got no response. */
   readonly failedAtMs: Map<string, number>;
@@ -103,6 +106,9 @@ type Claim = { readonly limit: string | null; readonly sinceMs: number } & (
 );
 type NodeClaim = Exclude<Claim, { state: 'job' }>;
 
+type LimitKey = Pick<PoolKey, 'limit' | 'lane'>;
+
+const FAILING_SHARE = 1 / 2;
 const NO_CLAIMS: readonly Claim[] = [];
 
 export class Limiter {
@@ -114,6 +120,8 @@ export class Limiter {
   readonly #ahead = new Heap<NodeClaim>((a, b) => a.dueAtMs - b.dueAtMs);
   readonly #limits: LimitGates;
   readonly #openByLimit = new Map<string, number>();
+  readonly #failingLimits: LimitGates;
+  readonly #failingByLimit = new Map<string, number>();
   readonly #slotsByNamespace = new Map<string | null, number>();
   #slotsHeld = 0;
   #capacity: Capacity = { nodes: 1, members: 1, slots: Number.POSITIVE_INFINITY, targets: undefined };
@@ -123,6 +131,7 @@ export class Limiter {
   constructor(options: LimiterOptions) {
     this.#options = options;
     this.#limits = new LimitGates(options.limits);
+    this.#failingLimits = new LimitGates(options.limits, FAILING_SHARE);
   }
 
   /** Sets the time. Claims that were made ahead and are due now take their slots, even if that overfills a pool. */
@@ -154,18 +163,17 @@ export class Limiter {
   /** Why a run of this queue cannot start, or null. The share of its namespace is checked by `admits`. */
   blockerOf(key: SlotKey): WaitReason | null {
     if (key.taskId !== null && this.freeForTask(key, key.taskId) <= 0) return 'task_concurrency';
-    return this.#freeInPool(key, null) <= 0 ? 'target_concurrency' : this.limitBlocker(key.limit);
+    return this.#freeInPool(key, null) <= 0 ? 'target_concurrency' : this.limitBlocker(key);
   }
 
-  limitBlocker(limit: string | null): WaitReason | null {
-    if (limit === null || this.#freeInLimit(limit, null) > 0) return null;
-    return this.nextTokenAtMs(limit) === null ? 'limit_concurrency' : 'rate_limit';
+  limitBlocker(key: LimitKey): WaitReason | null {
+    if (this.#freeInLimit(key, null) > 0) return null;
+    return this.nextTokenAtMs(key) === null ? 'limit_concurrency' : 'rate_limit';
   }
 
   /** How many more claims this key may get. The claims of `replacing` end with the new one, so they do not count. */
   free(key: SlotKey, replacing: TaskId | null = null): number {
-    const inPool = this.#freeInPool(key, replacing);
-    return key.limit === null ? inPool : Math.min(inPool, this.#freeInLimit(key.limit, replacing));
+    return Math.min(this.#freeInPool(key, replacing), this.#freeInLimit(key, replacing));
   }
 
   /**
@@ -176,7 +184,10 @@ export class Limiter {
     const pool = this.#pools.get(poolOf(key));
     if (pool === undefined) return this.#freeInPool(key, null);
     this.#rollWindow(pool);
-    return this.#freeInPool(key, null) - pool.ahead + Math.min(AHEAD_BONUS_MAX, pool.completedBefore);
+    return (
+      this.#freeInPool(key, null) +
+      (key.lane === 'failing' ? 0 : Math.min(AHEAD_BONUS_MAX, pool.completedBefore) - pool.ahead)
+    );
   }
 
   #rollWindow(pool: Pool): void {
@@ -241,12 +252,18 @@ export class Limiter {
     return this.#limits.hasRate(limit);
   }
   /** Claims of an earlier leader have taken their token already, so `acquire` does not. */
-  takeToken(limit: string): void {
+  takeToken({ limit, lane }: LimitKey): void {
+    if (limit === null) return;
     this.#limits.taken(limit, this.#monotonicMs);
+    if (lane === 'failing') this.#failingLimits.taken(limit, this.#monotonicMs);
   }
   /** By the monotonic clock. Null if the limit has no rate, or is at its concurrency. */
-  nextTokenAtMs(limit: string): number | null {
-    return this.#limits.nextAtMs(limit, this.#openByLimit.get(limit) ?? 0);
+  nextTokenAtMs({ limit, lane }: LimitKey): number | null {
+    if (limit === null) return null;
+    const atMs = this.#limits.nextAtMs(limit, this.#openByLimit.get(limit) ?? 0);
+    if (lane !== 'failing' || atMs === null) return atMs;
+    const failingAtMs = this.#failingLimits.nextAtMs(limit, this.#failingByLimit.get(limit) ?? 0);
+    return failingAtMs === null ? null : Math.max(atMs, failingAtMs);
   }
   /** Whether the requests of this node for the limit have had no response for a while. */
   isFailing(limit: string, nodeId: string | undefined): boolean {
@@ -394,7 +411,7 @@ export class Limiter {
 
   clear(): void {
     for (const all of [this.#pools, this.#targets, this.#claims, this.#holders, this.#ahead, this.#limits]) all.clear();
-    this.#openByLimit.clear();
+    for (const all of [this.#openByLimit, this.#failingLimits, this.#failingByLimit]) all.clear();
     this.#slotsByNamespace.clear();
     this.#slotsHeld = 0;
   }
@@ -402,12 +419,19 @@ export class Limiter {
   #freeInPool(key: SlotKey, replacing: TaskId | null): number {
     const pool = this.#pools.get(poolOf(key));
     const replaced = this.#countClaims(replacing, (claim) => claim.state === 'due' && claim.pool === pool);
-    return this.#claimsMax(key) - dueIn(pool) + replaced;
+    const free = this.#claimsMax(key) - dueIn(pool) + replaced;
+    if (key.lane !== 'failing') return free;
+    const concurrency = this.#concurrencyOf({ target: key.target, limit: null, lane: null });
+    return Math.min(free, Math.max(1, Math.floor(FAILING_SHARE * concurrency)) - (pool?.failing ?? 0) + replaced);
   }
 
-  #freeInLimit(limit: string, replacing: TaskId | null): number {
-    const open = (this.#openByLimit.get(limit) ?? 0) - this.#countClaims(replacing, (claim) => claim.limit === limit);
-    return this.#limits.roomOf(limit, open, this.#monotonicMs);
+  #freeInLimit({ limit, lane }: LimitKey, replacing: TaskId | null): number {
+    if (limit === null) return Number.POSITIVE_INFINITY;
+    const replaced = this.#countClaims(replacing, (claim) => claim.limit === limit);
+    const free = this.#limits.roomOf(limit, (this.#openByLimit.get(limit) ?? 0) - replaced, this.#monotonicMs);
+    if (lane !== 'failing') return free;
+    const failing = (this.#failingByLimit.get(limit) ?? 0) - replaced;
+    return Math.min(free, this.#failingLimits.roomOf(limit, failing, this.#monotonicMs));
   }
 
   /** A worker has no local queue, because a worker at another node may be free sooner. */
@@ -440,6 +464,8 @@ export class Limiter {
     keepIfUsed(target.byNamespace, key.namespace, ofNamespace);
     keepIfUsed(this.#targets, key.target, target);
     pool.claims += change;
+    if (key.lane === 'failing') pool.failing += change;
+    if (key.lane === 'failing' && key.limit !== null) add(this.#failingByLimit, key.limit, change);
     if (state === 'ahead') pool.ahead += change;
     else add(pool.dueByNode, holder.nodeId, change);
     if (key.limit !== null) add(this.#openByLimit, key.limit, change);
@@ -467,6 +493,7 @@ export class Limiter {
         id,
         claims: 0,
         ahead: 0,
+        failing: 0,
         dueByNode: new Map(),
         failedAtMs: new Map(),
         completed: 0,

@@ -3,16 +3,20 @@ import type { DuePosition, Routing } from '../../store/state/projection.ts';
 import { calledUrl, isReceiver } from '../../tasks/receiver.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { ORIGINS_REMEMBERED_MAX } from '../limits.ts';
-import type { QueueKind } from './queue-kinds.ts';
+import type { QueueKind, WaitReason } from './queue-kinds.ts';
 
 /** Identifies a queue. Runs share a queue only if the same things can block them. */
 export interface QueueKey {
   readonly namespace: string | null;
-  /** An origin, `xcron://NAME`, or the name of a circuit breaker. Null for an overflow queue. */
+  /** An origin, `xcron://NAME`, or the name of a circuit breaker or route. Null for an overflow queue. */
   readonly target: string | null;
   readonly limit: string | null;
-  readonly lane: Lane | null;
-  readonly kind: QueueKind;
+  /** `failing`: retries whose time has come, and first attempts of tasks whose last request failed. */
+  readonly lane: Lane | 'failing' | null;
+  /** `backoff`: retries that wait for their time. `released`: retries that were woken before it. */
+  readonly kind: QueueKind | 'backoff' | 'released';
+  /** Set for the queues of a circuit breaker or a route. */
+  readonly gate: Gate | null;
   /**
    * The runs must not wait in a sender's local queue. If that node is lost, the leader cannot know whether it sent an
    * `at_most_once` run, and would await the report of a job until its deadline.
@@ -20,6 +24,26 @@ export interface QueueKey {
   readonly needsFreeSlot: boolean;
   /** Set for the runs of a task that holds its share of the target's slots. */
   readonly taskId: TaskId | null;
+}
+
+/** Admits the runs of a circuit breaker or a route. */
+export interface Gate {
+  readonly id: string;
+  readonly reason: WaitReason;
+  /** When it admits the next run. If that becomes earlier, its owner wakes the gate. */
+  opensAtMs(nowMs: number): number;
+  take(nowMs: number): void;
+  /** The number of runs in its queues, which `RunQueues` maintains. */
+  waiting: number;
+  /** The earliest due time of the runs that have joined since the gate was last empty, or lost its oldest run. */
+  oldestScheduledAtMs: number;
+}
+
+let gates = 0;
+
+export function createGate(reason: WaitReason, opensAtMs: Gate['opensAtMs'], take: Gate['take']): Gate {
+  gates += 1;
+  return { id: `gate ${gates}`, reason, opensAtMs, take, waiting: 0, oldestScheduledAtMs: Number.POSITIVE_INFINITY };
 }
 
 /** The key under which a run gets a slot. */
@@ -36,13 +60,14 @@ export const SHARED_KEY: QueueKey = {
   limit: null,
   lane: null,
   kind: 'unchecked',
+  gate: null,
   needsFreeSlot: false,
   taskId: null,
 };
 
 /** Returns a map key. Nothing parses it. */
-export const idOfKey = ({ namespace, target, limit, lane, kind, needsFreeSlot, taskId }: QueueKey): string =>
-  `${namespace ?? ''}|${target}|${limit ?? ''}|${lane}|${kind}|${needsFreeSlot}|${taskId}`;
+export const idOfKey = ({ namespace, target, limit, lane, kind, gate, needsFreeSlot, taskId }: QueueKey): string =>
+  `${namespace ?? ''}|${gate?.id ?? target}|${limit ?? ''}|${lane}|${kind}|${needsFreeSlot}|${taskId}`;
 
 /**
  * Returns the map key of the slot pool, which all namespaces share. Like a sender, the leader counts each lane and each
@@ -73,7 +98,7 @@ export class QueueRouter {
     const hasLanes = limit === null && !isReceiver(target);
     const lane = hasLanes ? (this.#speeds.lineOf(target, callback.url, this.#monotonicMs()) ?? null) : null;
     const needsFreeSlot = delivery !== 'at_least_once' || completion !== undefined;
-    return { namespace, target, limit, lane, kind, needsFreeSlot, taskId: null };
+    return { namespace, target, limit, lane, kind, gate: null, needsFreeSlot, taskId: null };
   }
 
   /**
@@ -88,9 +113,6 @@ export class QueueRouter {
     return isPlain ? key : uncheckedKey(key);
   }
 }
-
-/** The queue for runs that do not fit into the waiting line of a circuit breaker. */
-export const breakerKey = (name: string): QueueKey => ({ ...SHARED_KEY, kind: 'circuit_breaker', target: name });
 
 export const uncheckedKey = (key: QueueKey): QueueKey => ({ ...key, kind: 'unchecked', needsFreeSlot: false });
 

@@ -19,6 +19,8 @@ export const WAIT_REASONS = [
   /** The namespace holds its share of the slots of all nodes (`--max-in-flight`). */
   'node_concurrency',
   'target_down',
+  /** Nothing succeeds on the route, so it gets only a few retries a second. */
+  'retry_budget',
   /** Scheduling is paused, or every node is drained or unreachable. */
   'no_sender',
 ] as const;

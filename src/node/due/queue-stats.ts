@@ -1,4 +1,3 @@
-import type { AwayTarget } from './outages.ts';
 import type { QueueKey } from './queue-key.ts';
 import type { QueueKind, WaitReason } from './queue-kinds.ts';
 
@@ -21,19 +20,14 @@ export interface QueueStats {
 
 export type RunLocation =
   | { readonly state: 'not_due'; readonly queue: QueueKey }
-  | { readonly state: 'queued'; readonly queue: QueueKey; readonly blockedBy: WaitReason | null }
-  | { readonly state: 'held_by_breaker'; readonly breaker: string };
+  | { readonly state: 'queued'; readonly queue: QueueKey; readonly blockedBy: WaitReason | null };
 
 export interface QueueView extends Pick<QueueStats, 'depth' | 'oldestDueAtMs' | 'blockedBy'> {
   readonly key: QueueKey;
 }
 
-/** Merges the queues that differ only in internal parts of their keys, and adds the runs that circuit breakers hold. */
-export function collectStats(
-  queues: Iterable<QueueView>,
-  breakers: Iterable<AwayTarget>,
-  hasSender: boolean,
-): readonly QueueStats[] {
+/** Merges the queues that differ only in internal parts of their keys. */
+export function collectStats(queues: Iterable<QueueView>, hasSender: boolean): readonly QueueStats[] {
   const merged = new Map<string, QueueStats>();
   const add = (stats: QueueStats): void => {
     const id = JSON.stringify([stats.namespace, stats.target, stats.limit, stats.kind, stats.isSlowPath]);
@@ -42,7 +36,8 @@ export function collectStats(
     merged.set(id, { ...older, depth: stats.depth + (other?.depth ?? 0) });
   };
   for (const { key, depth, oldestDueAtMs, blockedBy } of queues) {
-    const { namespace, target, limit, kind } = key;
+    const { namespace, target, limit } = key;
+    const kind = key.kind === 'backoff' || key.kind === 'released' ? 'retry' : key.kind;
     const reason = hasSender ? blockedBy : 'no_sender';
     add({
       namespace,
@@ -54,14 +49,6 @@ export function collectStats(
       oldestDueAtMs,
       blockedBy: reason,
     });
-  }
-  for (const { name, line } of breakers) {
-    const depth = line.size - line.overflow();
-    if (depth === 0) continue;
-    let oldestDueAtMs = Number.POSITIVE_INFINITY;
-    for (const { scheduledAtMs } of line.runs) oldestDueAtMs = Math.min(oldestDueAtMs, scheduledAtMs);
-    const queue = { namespace: null, target: name, limit: null, kind: 'circuit_breaker', isSlowPath: false } as const;
-    add({ ...queue, depth, oldestDueAtMs, blockedBy: 'target_down' });
   }
   return [...merged.values()];
 }

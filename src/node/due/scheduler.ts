@@ -1,10 +1,11 @@
 import type { Clock } from '../../clock.ts';
 import type { ConnectedPrograms } from '../../dispatch/receivers.ts';
+import type { Sender } from '../../dispatch/sender.ts';
 import { PathSpeeds } from '../../dispatch/target-places.ts';
 import { invariant } from '../../invariant.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
 import type { Configuration } from '../../raft/types.ts';
-import type { DuePosition, Projection, RunRef } from '../../store/state/projection.ts';
+import type { Projection, RunRef } from '../../store/state/projection.ts';
 import { isHeld } from '../../tasks/ahead.ts';
 import type { SchedulePlanner } from '../../tasks/due-times.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
@@ -13,7 +14,7 @@ import { HELD_LEVEL, LOOK_AHEAD_LEVEL } from '../../tasks/entry-version.ts';
 import type { AttemptLost, ClaimHolder, ExecutionDoubted, JobAwaited, TaskEvent } from '../../tasks/event.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import { OPEN_RUNS_MAX } from '../../tasks/limits.ts';
-import { isReceiver, NOT_CONNECTED, receiverOf } from '../../tasks/receiver.ts';
+import { isReceiver, receiverOf } from '../../tasks/receiver.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import {
   AHEAD_TOGETHER_MS,
@@ -26,17 +27,22 @@ import {
   SEND_LEASE_OVER_MS,
 } from '../limits.ts';
 import type { Replica } from '../log/replica.ts';
+import { resultOf } from './attempt-result.ts';
 import { Claimer, type DecidingJobs } from './claimer.ts';
 import { DueScanner } from './due-scanner.ts';
 import { DueTimer } from './due-timer.ts';
 import { Limiter, type WorkerSlots } from './limiter.ts';
-import type { Outages } from './outages.ts';
+import { Prober } from './prober.ts';
 import { hasSlots, type QueueKey, QueueRouter } from './queue-key.ts';
 import type { WaitReason } from './queue-kinds.ts';
 import { collectStats, type QueueStats, type RunLocation } from './queue-stats.ts';
 import type { ReceivingPlaces } from './receiving-places.ts';
+import { RetryQueues } from './retry-queues.ts';
+import { Route } from './route.ts';
 import { type Priority, RunQueues } from './run-queues.ts';
 import { FormerHolders, type Senders } from './senders.ts';
+import type { TargetHealth } from './target-health.ts';
+import type { TrackedTarget } from './tracked-target.ts';
 
 /**
  * The scheduler turns due runs into claims while this node leads. A claim is in the log before its request is sent
@@ -55,8 +61,8 @@ import { FormerHolders, type Senders } from './senders.ts';
  * - Q1: No cursor of the scan moves back. An election, a repair, or a clock that was set back restarts the scan.
  * - Q2: A run is in at most one queue. An entry is a hint: the state and the log's preconditions decide.
  * - Q3: A run never leaves its queue because its rows are not in memory.
- * - Q4: Whatever blocks a queue wakes it. The limiter wakes a pool that frees a slot; limits and circuit breakers that
- *   block a queue are polled in each turn.
+ * - Q4: Whatever blocks a queue wakes it. The limiter wakes a pool that frees a slot, a circuit breaker or a retry
+ *   budget wakes its gate or names a time, and named limits that block a queue are polled in each turn.
  * - Q5: A decision that frees a slot never waits for that slot.
  * - Q6: A run that cannot start goes to a queue that is blocked, or is postponed. So no turn spins.
  * - Q7: The number of queues is bounded.
@@ -73,10 +79,9 @@ interface SchedulerOptions extends DecidingJobs {
   readonly queueLimits?: QueueLimits;
   /** Creates the list of nodes that may get claims. `openOf` returns how many a node has. */
   readonly senders: (openOf: (nodeId: string) => number) => Senders;
-  readonly outages: Outages;
+  readonly health: TargetHealth;
+  readonly sender: Pick<Sender, 'send' | 'connect'>;
   readonly places?: Pick<ReceivingPlaces, 'at' | 'programsAt'>;
-  /** Probes a target without sending a run. */
-  readonly askTarget: (url: string) => void;
   readonly failed: (error: Error) => void;
 }
 
@@ -93,15 +98,17 @@ export class Scheduler {
   readonly #router: QueueRouter;
   readonly #limiter: Limiter;
   readonly #speeds = new PathSpeeds();
-  readonly #outages: Outages;
+  readonly #health: TargetHealth;
+  readonly #prober: Prober;
+  readonly retries: RetryQueues;
   readonly #workers: WorkerSlots;
   readonly #places: NonNullable<SchedulerOptions['places']>;
-  readonly #askTarget: SchedulerOptions['askTarget'];
   readonly claimer: Claimer;
   /** Whether open claims are counted. That begins before this leader makes any. */
   #counting = false;
   #active = false;
   #activeSinceMs = 0;
+  #turnAtMs = 0;
   /** Since when no due time was missed, by the wall clock. A pause of all scheduling counts as downtime (0013). */
   #presentSinceMs = 0;
   /** When a due run last found no node that gets claims, by the wall clock. */
@@ -122,8 +129,14 @@ export class Scheduler {
     this.#self = options.self;
     this.#lookAheadMs = options.lookAheadMs;
     this.#places = places;
-    this.#outages = options.outages;
-    this.#askTarget = options.askTarget;
+    this.#health = options.health;
+    this.#prober = new Prober({
+      ...options,
+      onResult: (breaker, failure) => {
+        this.#health.onProbed(breaker, failure, clock.nowMs());
+        this.#arm();
+      },
+    });
     // A node that gets no claims does not count, even if workers are connected to it.
     this.#workers = {
       at: (nodeId, worker) => places.at(nodeId, worker),
@@ -149,7 +162,8 @@ export class Scheduler {
       queueLimits.queuesMax,
     );
     this.#senders = options.senders((nodeId) => this.#limiter.openOf(nodeId));
-    const shared = { ...options, queues: this.#queues, router: this.#router };
+    this.retries = new RetryQueues({ ...options, queues: this.#queues });
+    const shared = { ...options, queues: this.#queues, router: this.#router, retries: this.retries };
     this.#scanner = new DueScanner({
       ...shared,
       pageSize: queueLimits.pageSize,
@@ -180,9 +194,10 @@ export class Scheduler {
   }
 
   #blockerOf(key: QueueKey): WaitReason | null {
-    if (key.kind === 'unchecked') return null;
-    if (key.kind === 'circuit_breaker') return this.#outages.isFull(key.target ?? '') ? 'target_down' : null;
-    if (!hasSlots(key)) return this.#limiter.limitBlocker(key.limit);
+    const { gate } = key;
+    if (gate !== null) return gate.opensAtMs(this.#turnAtMs) <= this.#turnAtMs ? null : gate.reason;
+    if (key.kind === 'unchecked' || key.kind === 'released') return null;
+    if (!hasSlots(key)) return this.#limiter.limitBlocker(key);
     // Without a connected worker, the runs move on to its circuit breaker.
     const worker = receiverOf(key.target);
     return worker !== null && this.#workers.of(worker) === 0 ? null : this.#limiter.blockerOf(key);
@@ -200,10 +215,7 @@ export class Scheduler {
   /** Returns where a run waits, and why. Null if it does not: it is in flight, finished, or past the horizon. */
   locate(taskId: TaskId, run: number): RunLocation | null {
     const queued = this.#queues.find(taskId, run);
-    if (queued === null) {
-      const breaker = [...this.#outages.away].find(({ line }) => line.awaiting(taskId, [run]).length > 0);
-      return breaker === undefined ? null : { state: 'held_by_breaker', breaker: breaker.name };
-    }
+    if (queued === null) return null;
     const { key, position } = queued;
     if (position.dueAtMs > this.#clock.nowMs()) return { state: 'not_due', queue: key };
     return {
@@ -216,7 +228,7 @@ export class Scheduler {
   queueStats(): readonly QueueStats[] {
     if (!this.#active) return [];
     const queues = [...this.#queues.list(this.#clock.nowMs()), ...this.#limiter.listQueuedAtSenders()];
-    return collectStats(queues, this.#outages.away, this.#hasSender);
+    return collectStats(queues, this.#hasSender);
   }
   /** The earliest due time of a queued run. It may be in the future. */
   get oldestQueuedAtMs(): number | null {
@@ -238,7 +250,8 @@ export class Scheduler {
   }
   /** Whether a due run could start now, or has a claim that has not ended. */
   get isBusy(): boolean {
-    if (this.#scanner.isReading || this.claimer.deciding > 0 || this.#limiter.openClaims > 0) return true;
+    if (this.#scanner.isReading || this.claimer.deciding > 0 || this.#limiter.openClaims > 0 || this.#prober.isBusy)
+      return true;
     return !this.#areSendersFull && (this.#nextAtMs ?? Number.POSITIVE_INFINITY) <= this.#clock.nowMs();
   }
   get #hasSender(): boolean {
@@ -281,11 +294,19 @@ export class Scheduler {
   /** Workers have connected or disconnected. */
   placesChanged(): void {
     if (!this.#active) return;
-    for (const { name, reason } of this.#outages.away)
-      if (reason === NOT_CONNECTED && this.#workers.of(receiverOf(name) ?? '') > 0)
-        this.#outages.asked(name, true, this.#clock.nowMs());
+    this.#health.onWorkersChanged((target) => this.#workers.of(receiverOf(target) ?? '') > 0, this.#clock.nowMs());
     this.#queues.wakeWhere(({ target }) => target !== null && isReceiver(target));
     this.#arm();
+  }
+
+  /** An operator expects these targets to be back: probes them, and wakes their retries. Returns them. */
+  retryTargets(matches: (target: TrackedTarget) => boolean): readonly TrackedTarget[] {
+    const nowMs = this.#clock.nowMs();
+    const targets = this.#health.expedite(matches, nowMs);
+    for (const target of targets)
+      if (target instanceof Route) this.retries.wake(target.namespaces.values(), nowMs, 'operator');
+    this.#arm();
+    return targets;
   }
 
   /** From now on, claims that end are subtracted. `adopt` has to add those that are open already. */
@@ -319,10 +340,15 @@ export class Scheduler {
     this.#active = true;
     this.#presentSinceMs = this.#clock.nowMs();
     this.#activeSinceMs = this.#clock.monotonicMs();
-    this.#outages.begin(this.#projection.entities.meta().outages ?? [], this.#clock.nowMs());
+    this.#health.start(
+      { wakeGate: ({ id }) => this.#queues.wake(id), wakeRetries: (uses, nowMs) => this.retries.wake(uses, nowMs) },
+      this.#projection.entities.meta(),
+      this.#presentSinceMs,
+    );
     this.#queues.advance(this.#presentSinceMs);
     this.#scanner.start();
-    this.#arm();
+    // Workers may have connected while this node did not lead.
+    this.placesChanged();
   }
 
   end(): void {
@@ -331,7 +357,7 @@ export class Scheduler {
     this.#timer.stop();
     this.#scanner.stop();
     this.#limiter.clear();
-    this.#outages.end();
+    this.#health.stop();
     this.#former.clear();
     this.claimer.clear();
   }
@@ -346,6 +372,7 @@ export class Scheduler {
     // During a leadership transfer the log accepts nothing. The queues stay, in case the transfer fails.
     if (!this.#active || this.#replica.core.transfer !== null) return;
     this.#timer.checkStall(nowMs);
+    this.#turnAtMs = nowMs;
     this.#senders.look();
     this.#scanner.advance(nowMs);
     this.#limiter.advance(nowMs, this.#clock.monotonicMs());
@@ -353,34 +380,21 @@ export class Scheduler {
     if (this.#queues.hasWaiting || (this.#nextAtMs ?? Number.POSITIVE_INFINITY) <= nowMs) this.#updateCapacity();
     this.#areSendersFull = false;
     this.claimer.reviewLanes();
-    this.#pollBreakers(nowMs);
+    this.#health.configure(this.#projection.entities.meta().healthChecks, nowMs);
+    this.#health.sweep(nowMs, (breaker) => this.#prober.probe(breaker));
+    this.retries.advance(nowMs, (position) => this.#scanner.recheck(position));
     this.#queues.advance(nowMs);
     const decided = this.#claimDue(nowMs);
     if (decided < CLAIM_BATCH) this.#claimAhead(nowMs, CLAIM_BATCH - decided);
     this.#queues.loadMissingRows();
     // A run that only changes its queue causes no entry, whose application would set the timer.
-    if (!this.#outages.isQuiet || this.#queues.size > 0) this.#arm();
+    if (!this.#health.isQuiet || this.#queues.size > 0) this.#arm();
   }
 
   #updateCapacity(): void {
     const { there: nodes, count: members, slots } = this.#senders;
     const { targets } = this.#projection.entities.meta();
     if (nodes > 0 && this.#limiter.setCapacity({ nodes, members, slots, targets })) this.#queues.wakeWhere(() => true);
-  }
-
-  /** Queues the runs that circuit breakers release, and the retries of a target whose breaker has just opened. */
-  #pollBreakers(nowMs: number): void {
-    const requeue = (position: DuePosition): void =>
-      this.#scanner.recheck({ ...position, dueAtMs: Math.min(position.dueAtMs, nowMs) });
-    for (const position of this.#outages.takeFallen()) requeue(position);
-    for (let count = 0; count < CLAIM_BATCH; count += 1) {
-      if ((this.#outages.nextAtMs(nowMs) ?? Number.POSITIVE_INFINITY) > nowMs) break;
-      this.#areSendersFull = !this.#hasSender;
-      const position = this.#areSendersFull ? null : this.#outages.take(nowMs);
-      if (position === null) break;
-      requeue(position);
-    }
-    for (let url = this.#outages.takeToAsk(); url !== null; url = this.#outages.takeToAsk()) this.#askTarget(url);
   }
 
   /** Returns how many runs got a decision. A run that only moves to another queue does not count. */
@@ -443,6 +457,9 @@ export class Scheduler {
 
   applied(content: EntryContent, results: readonly PairResult[]): void {
     this.claimer.applied(content, results);
+    for (const [at, { events }] of content.pairs.entries())
+      if (results[at]?.applied === true) for (const event of events) this.#recordResult(event, content.atMs);
+    if (!this.#active) this.#health.sweep(content.atMs);
     if (!this.#counting) return;
     this.#former.nextEntry();
     this.#areSendersFull = false;
@@ -454,7 +471,34 @@ export class Scheduler {
     this.#arm();
   }
 
+  #recordResult(event: TaskEvent, atMs: number): void {
+    if (event.type === 'TaskCancelled' || event.type === 'TaskRemoved') this.#health.forgetTask(event.taskId);
+    const result = resultOf(event);
+    if (result === null || !('attempt' in event)) return;
+    const task = this.#projection.entities.task(event.taskId);
+    const execution = this.#projection.entities.execution(event.taskId, event.run);
+    if (task === undefined || execution === undefined) return;
+    if (result.kind === 'success') this.#health.noteSuccess(task.definition, atMs);
+    if (result.kind === 'success' && this.#health.isQuiet) return;
+    if (this.#active) this.retries.onResult(task, execution, result, atMs);
+    this.#health.record(task, execution, result, atMs);
+    if (task.state === 'completed') this.#health.forgetTask(task.taskId);
+  }
+
+  /** An owner wants this run now. An `at_most_once` run must not be the trial of an open breaker, so it gets a probe. */
+  #expedite(taskId: TaskId, run: number): void {
+    const definition = this.#projection.entities.task(taskId)?.definition;
+    const breaker = definition === undefined ? null : this.#health.breakerOf(definition);
+    if (breaker?.state !== 'down') return;
+    if (definition?.delivery === 'at_most_once')
+      this.#health.expedite((target) => target === breaker, this.#clock.nowMs());
+    else this.retries.allowTrial({ dueAtMs: 0, taskId, run });
+  }
+
   #follow(event: TaskEvent): void {
+    if (event.type === 'DueTimeHurried') this.#expedite(event.taskId, 0);
+    if (event.type === 'ExecutionRevived' || (event.type === 'ExecutionRequested' && event.backfill === undefined))
+      this.#expedite(event.taskId, event.run);
     if (mayHaveLostItsNode(event))
       this.#former.lost(event.taskId, this.#limiter.holdersOf(event.taskId), this.#clock.monotonicMs());
     switch (event.type) {
@@ -523,7 +567,7 @@ export class Scheduler {
       case 'AttemptLost':
       case 'AttemptWithheld':
         this.#limiter.release(event.taskId, event.run);
-        this.#scanner.update(event.taskId, event.run, event.nextAttemptAtMs);
+        this.#scanner.refresh(event.taskId, event.run);
         return;
       case 'ExecutionSucceeded':
       case 'ExecutionFailed':
@@ -547,9 +591,13 @@ export class Scheduler {
   /** When a rate limit or a circuit breaker lets the next waiting run start, by the wall clock. */
   get nextRoomAtMs(): number | null {
     const nowMs = this.#clock.nowMs();
-    let nextMs = this.#outages.nextAtMs(nowMs);
-    for (const limit of this.#queues.blockingLimits()) {
-      const atMs = this.#limiter.nextTokenAtMs(limit);
+    const ofTargetsMs = Math.min(
+      this.#active ? this.#health.nextAtMs : Number.POSITIVE_INFINITY,
+      this.retries.nextAtMs(nowMs),
+    );
+    let nextMs = earlier(Number.isFinite(ofTargetsMs) ? ofTargetsMs : null, this.#queues.nextGateAtMs);
+    for (const key of this.#queues.blockedByLimits()) {
+      const atMs = this.#limiter.nextTokenAtMs(key);
       if (atMs !== null) nextMs = earlier(nextMs, Math.ceil(atMs - this.#clock.monotonicMs() + nowMs));
     }
     return nextMs;
@@ -557,7 +605,7 @@ export class Scheduler {
 
   /** When the next turn has something to decide. */
   get #nextAtMs(): number | null {
-    if (this.#queues.hasReady || this.#outages.hasFallen) return Number.NEGATIVE_INFINITY;
+    if (this.#queues.hasReady) return Number.NEGATIVE_INFINITY;
     const dueAtMs = earlier(this.#queues.nextDueAtMs, this.nextRoomAtMs);
     const aheadAtMs = this.#isAheadFull ? null : this.#queues.nextAheadAtMs;
     const aheadMs = aheadAtMs === null ? 0 : this.#aheadMs;

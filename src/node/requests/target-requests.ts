@@ -6,9 +6,9 @@ import { OUTAGES_LEVEL } from '../../tasks/entry-version.ts';
 import { targetsIn } from '../../tasks/outage.ts';
 import { urlOfReceiver } from '../../tasks/receiver.ts';
 import type { Backlog, ReadOutcome, SeenTarget, SeenTargets, UnavailableReason } from '../api.ts';
-import type { AwayTarget, Outages } from '../due/outages.ts';
 import type { QueueStats } from '../due/queue-stats.ts';
 import type { Scheduler } from '../due/scheduler.ts';
+import type { TrackedTarget } from '../due/tracked-target.ts';
 import { RETRY_AFTER_MS, TARGETS_SEEN_BYTES_MAX, TARGETS_SEEN_MAX } from '../limits.ts';
 import type { ThroughLeader } from '../log/asking.ts';
 import { bytesOfJson } from '../log/peer-notes.ts';
@@ -17,9 +17,9 @@ import type { SharedParts } from '../shared-parts.ts';
 /** The maximum number of queues that a response lists for one target, and for the overflow queues. */
 export const QUEUES_LISTED_MAX = 10;
 
-interface TargetRequestsOptions extends Pick<SharedParts, 'core' | 'meta' | 'nextAskId' | 'outages' | 'replica'> {
+interface TargetRequestsOptions extends Pick<SharedParts, 'core' | 'meta' | 'nextAskId' | 'health'> {
   readonly throughLeader: ThroughLeader;
-  readonly scheduler: Pick<Scheduler, 'programs' | 'queueStats'>;
+  readonly scheduler: Pick<Scheduler, 'programs' | 'queueStats' | 'retryTargets'>;
 }
 
 /** Lists targets for an operator, and has them tried. Only the leader has the runs that wait. */
@@ -49,11 +49,9 @@ export class TargetRequests {
 
   /** Answers as the leader. */
   here(retry: string | null): SeenTargets {
-    const { outages, meta, replica, scheduler } = this.#options;
-    if (retry === null) return seenTargets(outages, meta(), scheduler.programs, scheduler.queueStats());
-    const tried = retryTargets(outages, retry);
-    replica.wake();
-    return tried;
+    const { health, meta, scheduler } = this.#options;
+    if (retry === null) return seenTargets(health.outages, meta(), scheduler.programs, scheduler.queueStats());
+    return retryTargets(scheduler, retry);
   }
 }
 
@@ -63,12 +61,11 @@ const unavailable = (reason: UnavailableReason) =>
   ({ outcome: 'unavailable', reason, retryAfterMs: RETRY_AFTER_MS }) as const;
 
 export function seenTargets(
-  { away }: Outages,
+  tripped: readonly TrackedTarget[],
   { targets: settings = {} }: StateMeta,
   programs: ConnectedPrograms = {},
   queues: readonly QueueStats[] = [],
 ): SeenTargets {
-  const tripped = [...away];
   const trippedNames = new Set(tripped.map(({ name }) => name));
   const isUp = (target: string | null): target is string => target !== null && !trippedNames.has(target);
   const connected = new Map(Object.entries(programs).map(([receiver, program]) => [urlOfReceiver(receiver), program]));
@@ -118,10 +115,9 @@ export function seenTargets(
 
 const sumDepths = (queues: readonly QueueStats[]): number => queues.reduce((sum, { depth }) => sum + depth, 0);
 
-/** Has the targets tried now that a person means. Returns those that are away. */
-export function retryTargets(outages: Outages, url: string): SeenTargets {
-  const meant = [...outages.away].filter(({ name }) => isMeant(name, url));
-  for (const { line } of meant) line.tryNow();
+/** Probes the targets under a URL and wakes their retries. Returns those that are down or have waiting runs. */
+export function retryTargets(scheduler: Pick<Scheduler, 'retryTargets'>, url: string): SeenTargets {
+  const meant = scheduler.retryTargets((target) => isMeant(target, url));
   const targets = listTripped(meant).filter(createByteBudget());
   return { targets, isCut: targets.length < meant.length };
 }
@@ -130,17 +126,20 @@ export function retryTargets(outages: Outages, url: string): SeenTargets {
  * Whether somebody means this target. The URL may be that of a task, a target as lists and notices show it, also
  * without `https://`, or the beginning of several targets.
  */
-function isMeant(target: string, given: string): boolean {
+function isMeant(tracked: TrackedTarget, given: string): boolean {
+  const target = tracked.name;
   const url = URL.parse(/^[a-z]+:\/\//i.test(given) ? given : `${new URL(target).protocol}//${given}`);
   if (url === null) return false;
-  const { origin, path } = targetsIn(url.href);
+  const { path, location } = targetsIn(url.href);
   const beginning = path.replace(/\/$/, '');
-  return target === origin || target === beginning || target.startsWith(`${beginning}/`);
+  // The origin's circuit breaker, or a health check, may cover the URL.
+  const isAbove = tracked.isPrefix && `${location}/`.startsWith(`${target}/`);
+  return isAbove || target === beginning || target.startsWith(`${beginning}/`);
 }
 
-const listTripped = (tripped: readonly AwayTarget[]): readonly SeenTarget[] =>
+const listTripped = (tripped: readonly TrackedTarget[]): readonly SeenTarget[] =>
   tripped
-    .toSorted((one, other) => other.line.size - one.line.size || one.sinceMs - other.sinceMs)
+    .toSorted((one, other) => other.waiting - one.waiting || one.sinceMs - other.sinceMs)
     .slice(0, TARGETS_SEEN_MAX)
     .map(asSeen);
 
@@ -160,8 +159,12 @@ function createByteBudget(): (value: object) => boolean {
 
 const UP = { state: 'up', sinceMs: null, reason: null, waiting: 0, oldestDueAtMs: null, concurrency: null } as const;
 
-function asSeen({ name: target, state, sinceMs, reason, line }: AwayTarget): SeenTarget {
-  let oldestDueAtMs: number | null = null;
-  for (const { scheduledAtMs } of line.runs) oldestDueAtMs = Math.min(scheduledAtMs, oldestDueAtMs ?? scheduledAtMs);
-  return { ...UP, target, state, sinceMs, reason, waiting: line.size, oldestDueAtMs };
+function asSeen({ name: target, state, sinceMs, reason, waiting, oldestScheduledAtMs }: TrackedTarget): SeenTarget {
+  return {
+    ...UP,
+    target,
+    ...(state === 'up' ? {} : { state, sinceMs, reason }),
+    waiting,
+    oldestDueAtMs: oldestScheduledAtMs,
+  };
 }

@@ -15,8 +15,8 @@ import { deadlineOf } from '../../tasks/job.ts';
 import { DEFAULT_TIMEOUT_MS, MISFIRE_AFTER_MS } from '../../tasks/limits.ts';
 import { calledUrl, isReceiver } from '../../tasks/receiver.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import type { Outages } from '../due/outages.ts';
 import type { Scheduler } from '../due/scheduler.ts';
+import type { TargetHealth } from '../due/target-health.ts';
 import { createHistogram, type RunningHistogram } from '../histogram.ts';
 import { jobToken } from '../job-tokens.ts';
 import { GIVE_BACK_MAX_MS, SETTLE_BATCH } from '../limits.ts';
@@ -41,7 +41,7 @@ interface SendingOptions {
   readonly self: Required<ClaimHolder>;
   readonly identity: Pick<SharedParts['identity'], 'clusterId'>;
   readonly lease: Lease;
-  readonly outages: Pick<Outages, 'of'>;
+  readonly health: Pick<TargetHealth, 'breakerOf'>;
   readonly planner: Pick<SchedulePlanner, 'whole'>;
   /**
    * Resolves to true if the leader has accepted the report. Resolves to false after a while, or if another node may
@@ -349,7 +349,7 @@ export class Sending {
   }
 
   #send(task: Task, execution: Execution, inHand: InHand): void {
-    const { sender, clock, replica, lease, outages, planner } = this.#options;
+    const { sender, clock, replica, lease, health, planner } = this.#options;
     const { taskId, run, attempt } = inHand;
     const { callback, timeoutMs = DEFAULT_TIMEOUT_MS, limit } = task.definition;
     const signature = task.definition.signature ?? this.#options.signature ?? undefined;
@@ -386,7 +386,7 @@ export class Sending {
         // It may have waited in line for too long.
         if (inHand.superseded || !lease.isHeld || clock.nowMs() >= givenUpAtMs(task, execution)) return false;
         // A run that waited for its target is late for a good reason.
-        if (attempt === 1 && execution.trigger !== 'backfill' && outages.of(task.definition) === null)
+        if (attempt === 1 && execution.trigger !== 'backfill' && health.breakerOf(task.definition) === null)
           this.latenessSeconds.observe(Math.max(0, clock.nowMs() - execution.scheduledAtMs) / 1_000);
         return true;
       },

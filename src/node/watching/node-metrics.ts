@@ -4,8 +4,8 @@ import type { Projection } from '../../store/state/projection.ts';
 import type { TransportCounts } from '../../transport/counts.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { NodeMetrics } from '../api.ts';
-import type { Outages } from '../due/outages.ts';
 import type { Scheduler } from '../due/scheduler.ts';
+import type { TargetHealth } from '../due/target-health.ts';
 import { type EventFeed, NO_FEED_COUNTERS } from '../events/event-feed.ts';
 import { createHistogram } from '../histogram.ts';
 import type { Replica } from '../log/replica.ts';
@@ -21,7 +21,7 @@ export function metricsOf({
   replica,
   scheduler,
   sending,
-  outages,
+  health,
   feed,
   mending,
 }: {
@@ -32,7 +32,7 @@ export function metricsOf({
   readonly replica: Replica;
   readonly scheduler: Scheduler;
   readonly sending: Sending;
-  readonly outages: Outages;
+  readonly health: TargetHealth;
   readonly feed: EventFeed;
   readonly mending: Mending;
 }): NodeMetrics {
@@ -47,8 +47,7 @@ export function metricsOf({
     fires: sending.fires,
     attempts: { ...sending.attempts },
     targets: sender.busiest,
-    targetsDown:
-      core.leading === null ? [] : [...outages.away].map(({ name, line }) => ({ target: name, waiting: line.size })),
+    targetsDown: core.leading === null ? [] : health.outages.map(({ name, waiting }) => ({ target: name, waiting })),
     deadLetters: sending.deadLetters,
     claimsInHand: scheduler.openClaims,
     claimsHeldAhead: sending.heldAhead,

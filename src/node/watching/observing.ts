@@ -27,13 +27,13 @@ export class Observing {
   readonly traces: PeerTraces;
 
   constructor(options: ObservingOptions) {
-    const { identity, replica, projection, outages } = options;
+    const { identity, replica, projection, health } = options;
     this.feed = new AppliedEventFeed({
       ...options,
       clusterId: identity.clusterId,
       appliedIndex: () => replica.appliedIndex,
     });
-    this.statistics = new Statistics(projection.entities, outages);
+    this.statistics = new Statistics(projection.entities, health);
     this.traces = new PeerTraces({ ...options, incarnation: identity.incarnation });
   }
 

@@ -3,7 +3,7 @@ import type { EntryContent, PairResult } from '../../tasks/entry.ts';
 import type { TaskEvent } from '../../tasks/event.ts';
 import { targetsIn } from '../../tasks/outage.ts';
 import { calledUrl } from '../../tasks/receiver.ts';
-import type { Outages } from '../due/outages.ts';
+import type { TargetHealth } from '../due/target-health.ts';
 import { SLOW_FROM_MS, SlowAnswers, type SlowTarget } from './slow-answers.ts';
 
 /**
@@ -119,13 +119,16 @@ class Series {
 
 export class Statistics {
   readonly #entities: Pick<Entities, 'meta' | 'task' | 'execution'>;
-  readonly #outages: Pick<Outages, 'of'> | null;
+  readonly #health: Pick<TargetHealth, 'breakerOf'> | null;
   readonly #series = { hour: new Series(STATISTICS_WINDOWS.hour), day: new Series(STATISTICS_WINDOWS.day) };
   #sinceMs: number;
 
-  constructor(entities: Pick<Entities, 'meta' | 'task' | 'execution'>, outages: Pick<Outages, 'of'> | null = null) {
+  constructor(
+    entities: Pick<Entities, 'meta' | 'task' | 'execution'>,
+    health: Pick<TargetHealth, 'breakerOf'> | null = null,
+  ) {
     this.#entities = entities;
-    this.#outages = outages;
+    this.#health = health;
     this.#sinceMs = entities.meta().logTimeMs;
   }
 
@@ -182,7 +185,7 @@ export class Statistics {
     const execution = this.#entities.execution(event.taskId, event.run);
     const called = this.#entities.task(event.taskId)?.definition;
     if (execution === undefined || execution.trigger === 'backfill' || called === undefined) return null;
-    return (this.#outages?.of(called) ?? null) === null ? event.startedAtMs - execution.scheduledAtMs : null;
+    return (this.#health?.breakerOf(called) ?? null) === null ? event.startedAtMs - execution.scheduledAtMs : null;
   }
 }
 

@@ -54,9 +54,11 @@ export const openAttemptOf = (execution: Execution) =>
 export const stateInRow = ({ state }: Execution) => (state === 'running' || state === 'held' ? 'attempting' : state);
 
 /** Returns since when a run is failing, or null if it is not. A run also fails while it waits for its next attempt. */
-export function failingSinceMs({ state, failures, attempts, endedAtMs }: Execution): number | null {
+export function failingSinceMs({ state, failures, attempts, endedAtMs, revivedAtMs = 0 }: Execution): number | null {
+  // Failed connections and spare attempts do not count in `failures`.
+  const hasFailed = failures > 0 || attempts.some((one) => one.isAway === true && (one.endedAtMs ?? 0) > revivedAtMs);
   const isFailing =
-    state === 'failed' || state === 'unknown' || (failures > 0 && ['waiting', 'attempting', 'running'].includes(state));
+    state === 'failed' || state === 'unknown' || (hasFailed && ['waiting', 'attempting', 'running'].includes(state));
   if (!isFailing) return null;
   return attempts.find(({ result }) => result === 'failed' || result === 'lost')?.endedAtMs ?? endedAtMs;
 }

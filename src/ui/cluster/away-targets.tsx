@@ -95,7 +95,9 @@ export function TargetAway({
   const nowMs = useNow();
   return (
     <Notice kind="warn" title={`${targetName(target)} ${outageInWords(target, nowMs)}`}>
-      {target.state === 'down' ? 'Runs wait for it, and are sent when it answers.' : 'The runs that wait are sent now.'}{' '}
+      {target.state === 'down'
+        ? 'Runs that wait for it are sent when it responds again.'
+        : 'The runs that wait are sent now.'}{' '}
       <TryNow client={page.client} target={target} done={done} />
     </Notice>
   );

@@ -79,15 +79,16 @@ test('whoever has a target tried hears what becomes of its runs', async (t) => {
   const retry = (...more: string[]) =>
     runHere(['target', 'retry', 'api.example/billing', '--server', node.url, ...more]);
   for (const [targets, out] of [
-    [[], 'no run waits for api.example/billing: as far as xcron knows, it answers'],
-    [[down], 'https://api.example/billing/* is tried now, for 329 runs'],
-    [[{ ...down, waiting: 0 }], 'https://api.example/billing/* is tried with the next run that is due'],
-    [[{ ...down, state: 'returning' }], 'https://api.example/billing/* answers again; left to send: 329 runs'],
+    [[], 'no run waits for api.example/billing, and it is not known to be down'],
+    [[down], 'https://api.example/billing/* is retried now, for 329 runs'],
+    [[{ ...down, state: 'up' }], 'https://api.example/billing/* is retried now, for 329 runs'],
+    [[{ ...down, waiting: 0 }], 'https://api.example/billing/* is down, and no run waits for it'],
+    [[{ ...down, state: 'returning' }], 'https://api.example/billing/* has recovered; left to send: 329 runs'],
   ] as const) {
     items = targets;
     const told = await retry();
     assert.deepEqual([told.code, told.out], [0, out]);
-    assert.equal(told.err.includes('xcron task retry --waiting'), targets.length === 0);
+    assert.equal(told.err.includes('xcron task retry --target'), targets.length === 0);
   }
   assert.deepEqual(JSON.parse((await retry('--json')).out), { items, more: false });
   const { method, url, body } = node.requests.at(-1) ?? {};

@@ -310,7 +310,7 @@ describe('task list, get, history', () => {
         ok(request.url === '/v1/targets' ? JSON.stringify({ items: [target] }) : aTask()),
       );
       const { out } = await runHere(['task', 'get', '1', '--server', node.url]);
-      const told = /^target +has not answered since 2027-01-01T00:48:10.000Z \(502\), so runs wait for it$/m;
+      const told = /^target +has been down since 2027-01-01T00:48:10.000Z \(502\), so runs may be delayed$/m;
       assert.equal(told.test(out), isTold, out);
     }
   });

@@ -3,46 +3,42 @@ import { test } from 'node:test';
 import { Compile } from 'typebox/compile';
 import type { TargetList } from '../../../src/client/types.ts';
 import { listTargets } from '../../../src/control/target-verbs.ts';
-import { DOWN_LOOK_MS, TARGETS_SEEN_BYTES_MAX, TARGETS_SEEN_MAX } from '../../../src/node/limits.ts';
+import type { AttemptResult } from '../../../src/node/due/target-health.ts';
+import { DOWN_FAILURES, TARGETS_SEEN_BYTES_MAX, TARGETS_SEEN_MAX } from '../../../src/node/limits.ts';
 import { bytesOfJson } from '../../../src/node/log/peer-notes.ts';
 import { QUEUES_LISTED_MAX } from '../../../src/node/requests/target-requests.ts';
-import type { TaskId } from '../../../src/tasks/task.ts';
+import type { Task, TaskId } from '../../../src/tasks/task.ts';
 import { createQueueStats } from '../../node/due/queue-fixture.ts';
-import { called } from '../../node/due/target-world.ts';
+import { EntitiesInMaps } from '../../tasks/entities-in-maps.ts';
+import { draft, Scenario } from '../../tasks/scenario.ts';
 import { type Serving, serving } from '../serving.ts';
 
-const NO_ANSWER = { reason: '502', startedAtMs: 0, nextAtMs: null };
+const BAD_GATEWAY: AttemptResult = { kind: 'unavailable', reason: '502' };
+let tasks = 0;
 
-/** This URL has not answered ten times, and since then `waiting` runs wait for it. */
-function fall({ node, clock }: Serving, url: string, waiting: number): void {
-  const nowMs = clock.nowMs();
-  for (let run = 1; run <= 10; run += 1)
-    node.outages.failed({ taskId: '1' as TaskId, run }, called(url), NO_ANSWER, nowMs);
-  // Otherwise the whole origin would be away with the second path.
-  node.outages.answered(
-    { taskId: '3' as TaskId, run: 1 },
-    called(new URL('/healthy', url).href),
-    { isBack: true, isEnd: true, claimedAtMs: nowMs },
-    nowMs,
-  );
-  const line = node.outages.of(called(url))?.line;
-  assert.ok(line !== undefined);
-  for (let run = 1; run <= waiting; run += 1)
-    line.add({
-      position: { taskId: '2' as TaskId, run, dueAtMs: nowMs },
-      scheduledAtMs: nowMs - run,
-      triedAtMs: 0,
-      url,
-      path: url,
-      isOnce: false,
-      untilMs: Number.POSITIVE_INFINITY,
-    });
+/** Records a failed request of a new task for this URL. */
+function recordFailure({ node, clock }: Serving, url: string, result: AttemptResult): Task {
+  const given = new Scenario().at(clock.nowMs());
+  given.create({ callback: { ...draft().callback, url } }).when({ type: 'RunTask', version: null });
+  tasks += 1;
+  const task = { ...given.task, taskId: String(tasks) as TaskId };
+  node.targetHealth.record(task, given.run(1), result, clock.nowMs());
+  return task;
+}
+
+/** The route of this URL is down after gateway errors, and `waiting` retries wait for it. */
+function fall(served: Serving, url: string, waiting: number): void {
+  const failed = Array.from({ length: DOWN_FAILURES }, () => recordFailure(served, url, BAD_GATEWAY));
+  const use = served.node.targetHealth.useOf(failed[0]?.definition ?? assert.fail('no task'));
+  assert.ok(use !== undefined);
+  use.gate.waiting = waiting;
+  use.gate.oldestScheduledAtMs = served.clock.nowMs() - waiting;
 }
 
 const itemsOf = (json: unknown) =>
   (json as { readonly items: readonly { readonly target: string; readonly waiting: number }[] }).items;
 
-test('targets that are away are listed with the runs that wait, and those with a concurrency', async () => {
+test('targets that are down are listed with the runs that wait, and those with a concurrency', async () => {
   const served = serving();
   const { ask, clock } = served;
   assert.deepEqual((await ask('GET', '/v1/targets')).json, { items: [], more: false });
@@ -150,21 +146,11 @@ test('the queue fields are absent if the leader runs a version without queues', 
 
 test('a target is tried at once by whatever name a person has for it', async () => {
   const served = serving();
-  const { ask, node, clock } = served;
+  const { ask } = served;
   const url = 'https://api.example/billing/17';
   fall(served, url, 3);
   fall(served, 'https://api.example/mail', 1);
   fall(served, 'https://api.example.org/billing/17', 1);
-  // Each is tried when it has fallen. The next try has its time.
-  while ((node.outages.nextAtMs(clock.nowMs()) ?? 0) <= clock.nowMs()) {
-    assert.ok(node.outages.take(clock.nowMs()));
-    clock.advance(10);
-  }
-
-  const isTried = () => {
-    clock.advance(DOWN_LOOK_MS);
-    return (node.outages.nextAtMs(clock.nowMs()) ?? 0) <= clock.nowMs();
-  };
   const tried = async (name: string) => {
     const { status, json, text } = await ask('POST', '/v1/targets/retry', { json: { url: name } });
     assert.equal(status, 200, text);
@@ -172,19 +158,39 @@ test('a target is tried at once by whatever name a person has for it', async () 
   };
   for (const none of ['https://api.exampel', 'http://api.example', 'https://api.example/bill', 'not a URL'])
     assert.deepEqual(await tried(none), [], none);
-  assert.equal(isTried(), false);
 
   const billing = 'https://api.example/billing/*';
   for (const name of [billing, 'api.example/billing/*', url, `${url}?a=b`, 'https://API.example/billing/'])
     assert.deepEqual(await tried(name), [billing], name);
-  assert.equal(isTried(), true);
   for (const name of ['https://api.example', 'api.example', 'https://api.example/'])
     assert.deepEqual(await tried(name), [billing, 'https://api.example/mail'], name);
 
-  // Two paths fail one after the other, and none answers in between.
-  for (let run = 1; run <= 10; run += 1)
-    node.outages.failed({ taskId: '1' as TaskId, run }, called(`http://app.example/${'ab'[run % 2]}`), NO_ANSWER, 0);
-  assert.deepEqual(await tried('http://app.example/c'), ['http://app.example']);
+  // Failures on two routes say nothing about a third.
+  for (const path of ['a', 'b']) fall(served, `http://app.example/${path}`, 1);
+  assert.deepEqual(await tried('http://app.example/c'), []);
+});
+
+test('retrying a URL probes its unreachable origin at once, and no other origin', async () => {
+  const served = serving();
+  const { ask, node, clock } = served;
+  const { targetHealth } = node;
+  targetHealth.start({ wakeGate: () => {}, wakeRetries: () => {} }, new EntitiesInMaps().meta(), clock.nowMs());
+  const origins = ['https://api.example', 'https://api.example.org'];
+  for (const origin of origins) recordFailure(served, `${origin}/a`, { kind: 'unreachable', reason: 'dns_failed' });
+  const probeDue = (): readonly string[] => {
+    const probed: string[] = [];
+    targetHealth.sweep(clock.nowMs(), (breaker) => {
+      probed.push(breaker.name);
+      breaker.probedAtMs = clock.nowMs();
+      targetHealth.onProbed(breaker, 'dns_failed', clock.nowMs());
+    });
+    return probed;
+  };
+  const retry = async (url: string) =>
+    itemsOf((await ask('POST', '/v1/targets/retry', { json: { url } })).json).map(({ target }) => target);
+  assert.deepEqual(probeDue(), origins);
+  assert.deepEqual([await retry('https://api.exampel'), probeDue()], [[], []]);
+  assert.deepEqual([await retry('https://api.example/c'), probeDue()], [[origins[0]], [origins[0]]]);
 });
 
 test('a concurrency holds for a whole target, and whoever gives a path is told so', async () => {

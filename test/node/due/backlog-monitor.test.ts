@@ -58,6 +58,7 @@ test('the monitor polls once a second and does not scan while no run is queued',
 test('a target that is down or a missing sender causes no warning, few scans, and hides no other queue', () => {
   const { calls, warnings, runUntil } = startMonitor(
     createQueueStats({ blockedBy: 'target_down' }),
+    createQueueStats({ kind: 'retry', blockedBy: 'retry_budget' }),
     createQueueStats({ blockedBy: 'no_sender' }),
     createQueueStats({ target: 'later', blockedBy: 'rate_limit', oldestDueAtMs: 3 * BACKLOG_SCAN_INTERVAL_MS }),
   );

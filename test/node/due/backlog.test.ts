@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { TARGET_PARKED_MAX } from '../../../src/node/limits.ts';
+
 import type { TaskDraft } from '../../../src/tasks/command.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { START_MS } from '../../tasks/scenario.ts';
@@ -104,8 +104,8 @@ for (const [paths, pathOf] of [
     assert.ok(healthy.slice(6).every((request) => lateMs(request) < 100));
   });
 
-test('a healthy path is probed behind more runs than a circuit breaker holds, and all of them are counted', () => {
-  const count = TARGET_PARKED_MAX + 1_000;
+test('a healthy path is served beside many waiting retries, and all of them are counted', () => {
+  const count = 11_000;
   let isDown = true;
   const { world } = withBacklog(count, (index) => calling(`app.test/mail/${'ab'[index % 2]}`), {
     answer: (request) => (isHealthy(request) || !isDown ? 200 : 502),
@@ -113,7 +113,7 @@ test('a healthy path is probed behind more runs than a circuit breaker holds, an
     queueLimits: undefined,
   });
   world.pass(BACKLOG_AT_MS + 20.5 * SECOND_MS);
-  const held = world.leading?.scheduler.queueStats().reduce((sum, { depth }) => sum + depth, 0);
+  const held = world.leading?.health.outages.reduce((sum, { waiting }) => sum + waiting, 0);
   assert.equal(held, count);
   const healthy = world.create({ ...at(world.passedMs), ...calling('app.test/healthy') });
   world.pass(10 * SECOND_MS);

@@ -42,7 +42,7 @@ const RULES: readonly Rule[] = [
   sendsTwice,
   overlaps,
   costsAttempts,
-  triesWithOnce,
+  exceedsPolicy,
   isStale,
   skipsInstants,
 ];
@@ -139,42 +139,37 @@ function* overlaps({ life: { drafts, world }, taskId, sent, events }: Lived) {
 const isCutOff = ({ run }: Sent, byMs: number, events: Lived['events']): boolean =>
   events.some(({ event, atMs }) => event.type === 'ExecutionsWithdrawn' && event.runs.includes(run) && atMs <= byMs);
 
-/** While a target is known to be away, its failures cost no attempts. */
-function* costsAttempts({ life: { drafts, gaps, world, seenAs }, taskId, sent, events }: Lived) {
-  if (drafts.get(taskId)?.retry !== DEFAULT_RETRY) return;
-  for (const { event } of events) {
-    if (event.type !== 'AttemptFailed' || event.isAway !== true || event.isFree === true) continue;
-    const request = sent.find((one) => one.run === event.run && one.attempt === event.attempt);
-    if (request === undefined || seenAs.get(keyOf(request)) !== 'down') continue;
-    const { origin } = new URL(request.url);
-    // If the target has answered others since the last failure of the run, the reason may be the run.
-    const before = sent.find((one) => one.run === event.run && one.attempt === event.attempt - 1);
-    const sinceMs = before?.endedAtMs ?? request.atMs;
-    const isBack = [...world.sent, ...world.asked].some(
-      ({ url, answer, atMs, endedAtMs }) =>
-        url.startsWith(origin) &&
-        typeof answer !== 'string' &&
-        answer !== 502 &&
-        endedAtMs > sinceMs &&
-        atMs <= request.endedAtMs,
-    );
-    const isNew = gaps.some((gap) => gap.isNew && gap.toMs >= request.atMs && gap.fromMs <= request.endedAtMs);
-    if (!isBack && !isNew) yield `run ${event.run} lost attempt ${event.attempt} at ${at(request.wallMs)}`;
+/** With the default policy, a failed connection costs no attempt, and no outage of these scenarios costs a one-shot. */
+function* costsAttempts({ life: { drafts, world }, taskId, events }: Lived) {
+  const { retry, delivery, giveUpAfterMs } = drafts.get(taskId) ?? {};
+  if (retry !== DEFAULT_RETRY) return;
+  const isOneShot = world.state.task(taskId)?.definition.schedule.kind === 'once';
+  const mustSurvive = isOneShot && delivery === 'at_least_once' && giveUpAfterMs == null;
+  for (const { event, wallMs } of events) {
+    if (event.type === 'AttemptFailed' && event.error === 'connect_refused' && event.isFree !== true)
+      yield `run ${event.run} lost attempt ${event.attempt} at ${at(wallMs)}`;
+    if (event.type === 'ExecutionFailed' && mustSurvive && (event.isAway === true || event.error === 'target_down'))
+      yield `run ${event.run} is lost to an outage at ${at(wallMs)}`;
   }
 }
+
+/** A run gets no more requests than its policy allows, unless its owner retries it. */
+function* exceedsPolicy({ life: { drafts }, taskId, sent, events }: Lived) {
+  const { retry = DEFAULT_RETRY } = drafts.get(taskId) ?? {};
+  for (const [run, requests] of Map.groupBy(sent, (one) => one.run)) {
+    if (events.some(({ event }) => event.type === 'ExecutionRevived' && event.run === run)) continue;
+    const written = requests.filter(({ answer }) => answer !== 'refused');
+    const counted = retry === DEFAULT_RETRY ? written.filter(({ answer }) => answer !== 502) : written;
+    if (counted.length > retry.attempts || written.length > DEFAULT_REQUESTS_MAX)
+      yield `run ${run} got ${written.length} requests, of which ${counted.length} count`;
+  }
+}
+
+const DEFAULT_REQUESTS_MAX = 48;
 
 /** The target may have fallen since the claim was decided. */
 const hasJustFallen = ({ events }: TargetWorld, request: Sent): boolean =>
   events.some(({ event, atMs }) => 'isAway' in event && atMs <= request.atMs && atMs > request.atMs - 10);
-
-/** What may be sent only once does not try whether its target is back. */
-function* triesWithOnce({ life: { drafts, world, seenAs }, taskId, sent }: Lived) {
-  const { delivery, retry } = drafts.get(taskId) ?? {};
-  if (delivery !== 'at_most_once' || retry !== DEFAULT_RETRY) return;
-  for (const request of sent)
-    if (seenAs.get(keyOf(request)) === 'down' && !hasJustFallen(world, request))
-      yield `run ${request.run} tries its target at ${at(request.wallMs)}`;
-}
 
 /** A run is not sent any more if a later one is due. */
 function* isStale({ life, taskId, sent, events }: Lived) {
@@ -190,7 +185,8 @@ function* isStale({ life, taskId, sent, events }: Lived) {
     const execution = world.state.execution(taskId, run);
     if (execution?.trigger !== 'schedule' || execution.revivedAtMs !== undefined) continue;
     if (hasJustFallen(world, request)) continue;
-    if (seenAs.get(keyOf(request)) === undefined || wallMs - scheduledAtMs < MISFIRE_AFTER_MS + 1_000) continue;
+    const { breaker, isRouteDown } = seenAs.get(keyOf(request)) ?? {};
+    if ((breaker === undefined && isRouteDown !== true) || wallMs - scheduledAtMs < MISFIRE_AFTER_MS + 1_000) continue;
     const before = execution.attempts.find(({ number }) => number === attempt - 1);
     if (before !== undefined && before.isAway !== true) continue;
     // `latest` sends the latest of those that are too old, and all after it.
@@ -251,9 +247,10 @@ function* leftOver({ world }: Life) {
   if (world.refusals > REFUSALS_MAX) yield `${world.refusals} decisions were refused`;
   const { leading } = world;
   if (leading === null) return;
-  for (const { name, state, line } of leading.outages.away) yield `${name} is ${state} at the end, ${line.size} wait`;
+  for (const { name, state, waiting } of leading.health.outages)
+    yield `${name} is ${state} at the end, ${waiting} wait`;
   if (leading.scheduler.parked > 0) yield `${leading.scheduler.parked} are parked at the end`;
-  if (leading.scheduler.openClaims > 0) yield `${leading.scheduler.claimsInHand} claims are open at the end`;
+  if (leading.scheduler.openClaims > 0) yield `${leading.scheduler.openClaims} claims are open at the end`;
 }
 
 const REFUSALS_MAX = 200;

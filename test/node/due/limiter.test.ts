@@ -143,13 +143,49 @@ test('a named limit spans targets and namespaces, counts jobs, and ignores the r
 test('a rate limit has a next token only while its concurrency is not reached', () => {
   const { limiter } = setUp({ limits: { mail: { concurrency: 1, rate: { count: 1, perMs: 1_000 } } } });
   const limited = key('http://a', { limit: 'mail' });
-  limiter.takeToken('mail');
+  limiter.takeToken(limited);
   limiter.acquire(limited, n1, id(1), 1);
-  assert.deepEqual([limiter.blockerOf(limited), limiter.nextTokenAtMs('mail')], ['limit_concurrency', null]);
+  assert.deepEqual([limiter.blockerOf(limited), limiter.nextTokenAtMs(limited)], ['limit_concurrency', null]);
   limiter.release(id(1), 1);
-  assert.deepEqual([limiter.blockerOf(limited), limiter.nextTokenAtMs('mail')], ['rate_limit', 1_200]);
+  assert.deepEqual([limiter.blockerOf(limited), limiter.nextTokenAtMs(limited)], ['rate_limit', 1_200]);
   limiter.advance(1_200, 1_200);
   assert.equal(limiter.blockerOf(limited), null);
+});
+
+test('the failing lane gets half of the slots of a target, and leaves the rest to other runs', () => {
+  const { limiter, acquire } = setUp();
+  const failing = { ...a, lane: 'failing' } as const;
+  assert.equal(limiter.free(failing), TARGET_CLAIMS_MAX / 2);
+  acquire(failing, TARGET_CLAIMS_MAX / 2 - 1);
+  limiter.acquire(failing, n1, id(1), 1);
+  assert.deepEqual([limiter.blockerOf(failing), limiter.freeAhead(failing)], ['target_concurrency', 0]);
+  assert.ok(limiter.free({ ...a, needsFreeSlot: true }) >= TARGET_CLAIMS_MAX / 2);
+  limiter.release(id(1), 1);
+  assert.equal(limiter.free(failing), 1);
+  assert.equal(setUp({ targets: { 'http://a': { concurrency: 1 } } }).limiter.free(failing), 1);
+});
+
+test('the failing lane gets half of the concurrency of a named limit, and at least one slot', () => {
+  const { limiter, acquire } = setUp({ limits: { mail: { concurrency: 4 }, single: { concurrency: 1 } } });
+  const failing = key('http://a', { limit: 'mail', lane: 'failing' });
+  acquire(failing, 1);
+  limiter.acquire({ ...failing, target: 'http://b' }, n1, id(1), 1);
+  assert.deepEqual([limiter.blockerOf(failing), limiter.free({ ...failing, lane: null })], ['limit_concurrency', 2]);
+  limiter.release(id(1), 1);
+  assert.deepEqual([limiter.free(failing), limiter.free({ ...failing, limit: 'single' })], [1, 1]);
+});
+
+test('the failing lane gets every second token of a rate limit', () => {
+  const { limiter } = setUp({ limits: { mail: { rate: { count: 1, perMs: 1_000 } } } });
+  const healthy = key('http://a', { limit: 'mail' });
+  const failing = { ...healthy, lane: 'failing' } as const;
+  limiter.takeToken(failing);
+  assert.deepEqual([limiter.nextTokenAtMs(healthy), limiter.nextTokenAtMs(failing)], [1_200, 2_400]);
+  limiter.advance(1_200, 1_200);
+  assert.deepEqual([limiter.blockerOf(healthy), limiter.blockerOf(failing)], [null, 'rate_limit']);
+  limiter.takeToken(healthy);
+  limiter.advance(2_400, 2_400);
+  assert.equal(limiter.blockerOf(failing), null);
 });
 
 test('a node gets at most its part of a target, and is skipped after a request without a response', () => {

@@ -25,7 +25,7 @@ import { LOOK_AHEAD_LEVEL } from '../../../src/tasks/entry-version.ts';
 import type { ExecutionClaimed, TaskEvent } from '../../../src/tasks/event.ts';
 import { answered, Scenario, START_MS } from '../../tasks/scenario.ts';
 import { steppedClock } from '../stepped-clock.ts';
-import { noOutages } from './no-outages.ts';
+import { healthyTargets } from './healthy-targets.ts';
 
 /** How long a claim ahead of its time waits for others. */
 const TOGETHER_MS = AHEAD_TOGETHER_MS;
@@ -83,7 +83,7 @@ function leading(t: TestContext, featureLevel = LOOK_AHEAD_LEVEL): Leading {
     clock,
     self: { nodeId: 'n1', instance: 'i', incarnation: 1 },
     lookAheadMs: LOOK_AHEAD_MAX_MS,
-    ...noOutages(),
+    ...healthyTargets(),
     senders: (openOf) =>
       new Senders({
         core,

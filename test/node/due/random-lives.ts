@@ -1,6 +1,7 @@
 import { schedulePlanner } from '../../../src/node/due/schedule-planner.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 import type { ChangeCommand, TaskDraft } from '../../../src/tasks/command.ts';
+import type { TargetState } from '../../../src/tasks/lifecycle.ts';
 import { DEFAULT_RETRY } from '../../../src/tasks/limits.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { START_MS } from '../../tasks/scenario.ts';
@@ -50,6 +51,11 @@ export interface Gap {
   readonly isNew: boolean;
 }
 
+interface TargetStates {
+  readonly breaker: TargetState | undefined;
+  readonly isRouteDown: boolean;
+}
+
 export interface Life {
   readonly world: TargetWorld;
   readonly troubles: readonly Trouble[];
@@ -62,8 +68,8 @@ export interface Life {
   readonly hasWrongClock: boolean;
   /** From then on all targets are well, and owners do nothing. */
   readonly healedMs: number;
-  /** How targets were taken when requests to them began. */
-  readonly seenAs: ReadonlyMap<string, string | undefined>;
+  /** The leader's view of the origin's circuit breaker and of the route when each request began. */
+  readonly seenAs: ReadonlyMap<string, TargetStates>;
 }
 
 export const keyOf = ({ taskId, run, attempt }: Request): string => `${taskId}/${run}/${attempt}`;
@@ -85,13 +91,15 @@ export function live(seed: number): Life {
   const troubleOf = ({ url, atMs }: Pick<Request, 'url' | 'atMs'>) =>
     troubles.find(({ fromMs, toMs, where }) => atMs >= fromMs && atMs < toMs && url.startsWith(where));
   const usualMs = random.pick([20, 100, 100, 1_500]);
-  const seenAs = new Map<string, string | undefined>();
+  const seenAs = new Map<string, TargetStates>();
   const world: TargetWorld = new TargetWorld({
     seed,
     nodes: 3,
     ...(seed % 2 === 0 ? { queueLimits: { pageSize: 1 + (seed % 5), queuesMax: 1 + (seed % 7) } } : {}),
     answer: (request) => {
-      seenAs.set(keyOf(request), world.leading?.outages.of(called(request.url))?.state);
+      const [health, task] = [world.leading?.health, called(request.url)];
+      const isRouteDown = health?.viewOf(task).isRouteDown === true;
+      seenAs.set(keyOf(request), { breaker: health?.breakerOf(task)?.state, isRouteDown });
       return HOW[troubleOf(request)?.how ?? 'slow'](random);
     },
     tookMs: (request) =>
@@ -133,10 +141,16 @@ export function live(seed: number): Life {
     if (world.change({ type: 'ResumeTask', taskId, version: null })) note(`${taskId}: resumed`);
   // After clocks were set back, what is due comes later.
   world.pass(Math.round(healedMs * 0.1 + QUIET_MS) + (hasWrongClock ? 2 * 60 * MINUTE_MS : 0));
+  // A retry that no success wakes may be paced up to the end of its day.
+  for (let hours = 0; hours < 25 && hasPacedRetries(world); hours += 1) world.pass(60 * MINUTE_MS);
   return { world, troubles, drafts, did, gaps, hasWrongClock, healedMs, seenAs };
 }
 
-/** Longer than any pause between two attempts. */
+const hasPacedRetries = ({ state, leading }: TargetWorld): boolean =>
+  leading?.health.outages.length !== 0 ||
+  state.executions.values().some((run) => run.state === 'waiting' && run.attempts.at(-1)?.isAway === true);
+
+/** Longer than any backoff that is not paced. */
 const QUIET_MS = 30 * MINUTE_MS;
 
 function drawTask(random: Random, paths: readonly string[], healedMs: number): Partial<TaskDraft> {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type QueueKey, SHARED_KEY } from '../../../src/node/due/queue-key.ts';
-import { type QueueGates, RunQueues } from '../../../src/node/due/run-queues.ts';
+import { type QueuePolicy, RunQueues } from '../../../src/node/due/run-queues.ts';
 import { createRandom } from '../../../src/sim/random.ts';
 import { compareDue, type DuePosition } from '../../../src/store/state/projection.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
@@ -14,8 +14,8 @@ const key = (target: string, more: Partial<QueueKey> = {}): QueueKey => ({
 });
 const due = (task: number, dueAtMs = 0): DuePosition => ({ dueAtMs, taskId: String(task) as TaskId, run: 0 });
 
-function createQueues(gates: Partial<QueueGates> = {}, queuesMax = 100) {
-  const open: QueueGates = {
+function createQueues(gates: Partial<QueuePolicy> = {}, queuesMax = 100) {
+  const open: QueuePolicy = {
     blockerOf: () => null,
     priorityOf: () => 'backlog',
     admits: () => true,

@@ -9,7 +9,7 @@ import type { Replica } from '../../../src/node/log/replica.ts';
 import type { Projection } from '../../../src/store/state/projection.ts';
 import type { EntryContent } from '../../../src/tasks/entry.ts';
 import { answered, Scenario } from '../../tasks/scenario.ts';
-import { noOutages } from './no-outages.ts';
+import { healthyTargets } from './healthy-targets.ts';
 
 /** The scheduler of a leader, with the state of a scenario. Another node sends the claims. */
 function schedulerOver(
@@ -30,7 +30,7 @@ function schedulerOver(
     clock: { ...systemClock, monotonicMs: passedMs, nowMs },
     self: { nodeId: 'n2', instance: 'i', incarnation: 1 },
     lookAheadMs: 0,
-    ...noOutages(),
+    ...healthyTargets(),
     senders: () => ({}) as unknown as Senders,
     failed: (error) => assert.fail(error),
   });

@@ -1,11 +1,13 @@
 import assert from 'node:assert/strict';
 import type { Clock } from '../../../src/clock.ts';
+import type { CallbackOutcome } from '../../../src/dispatch/callback.ts';
+import type { Sender } from '../../../src/dispatch/sender.ts';
 import { createDecideEnd, createTaskIds, createWithNotices } from '../../../src/node/deciding-ends.ts';
-import { Outages } from '../../../src/node/due/outages.ts';
 import { schedulePlanner } from '../../../src/node/due/schedule-planner.ts';
 import { Scheduler } from '../../../src/node/due/scheduler.ts';
 import type { Senders } from '../../../src/node/due/senders.ts';
-import type { QueueLimits } from '../../../src/node/limits.ts';
+import { TargetHealth } from '../../../src/node/due/target-health.ts';
+import { QUEUE_LIMITS, type QueueLimits } from '../../../src/node/limits.ts';
 import type { ProposeOutcome } from '../../../src/node/log/proposal-queue.ts';
 import type { Replica } from '../../../src/node/log/replica.ts';
 import { endsRequest } from '../../../src/node/sending/reporting.ts';
@@ -20,27 +22,28 @@ import { decodeEntry, encodeEntry } from '../../../src/tasks/entry-text.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
 import type { TaskEvent } from '../../../src/tasks/event.ts';
 import { type Execution, hasOpenAttempt } from '../../../src/tasks/execution.ts';
-import type { JobOutcome } from '../../../src/tasks/job.ts';
+import type { JobReport } from '../../../src/tasks/job.ts';
 import type { NamedLimit } from '../../../src/tasks/operation.ts';
-import { isAway } from '../../../src/tasks/outage.ts';
 import type { AttemptOutcome } from '../../../src/tasks/outcome.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
-import { createMemoryReads } from '../../sim/memory/memory-projection-reads.ts';
-import { EntitiesInMaps } from '../../tasks/entities-in-maps.ts';
 import { draft, START_MS } from '../../tasks/scenario.ts';
+import { IndexedEntities } from './indexed-entities.ts';
+import { LocalQueues } from './local-queues.ts';
 
 /**
  * Nodes that claim what is due, and the targets that they call, in virtual time. Consensus, the disk and the network are
  * only delays. What decides about runs is the code of a node.
  */
 
-/** A task that calls this URL, as outages see it. */
+/** A task that calls this URL, as `TargetHealth` sees it. */
 export const called = (url: string) =>
-  ({ callback: { url, method: 'POST', headers: {}, body: null }, tags: [] }) as const;
+  ({ callback: { url, method: 'POST', headers: {}, body: null }, tags: [], delivery: 'at_least_once' }) as const;
 
 export interface Request {
   readonly url: string;
   readonly taskId: TaskId;
+  /** Absent for probes, and for tasks outside of all namespaces. */
+  readonly namespace?: string;
   readonly run: number;
   readonly attempt: number;
   readonly scheduledAtMs: number;
@@ -52,8 +55,10 @@ export interface Request {
   readonly atOnce: number;
 }
 
-/** A status, perhaps with the time after which to come again, or an error with the time after which it comes. */
-export type Answer = number | { readonly status: number; readonly retryAfterMs: number } | 'refused' | 'hangs';
+/** A status, optionally with `Retry-After`, or an error. 'closed' breaks the connection after the request was sent. */
+export type Answer = number | { readonly status: number; readonly retryAfterMs: number } | keyof typeof ERRORS;
+
+const ERRORS = { refused: 'connect_refused', hangs: 'total_timeout', closed: 'connection_closed' } as const;
 
 export interface Sent extends Request {
   answer: Answer | null;
@@ -71,11 +76,17 @@ export interface TargetWorldOptions {
   /** How many requests may be in flight. */
   readonly slots?: number;
   readonly queueLimits?: QueueLimits;
+  /** Requests pass through the sender's local queues, and the default timeout also ends slow responses. */
+  readonly hasLocalQueues?: boolean;
+  /** The interval of idle turns. Up to LONG_TICK_MS, it changes no decision, and makes a virtual day affordable. */
+  readonly tickMs?: number;
+  /** The lowest random number that nodes draw. Above 0, a backoff with full jitter has a minimum to test. */
+  readonly jitterMin?: number;
 }
 
 interface WorldNode {
   readonly scheduler: Scheduler;
-  readonly outages: Outages;
+  readonly health: TargetHealth;
   readonly decideEnd: ReturnType<typeof createDecideEnd>;
 }
 
@@ -85,6 +96,8 @@ const READ_MS_MAX = 3;
 const TIMEOUT_MS = 30_000;
 const REPORT_AGAIN_MS = 100;
 const TURN_MS = 200;
+/** A leader without a turn for MISFIRE_AFTER_MS assumes that it was suspended. */
+export const LONG_TICK_MS = 5_000;
 const UNBLOCKED_MS_MAX = 1_000;
 /** A pause can end so little later than now that rounding hides it. Without any time between turns, it would never end. */
 const WAKING_MS = 0.01;
@@ -94,9 +107,10 @@ const TURNS_MAX = 800;
 type Proposed = { readonly pair: Pair; readonly settle: (outcome: ProposeOutcome) => void; readonly term: number };
 
 export class TargetWorld {
-  readonly state = new EntitiesInMaps();
+  readonly state = new IndexedEntities();
   readonly sent: Sent[] = [];
-  readonly asked: Pick<Sent, 'url' | 'atMs' | 'answer' | 'endedAtMs'>[] = [];
+  /** Connection attempts and health checks. */
+  readonly probes: Pick<Sent, 'url' | 'atMs' | 'answer' | 'endedAtMs'>[] = [];
   readonly events: { readonly event: TaskEvent; readonly atMs: number; readonly wallMs: number }[] = [];
   /** How many decisions came too late. */
   refusals = 0;
@@ -104,7 +118,8 @@ export class TargetWorld {
   readonly random;
   readonly #options: TargetWorldOptions;
   readonly #queue = createEventQueue();
-  readonly #reads = createMemoryReads(this.state);
+  readonly #reads: Pick<IndexedEntities, 'scanDue'> = this.state;
+  readonly #localQueues: LocalQueues | null;
   readonly #atOnce = new Map<string, number>();
   readonly #taskIdAt = createTaskIds({ meta: () => this.state.meta(), group: 0 });
   #proposed: Proposed[] = [];
@@ -117,7 +132,11 @@ export class TargetWorld {
 
   constructor(options: TargetWorldOptions) {
     this.#options = options;
-    this.random = createRandom(options.seed ?? 1, 'targets');
+    const { seed = 1, jitterMin = 0, slots = 512, hasLocalQueues = false } = options;
+    const random = createRandom(seed, 'targets');
+    this.random = { ...random, next: () => random.between(jitterMin, 1) };
+    const concurrencyOf = (origin: string) => this.state.meta().targets?.[origin]?.concurrency;
+    this.#localQueues = hasLocalQueues ? new LocalQueues(this.#queue, slots, concurrencyOf) : null;
     this.nodes = Array.from({ length: options.nodes ?? 1 }, (_, at) => this.#createNode(at));
     this.lead(0);
     this.#tick();
@@ -152,25 +171,26 @@ export class TargetWorld {
     };
     const configuration = { members: [], featureLevel: this.#options.featureLevel ?? ENTRY_VERSION };
     const core = { transfer: null, configuration } as unknown as RaftCore;
-    const outages = new Outages();
+    const health = new TargetHealth(() => this.nodes.length === 1);
     const deciding = {
       core,
       clock,
       random: () => this.random.next(),
       meta: () => this.state.meta(),
       group: 0,
-      outages,
+      health,
     };
     const withNotices = createWithNotices(deciding, this.#taskIdAt);
     const decideEnd = createDecideEnd(deciding, withNotices);
     const self = { nodeId: `n${at}`, instance: 'i', incarnation: 1 };
-    const { slots = 512, queueLimits } = this.#options;
+    const { slots = 512, queueLimits = QUEUE_LIMITS } = this.#options;
     const scheduler = new Scheduler({
       queueLimits,
       isAlone: () => this.nodes.length === 1,
       projection: {
         entities: this.state,
         missing: () => [],
+        load: () => this.#later(undefined),
         scanDue: (...range: Parameters<Projection['scanDue']>) => this.#later(this.#reads.scanDue(...range)),
       } as unknown as Projection,
       replica: {
@@ -182,15 +202,15 @@ export class TargetWorld {
       clock,
       self,
       lookAheadMs: 0,
-      outages,
+      health,
       withNotices,
       decideEnd,
-      askTarget: (url) => this.#ask(url, outages),
+      sender: this.#prober,
       senders: () =>
         ({ look() {}, next: () => self, steady: () => self, there: 1, count: 1, slots }) as unknown as Senders,
       failed: (error) => assert.fail(error),
     });
-    return { scheduler, outages, decideEnd };
+    return { scheduler, health, decideEnd };
   }
 
   /** Like a promise, but it resolves in virtual time. */
@@ -253,6 +273,11 @@ export class TargetWorld {
     this.#apply([{ requires: [], events: [{ type: 'LimitSet', name, limit }], by: 'test' }]);
   }
 
+  setHealthCheck(prefix: string, url: string): void {
+    const meta = this.state.meta();
+    this.state.putMeta({ ...meta, healthChecks: { ...meta.healthChecks, [prefix]: url } });
+  }
+
   change(command: ChangeCommand): boolean {
     const task = this.state.task(command.taskId);
     const meant = command.type === 'RetryRun' ? [command.run] : (task?.openRuns ?? []);
@@ -304,7 +329,7 @@ export class TargetWorld {
     if ((this.leading?.scheduler.oldestQueuedAtMs ?? this.wallMs) < this.wallMs) this.#checkWakeUps();
     else this.#unblockedSinceMs.clear();
     this.#planTurn();
-    this.#queue.after(TURN_MS, () => this.#tick());
+    this.#queue.after(this.#options.tickMs ?? TURN_MS, () => this.#tick());
   }
 
   #planTurn(): void {
@@ -352,30 +377,51 @@ export class TargetWorld {
         const isClaim = event.type === 'ExecutionClaimed' || event.type === 'AttemptClaimed';
         // Some runs are claimed only to end them.
         if (isClaim && hasOpenAttempt(this.state.execution(event.taskId, event.run)))
-          this.#send(event.taskId, event.run);
+          this.#dispatch(event.taskId, event.run);
       }
     }
     this.#planTurn();
     return results;
   }
 
-  #send(taskId: TaskId, run: number): void {
+  #dispatch(taskId: TaskId, run: number): void {
+    if (this.#localQueues === null) {
+      this.#send(taskId, run);
+      return;
+    }
+    const lastAttempt = () => this.state.execution(taskId, run)?.attempts.at(-1);
+    const { number: attempt, nodeId } = lastAttempt() as Execution['attempts'][number];
+    const isOpen = () => hasOpenAttempt(this.state.execution(taskId, run)) && lastAttempt()?.number === attempt;
+    this.#localQueues.add({
+      key: `${taskId}/${run}/${attempt}`,
+      definition: (this.state.task(taskId) as Task).definition,
+      maySend: isOpen,
+      start: (onEnd) => this.#send(taskId, run, onEnd),
+      withhold: (changed) => {
+        if (isOpen()) this.#report(taskId, run, attempt, nodeId, { kind: 'withheld', changed });
+        else this.leading?.scheduler.ended(taskId, run, false, nodeId);
+      },
+    });
+  }
+
+  #send(taskId: TaskId, run: number, onEnd?: () => void): void {
     const task = this.state.task(taskId) as Task;
     const { scheduledAtMs, attempts } = this.state.execution(taskId, run) as Execution;
     const { number: attempt, nodeId } = attempts.at(-1) as Execution['attempts'][number];
-    const { callback, completion } = task.definition;
+    const { callback, completion, namespace, timeoutMs } = task.definition;
     const { url } = callback;
     const { origin } = new URL(url);
     const atOnce = (this.#atOnce.get(origin) ?? 0) + 1;
     const { passedMs: atMs, wallMs } = this;
-    const request: Request = { url, taskId, run, attempt, scheduledAtMs, atMs, wallMs, atOnce };
+    const scope = namespace === undefined ? {} : { namespace };
+    const request: Request = { url, taskId, ...scope, run, attempt, scheduledAtMs, atMs, wallMs, atOnce };
     const sent: Sent = { ...request, answer: null, endedAtMs: Number.POSITIVE_INFINITY };
     this.sent.push(sent);
     this.#atOnce.set(origin, atOnce);
-    const answer = this.#options.answer(request);
-    const tookMs = { hangs: TIMEOUT_MS, refused: 2 }[answer as string] ?? this.#options.tookMs?.(request) ?? 100;
+    const { answer, tookMs } = this.#respond(request, timeoutMs);
     this.#queue.after(tookMs, () => {
       this.#atOnce.set(origin, (this.#atOnce.get(origin) ?? 1) - 1);
+      onEnd?.();
       // Its task was cancelled meanwhile.
       if (!hasOpenAttempt(this.state.execution(taskId, run)))
         this.leading?.scheduler.ended(taskId, run, typeof answer !== 'string', nodeId);
@@ -390,8 +436,18 @@ export class TargetWorld {
     });
   }
 
+  #respond(request: Request, timeoutMs: number | undefined): { answer: Answer; tookMs: number } {
+    const answer = this.#options.answer(request);
+    if (answer === 'refused') return { answer, tookMs: 2 };
+    const timedOut = { answer: 'hangs', tookMs: timeoutMs ?? TIMEOUT_MS } as const;
+    if (answer === 'hangs') return timedOut;
+    const tookMs = this.#options.tookMs?.(request) ?? 100;
+    const hasTimeout = timeoutMs !== undefined || this.#localQueues !== null;
+    return hasTimeout && tookMs > timedOut.tookMs ? timedOut : { answer, tookMs };
+  }
+
   /** Reports it until the state shows that the attempt is over, as a node does. */
-  #report(taskId: TaskId, run: number, attempt: number, nodeId: string, outcome: AttemptOutcome | JobOutcome): void {
+  #report(taskId: TaskId, run: number, attempt: number, nodeId: string, outcome: AttemptOutcome | JobReport): void {
     const task = this.state.task(taskId);
     const execution = this.state.execution(taskId, run);
     if (task === undefined || execution?.attempts.at(-1)?.number !== attempt) return;
@@ -402,7 +458,15 @@ export class TargetWorld {
     this.#queue.after(REPORT_AGAIN_MS, () => this.#report(taskId, run, attempt, nodeId, outcome));
   }
 
-  #ask(url: string, outages: Outages): void {
+  get #prober(): Pick<Sender, 'connect' | 'send'> {
+    return {
+      connect: (url, done) => this.#probe(url, true, (answer) => done(answer !== 'refused')),
+      send: ({ url }, _, done) =>
+        this.#probe(url, false, (answer) => done(outcomeOf(answer, this.wallMs, this.wallMs) as CallbackOutcome)),
+    };
+  }
+
+  #probe(url: string, isBare: boolean, done: (answer: Answer) => void): void {
     const request = {
       url,
       taskId: '0' as TaskId,
@@ -414,11 +478,10 @@ export class TargetWorld {
       atOnce: 1,
     };
     const answer = this.#options.answer(request);
-    const tookMs = answer === 'hangs' ? 5_000 : 2;
-    this.asked.push({ url, atMs: this.passedMs, answer, endedAtMs: this.passedMs + tookMs });
+    const tookMs = answer === 'hangs' && !isBare ? 5_000 : 2;
+    this.probes.push({ url, atMs: this.passedMs, answer, endedAtMs: this.passedMs + tookMs });
     this.#queue.after(tookMs, () => {
-      const outcome = outcomeOf(answer, this.wallMs, this.wallMs);
-      outages.asked(url, outcome.kind === 'response' && !isAway(outcome), this.wallMs);
+      done(answer);
       this.#planTurn();
     });
   }
@@ -430,6 +493,5 @@ function outcomeOf(answer: Answer, startedAtMs: number, endedAtMs: number): Atte
     const { status, retryAfterMs } = typeof answer === 'number' ? { status: answer, retryAfterMs: null } : answer;
     return { kind: 'response', status, retryAfterMs, excerpt: status < 300 ? null : 'no', ...times };
   }
-  const error = answer === 'hangs' ? 'total_timeout' : 'connect_refused';
-  return { kind: 'error', error, detail: 'no answer', sent: answer === 'hangs', ...times };
+  return { kind: 'error', error: ERRORS[answer], detail: 'no answer', sent: answer !== 'refused', ...times };
 }

@@ -88,8 +88,11 @@ export function createMemoryReads({ tasks, executions, keys }: MemoryState): Mem
         .filter((execution) => execution.taskId === taskId && (beforeRun === null || execution.run < beforeRun))
         .sort((a, b) => b.run - a.run)
         .slice(0, limit),
-    scanDue(...range) {
-      return this.dueAfter(...range).map((due) => ({ ...due, routing: tasks.get(due.taskId)?.definition ?? null }));
+    scanDue(after, untilMs, limit, only) {
+      return this.dueAfter(after, untilMs, Number.POSITIVE_INFINITY)
+        .filter(({ run }) => only === undefined || run > 0)
+        .slice(0, limit)
+        .map((due) => ({ ...due, routing: tasks.get(due.taskId)?.definition ?? null }));
     },
     dueAfter(after, untilMs, limit) {
       const due: DuePosition[] = dueTasks(untilMs).map(({ taskId, nextAtMs }) => ({

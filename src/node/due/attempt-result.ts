@@ -1,0 +1,24 @@
+import type { TaskEvent } from '../../tasks/event.ts';
+import { failureKindOf } from '../../tasks/outage.ts';
+import type { AttemptResult } from './target-health.ts';
+
+const SUCCESS: AttemptResult = { kind: 'success', reason: '' };
+
+/** What the event shows about the target of its task. Null if it ends no request, or the request never left. */
+export function resultOf(event: TaskEvent): AttemptResult | null {
+  switch (event.type) {
+    case 'ExecutionSucceeded':
+      return SUCCESS;
+    case 'JobAwaited':
+      return event.accepted === undefined ? null : SUCCESS;
+    case 'AttemptFailed':
+    case 'ExecutionFailed':
+    case 'ExecutionDoubted': {
+      const failure = { status: null, ...event };
+      const kind = failureKindOf(failure) ?? (failure.status === null ? null : 'response');
+      return kind === null ? null : { kind, reason: String(failure.status ?? failure.error) };
+    }
+    default:
+      return null;
+  }
+}

@@ -1,0 +1,65 @@
+import { BUDGET_CREDITS_MAX, BUDGET_WINDOW_MS, RETRIES_PER_WINDOW } from '../limits.ts';
+
+/** Admits `RETRIES_PER_WINDOW` requests in any window. */
+export class SlidingWindow {
+  readonly #takenAtMs: number[] = [];
+
+  nextAtMs(nowMs: number): number {
+    const [oldestMs = nowMs] = this.#takenAtMs;
+    // A time in the future comes from a clock that was set back.
+    const isFull = this.#takenAtMs.length === RETRIES_PER_WINDOW && oldestMs <= nowMs;
+    return isFull ? Math.max(nowMs, oldestMs + BUDGET_WINDOW_MS) : nowMs;
+  }
+
+  take(nowMs: number): void {
+    if (this.#takenAtMs.push(nowMs) > RETRIES_PER_WINDOW) this.#takenAtMs.shift();
+  }
+}
+
+/** A cautious budget grows by 2 % per round trip. */
+const CAUTIOUS_GAIN = 1.02;
+
+/**
+ * A retry budget: a minimum rate, plus credits that responses earn. Two credits per success make it a slow start, in
+ * which the requests in flight double with each round trip.
+ */
+export class RetryBudget {
+  readonly #minimum: SlidingWindow;
+  #credits = 0;
+  #pausedUntilMs = 0;
+  #earnedAtMs = Number.NEGATIVE_INFINITY;
+  /** The target has failed again during its recovery, perhaps under the load. */
+  isCautious = false;
+
+  constructor(minimum = new SlidingWindow()) {
+    this.#minimum = minimum;
+  }
+
+  /** When the next request may start. */
+  nextAtMs(nowMs: number): number {
+    const isPaused = nowMs < this.#pausedUntilMs && this.#pausedUntilMs <= nowMs + BUDGET_WINDOW_MS;
+    if (!this.isEarning(nowMs)) return Math.max(this.#minimum.nextAtMs(nowMs), isPaused ? this.#pausedUntilMs : nowMs);
+    if (this.#credits >= 1) return nowMs;
+    return this.isCautious ? this.#earnedAtMs + BUDGET_WINDOW_MS : this.#minimum.nextAtMs(nowMs);
+  }
+
+  take(nowMs: number): void {
+    if (this.#credits >= 1 && this.isEarning(nowMs)) this.#credits -= 1;
+    else this.#minimum.take(nowMs);
+  }
+
+  /** Admits nothing at the minimum rate until then, which must be within one window. */
+  pauseUntil(atMs: number): void {
+    this.#pausedUntilMs = atMs;
+  }
+
+  earn(credits: 1 | 2, nowMs: number): void {
+    const left = this.isEarning(nowMs) ? this.#credits : 0;
+    this.#credits = Math.min(BUDGET_CREDITS_MAX, left + (this.isCautious ? Math.min(credits, CAUTIOUS_GAIN) : credits));
+    this.#earnedAtMs = nowMs;
+  }
+
+  isEarning(nowMs: number): boolean {
+    return this.#earnedAtMs <= nowMs && nowMs < this.#earnedAtMs + BUDGET_WINDOW_MS;
+  }
+}

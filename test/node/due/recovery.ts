@@ -1,0 +1,103 @@
+import { createRandom } from '../../../src/sim/random.ts';
+import type { TaskDraft } from '../../../src/tasks/command.ts';
+import { START_MS } from '../../tasks/scenario.ts';
+import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from './partial-failure-scenarios.ts';
+import { type Answer, LONG_TICK_MS, TargetWorld } from './target-world.ts';
+
+/** Measures how soon waiting runs arrive after an outage, on the real scheduler in virtual time. */
+
+const ORIGIN = 'http://app.test';
+
+interface Outage {
+  readonly response: Answer;
+  readonly lastsMs: number;
+  readonly hasHealthCheck?: boolean;
+}
+
+export const oneShot = (path: string, dueMs: number): Partial<TaskDraft> => ({
+  schedule: new Date(START_MS + Math.round(dueMs)).toISOString(),
+  callback: { url: `${ORIGIN}${path}`, method: 'POST', headers: {}, body: null },
+});
+
+/** The whole origin is down from `fromMs` on. */
+export function createOutageWorld(
+  { response, lastsMs, hasHealthCheck }: Outage,
+  seed: number,
+  fromMs = 0,
+): TargetWorld {
+  const world = new TargetWorld({
+    seed,
+    hasLocalQueues: true,
+    tickMs: LONG_TICK_MS,
+    answer: ({ atMs }) => (atMs >= fromMs && atMs < fromMs + lastsMs ? response : 200),
+    tookMs: () => 20,
+  });
+  if (hasHealthCheck) world.setHealthCheck(ORIGIN, `${ORIGIN}/health`);
+  return world;
+}
+
+/** Lets time pass until all tasks have finished, but not beyond `untilMs`. */
+export function passUntilFinished(world: TargetWorld, untilMs: number): void {
+  const isPending = () => [...world.state.tasks.values()].some(({ state }) => state === 'scheduled');
+  while (world.passedMs < untilMs && isPending()) world.pass(MINUTE_MS);
+}
+
+interface Recovery {
+  /** From the target's return to the last delivery. */
+  readonly tookMs: number;
+  readonly lost: number;
+}
+
+/** All runs become due in the first seconds of the outage, and the target has no other traffic. */
+export function measureRecovery(outage: Outage, runs: number, seed: number): Recovery {
+  // The target must not return in step with a periodic probe.
+  const lastsMs = outage.lastsMs + createRandom(seed, 'recovery').between(0, 10 * SECOND_MS);
+  const world = createOutageWorld({ ...outage, lastsMs }, seed);
+  for (let run = 0; run < runs; run += 1)
+    world.create(oneShot(`/remind/${run}`, SECOND_MS + (run * 10 * SECOND_MS) / runs));
+  passUntilFinished(world, DAY_MS + HOUR_MS);
+  const delivered = world.sent.filter(({ answer }) => answer === 200);
+  return {
+    tookMs: Math.max(lastsMs, ...delivered.map(({ endedAtMs }) => endedAtMs)) - lastsMs,
+    lost: runs - new Set(delivered.map(({ taskId }) => taskId)).size,
+  };
+}
+
+export const RUN_COUNTS = [1, 20, 300] as const;
+
+export interface RecoveryRow extends Outage {
+  readonly name: string;
+  /** The goal for the median, for each of RUN_COUNTS. */
+  readonly goalSeconds: readonly [number, number, number];
+}
+
+const PROBED = { goalSeconds: [10, 10, 15] } as const;
+const REFUSED = { ...PROBED, response: 'refused' } as const;
+const CHECKED = { ...PROBED, response: 502, hasHealthCheck: true } as const;
+
+export const RECOVERY_ROWS: readonly RecoveryRow[] = [
+  { name: 'connection refused for 1 min', ...REFUSED, lastsMs: MINUTE_MS },
+  { name: 'connection refused for 3 h', ...REFUSED, lastsMs: 3 * HOUR_MS },
+  { name: '502 for 1 min, with a health check', ...CHECKED, lastsMs: MINUTE_MS },
+  { name: '502 for 3 h, with a health check', ...CHECKED, lastsMs: 3 * HOUR_MS },
+  { name: '502 for 1 min', response: 502, lastsMs: MINUTE_MS, goalSeconds: [10, 5, 5] },
+  { name: '502 for 8 min', response: 502, lastsMs: 8 * MINUTE_MS, goalSeconds: [60, 10, 5] },
+  { name: '502 for 3 h', response: 502, lastsMs: 3 * HOUR_MS, goalSeconds: [25 * 60, 90, 15] },
+];
+
+interface RecoveryCell {
+  readonly medianMs: number;
+  readonly goalMs: number;
+  /** The sum over all seeds. */
+  readonly lost: number;
+}
+
+export function measureCell(row: RecoveryRow, column: number, seeds: number): RecoveryCell {
+  const runs = RUN_COUNTS[column] as number;
+  const results = Array.from({ length: seeds }, (_, at) => measureRecovery(row, runs, at + 1));
+  return {
+    medianMs: results.map(({ tookMs }) => tookMs).sort((a, b) => a - b)[seeds >> 1] as number,
+    goalMs: (row.goalSeconds[column] as number) * SECOND_MS,
+    lost: results.reduce((sum, { lost }) => sum + lost, 0),
+  };
+}
