@@ -226,7 +226,10 @@ async function hangingTarget(t: TestContext) {
 
 /** The module from which the node has its errors: a part of the bundle, where the names of exports are others. */
 function invariantFile(): string {
-  const [bundled] = globSync(join(dirname(MAIN), 'invariant-*.js'));
+  // The bundler names a shared chunk after any one of its modules.
+  const bundled = globSync(join(dirname(MAIN), '*.js')).find((file) =>
+    readFileSync(file, 'utf8').includes('InvariantBroken = class'),
+  );
   return pathToFileURL(bundled ?? join(dirname(MAIN), '..', 'invariant.ts')).href;
 }
 
