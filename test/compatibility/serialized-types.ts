@@ -1,0 +1,41 @@
+import type { PeerNote } from '../../src/node/log/peer-notes.ts';
+import type { Hail } from '../../src/raft/forming.ts';
+import type { Message } from '../../src/raft/messages.ts';
+import type { Configuration } from '../../src/raft/types.ts';
+import type { IdentityRecord } from '../../src/store/data-directory.ts';
+import type { GuardRecord } from '../../src/store/log/guard-file.ts';
+import type { LastIncluded } from '../../src/store/log/log-store.ts';
+import type { BackupRecord } from '../../src/store/repair/backup-file.ts';
+import type { SnapshotHead } from '../../src/store/snapshots/snapshot.ts';
+import type { ProjectionCounts } from '../../src/store/state/projection.ts';
+import type { IdempotencyRecord, StateMeta } from '../../src/tasks/entities.ts';
+import type { EntryContent } from '../../src/tasks/entry.ts';
+import type { Execution } from '../../src/tasks/execution.ts';
+import type { PastRuns } from '../../src/tasks/over.ts';
+import type { Task } from '../../src/tasks/task.ts';
+import type { TraceHeader, TraceLine } from '../../src/trace/format.ts';
+import type { Origin } from '../../src/transport/batch-codec.ts';
+
+/**
+ * Every type that reaches a disk or another node through `JSON.stringify`. The property names of these types are the
+ * format. `formats.test.ts` pins them, so add a type here when it becomes stored or sent.
+ */
+export interface SerializedTypes {
+  readonly row: {
+    readonly task: Task;
+    readonly execution: Execution;
+    readonly key: IdempotencyRecord;
+    readonly meta: StateMeta;
+    readonly counts: ProjectionCounts;
+    readonly purged: PastRuns;
+  };
+  readonly log: { readonly entry: EntryContent; readonly configuration: Configuration; readonly base: LastIncluded };
+  readonly file: {
+    readonly identity: IdentityRecord;
+    readonly guard: GuardRecord;
+    readonly snapshot: SnapshotHead;
+    readonly backup: BackupRecord;
+  };
+  readonly peer: { readonly frame: Origin; readonly raft: Message; readonly discovery: Hail; readonly rpc: PeerNote };
+  readonly trace: { readonly header: TraceHeader; readonly record: TraceLine };
+}
