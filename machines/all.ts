@@ -6,7 +6,7 @@ import { raftRoleMachine } from './raft-role.ts';
 import { targetMachine } from './target.ts';
 import { taskMachine } from './task.ts';
 
-/** All state machines by name. The diagrams, the debugger and the tests that walk every path read this list. */
+/** All state machines by name. The diagram generator, the debugger and the path-coverage tests read this registry. */
 export const machines: Readonly<Record<string, AnyStateMachine>> = {
   'raft-role': raftRoleMachine,
   task: taskMachine,

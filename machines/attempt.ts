@@ -1,30 +1,28 @@
 import { setup } from 'xstate';
 
 /**
- * An attempt is one HTTP request for an execution. Its life begins when it gets one of the places for requests in
- * flight.
+ * State machine for an attempt: one HTTP request for an execution. An attempt starts when it acquires a concurrency
+ * slot.
  *
- * The machine is pure: deadlines, network events and the answer to "may this request still be sent?" all arrive as
- * events. The state alone tells whether the target may have seen the request: never in `waiting`, possibly from
- * `requesting` on.
+ * The machine is pure: deadlines, network events and the result of the claim check all arrive as events. The state
+ * alone shows whether the target may have seen the request: never in `waiting`, possibly from `requesting` on.
  */
 export const ATTEMPT_EVENTS = [
   /**
-   * A connection is ready, the claim was checked at this very moment and still holds (I6), and the request is being
-   * written.
+   * A connection is ready, the claim has just been checked and is still valid (I6), and the request is being written.
    */
   'released',
-  /** A connection is ready, but the claim no longer holds: nothing is written. */
+  /** A connection is ready, but the claim is no longer valid, so the request is not written. */
   'refused',
   /** The status line and the headers of the final response have arrived. */
   'answered',
-  /** The response is complete, or as much of it as xcron ever reads. */
+  /** The response is complete, or has reached the maximum size that xcron reads. */
   'ended',
-  /** The connection or the protocol failed, or the address guard refused the address. */
+  /** The connection or the protocol failed, or the SSRF guard rejected the address. */
   'failed',
   /** The deadline of the current state or of the whole attempt has passed. */
   'timedOut',
-  /** The task was cancelled, or this node is stopping. */
+  /** The task was cancelled, or this node is shutting down. */
   'cancelled',
 ] as const;
 

@@ -1,13 +1,14 @@
 import type { AnyStateMachine } from 'xstate';
 
 /**
- * What is needed to draw a flat machine. It is read from the machine itself, so the drawing always matches the code.
+ * The nodes and edges of a flat state machine, for drawing. They are derived from the machine definition, so the
+ * drawing always matches the code.
  */
 export interface Chart {
   readonly name: string;
   readonly initial: string;
   readonly states: readonly ChartState[];
-  readonly arrows: readonly ChartArrow[];
+  readonly arrows: readonly ChartEdge[];
 }
 
 export interface ChartState {
@@ -16,24 +17,24 @@ export interface ChartState {
   readonly isFinal: boolean;
   readonly entry: readonly string[];
   readonly exit: readonly string[];
-  /** Transitions that stay in this state. */
-  readonly inside: readonly ChartMove[];
+  /** Transitions that do not leave this state. */
+  readonly selfTransitions: readonly ChartTransition[];
 }
 
-export interface ChartMove {
+export interface ChartTransition {
   readonly event: string;
   readonly guard: string | null;
   readonly actions: readonly string[];
 }
 
 /**
- * All transitions from one state to another share an arrow. `from` is null for a transition that applies in every state
- * that does not handle the event itself.
+ * An edge of the chart. All transitions between the same two states share one edge. `from` is null for a root-level
+ * transition, which applies in every state that does not handle the event itself.
  */
-export interface ChartArrow {
+export interface ChartEdge {
   readonly from: string | null;
   readonly to: string;
-  readonly moves: readonly ChartMove[];
+  readonly moves: readonly ChartTransition[];
 }
 
 interface Transition {
@@ -45,19 +46,19 @@ type Transitions = ReadonlyMap<string, readonly Transition[]>;
 
 export function chartOf(name: string, machine: AnyStateMachine): Chart {
   const { root } = machine;
-  const arrows = new Map<string, { from: string | null; to: string; moves: ChartMove[] }>();
-  const point = (from: string | null, to: string, move: ChartMove): void => {
+  const arrows = new Map<string, { from: string | null; to: string; moves: ChartTransition[] }>();
+  const addEdge = (from: string | null, to: string, move: ChartTransition): void => {
     const arrow = arrows.get(`${from}→${to}`) ?? { from, to, moves: [] };
     arrow.moves.push(move);
     arrows.set(`${from}→${to}`, arrow);
   };
   const states = Object.values(root.states).map((state): ChartState => {
-    const inside: ChartMove[] = [];
-    for (const { event, transition } of each(state.transitions as unknown as Transitions)) {
+    const selfTransitions: ChartTransition[] = [];
+    for (const { event, transition } of iterateTransitions(state.transitions as unknown as Transitions)) {
       const to = transition.target?.[0]?.key ?? state.key;
-      const move = moveOf(event, transition);
-      if (to === state.key) inside.push(move);
-      else point(state.key, to, move);
+      const move = toChartTransition(event, transition);
+      if (to === state.key) selfTransitions.push(move);
+      else addEdge(state.key, to, move);
     }
     return {
       id: state.key,
@@ -65,36 +66,37 @@ export function chartOf(name: string, machine: AnyStateMachine): Chart {
       isFinal: state.type === 'final',
       entry: state.entry.map(nameOf),
       exit: state.exit.map(nameOf),
-      inside,
+      selfTransitions,
     };
   });
-  for (const { event, transition } of each(root.transitions as unknown as Transitions)) {
-    for (const { key } of transition.target ?? []) point(null, key, moveOf(event, transition));
+  for (const { event, transition } of iterateTransitions(root.transitions as unknown as Transitions)) {
+    for (const { key } of transition.target ?? []) addEdge(null, key, toChartTransition(event, transition));
   }
   return { name, initial: root.initial.target[0]?.key ?? '', states, arrows: [...arrows.values()] };
 }
 
-function* each(transitions: Transitions): Generator<{ readonly event: string; readonly transition: Transition }> {
+function* iterateTransitions(
+  transitions: Transitions,
+): Generator<{ readonly event: string; readonly transition: Transition }> {
   for (const [event, all] of transitions) for (const transition of all) yield { event, transition };
 }
 
-const moveOf = (event: string, { guard, actions }: Transition): ChartMove => ({
+const toChartTransition = (event: string, { guard, actions }: Transition): ChartTransition => ({
   event,
   guard: guard === undefined ? null : nameOf(guard),
   actions: actions.map(nameOf),
 });
 
-function nameOf(one: unknown): string {
-  if (typeof one === 'string') return one;
-  if (typeof one === 'object' && one !== null && 'type' in one) return String(one.type);
+function nameOf(value: unknown): string {
+  if (typeof value === 'string') return value;
+  if (typeof value === 'object' && value !== null && 'type' in value) return String(value.type);
   return 'unnamed';
 }
 
 /**
- * The label of a transition in the usual notation: event, guard in brackets, then the actions. A long label takes two
- * lines.
+ * Formats a transition label in statechart notation: `event [guard] / actions`. A long label is split into two lines.
  */
-export function printMove({ event, guard, actions }: ChartMove): readonly string[] {
+export function formatTransition({ event, guard, actions }: ChartTransition): readonly string[] {
   const head = guard === null ? event : `${event} [${guard}]`;
   if (actions.length === 0) return [head];
   const tail = `/ ${actions.join(', ')}`;

@@ -1,38 +1,39 @@
 import { createMachine } from 'xstate';
 
 /**
- * The life of one execution, as its committed events move it. An execution begins when its due time is claimed, when a
- * person asks for a run, or when a policy skips the due time.
+ * Events of the execution state machine, derived from committed log events. An execution starts when its due time is
+ * claimed, when a user triggers a manual run, or when a policy skips the due time.
  */
-export type ExecutionLifeEvent =
-  /** An attempt was claimed by one node, in one incarnation of it (I6). */
+export type ExecutionLifecycleEvent =
+  /** One incarnation of one node claimed an attempt (I6). */
   | { type: 'CLAIM' }
-  /** The same, before the due time. */
+  /** A node preclaimed an attempt before its due time. */
   | { type: 'HOLD' }
-  /** The due time has come, and no result soon after it. Or it has come by clocks that were ahead and are set back. */
+  /**
+   * A preclaimed run became due and no result followed soon, or it became due according to clocks that ran ahead and
+   * are being corrected.
+   */
   | { type: 'FALL_DUE' }
-  /** A person asked for this run; it does not come from the schedule. */
+  /** A user triggered this run manually, outside the schedule. */
   | { type: 'REQUEST' }
   | { type: 'SKIP' }
-  /**
-   * The target works on the run and reports later how it ends. Repeated with each report that it still works.
-   */
+  /** The target accepted the run and will report the outcome later. Every progress report repeats this event. */
   | { type: 'AWAIT' }
   | { type: 'SUCCEED' }
-  /** The attempt failed, and another one will follow. */
+  /** The attempt failed and will be retried. */
   | { type: 'RETRY' }
-  /** Nothing was sent, because the task was paused or changed in the meantime. */
+  /** The request was not sent, because the task was paused or updated after the claim. */
   | { type: 'RELEASE' }
-  /** The node that held the attempt is gone, and another attempt will follow. */
+  /** The node that held the claim was lost, and the run will be retried. */
   | { type: 'LOSE' }
   | { type: 'FAIL' }
-  /** The task is at-most-once, and nobody can know whether the target saw the request. */
+  /** The task is at-most-once, and it is unknown whether the target received the request. */
   | { type: 'DOUBT' }
   | { type: 'CANCEL' }
-  /** A person wants a run to be tried again: one that failed for good, or one that waits for its next attempt. */
+  /** A user retries a run manually: either a permanently failed run, or one that is waiting for its next attempt. */
   | { type: 'REVIVE' };
 
-const OF_OPEN_ATTEMPT = {
+const OPEN_ATTEMPT_TRANSITIONS = {
   AWAIT: 'running',
   SUCCEED: 'succeeded',
   RETRY: 'waiting',
@@ -44,7 +45,7 @@ const OF_OPEN_ATTEMPT = {
 } as const;
 
 export const executionMachine = createMachine({
-  types: {} as { events: ExecutionLifeEvent },
+  types: {} as { events: ExecutionLifecycleEvent },
   id: 'execution',
   initial: 'due',
   states: {
@@ -55,11 +56,11 @@ export const executionMachine = createMachine({
     held: {
       description:
         'Claimed by one node before the due time. The node waits for that time, and then sends the request, even if nobody leads.',
-      on: { FALL_DUE: 'attempting', ...OF_OPEN_ATTEMPT },
+      on: { FALL_DUE: 'attempting', ...OPEN_ATTEMPT_TRANSITIONS },
     },
     attempting: {
       description: 'An attempt is claimed by one incarnation of one node. The request may be on its way.',
-      on: OF_OPEN_ATTEMPT,
+      on: OPEN_ATTEMPT_TRANSITIONS,
     },
     running: {
       description:

@@ -1,14 +1,14 @@
 import type { AnyStateMachine } from 'xstate';
 
 /**
- * A flat machine as a Mermaid state diagram. It is read from the machine itself, so the diagram always matches the
- * code.
+ * Renders a flat state machine as a Mermaid state diagram. The diagram is derived from the machine definition, so it
+ * always matches the code.
  */
 export function toMermaid(machine: AnyStateMachine): string {
   const { root } = machine;
   const lines = ['stateDiagram-v2', `  [*] --> ${root.initial.target[0]?.key ?? ''}`];
   for (const state of Object.values(root.states)) {
-    // Events that lead to the same state share an arrow.
+    // Events with the same target state share one edge.
     const labels = new Map<string, string[]>();
     for (const [event, transitions] of state.transitions) {
       for (const transition of transitions) {
@@ -34,19 +34,19 @@ function nameOf(guard: unknown): string | null {
   return null;
 }
 
-/** The page `docs/machines.md`: a diagram for each machine, and a table of what its states mean. */
-export function machinesPage(machines: Readonly<Record<string, AnyStateMachine>>): string {
-  const parts = [
+/** Renders `docs/machines.md`: a diagram and a table of state descriptions for each machine. */
+export function renderMachinesPage(machines: Readonly<Record<string, AnyStateMachine>>): string {
+  const sections = [
     '# The machines',
     '',
     'Every state that something in xcron can be in, drawn from the machines that the nodes run (`machines/`).',
     '',
   ];
   for (const [name, machine] of Object.entries(machines)) {
-    parts.push(`## ${name}`, '', '```mermaid', toMermaid(machine), '```', '');
+    sections.push(`## ${name}`, '', '```mermaid', toMermaid(machine), '```', '');
     const described = Object.values(machine.root.states).filter((state) => state.description !== undefined);
     if (described.length > 0) {
-      parts.push(
+      sections.push(
         '| state | meaning |',
         '|---|---|',
         ...described.map((state) => `| ${state.key} | ${state.description} |`),
@@ -54,14 +54,14 @@ export function machinesPage(machines: Readonly<Record<string, AnyStateMachine>>
       );
     }
   }
-  return parts.join('\n');
+  return sections.join('\n');
 }
 
-const PLACE = /(<!-- diagram:([a-z-]+) -->\n)```mermaid\n[\s\S]*?```\n/g;
+const DIAGRAM_PATTERN = /(<!-- diagram:([a-z-]+) -->\n)```mermaid\n[\s\S]*?```\n/g;
 
-/** Replaces the diagrams in a page by current ones. A page marks the place with `<!-- diagram:NAME -->`. */
-export const withDiagrams = (page: string, machines: Readonly<Record<string, AnyStateMachine>>): string =>
-  page.replace(PLACE, (whole, place: string, name: string) => {
+/** Regenerates the diagrams in a Markdown page. The page marks each diagram with `<!-- diagram:NAME -->`. */
+export const updateDiagrams = (page: string, machines: Readonly<Record<string, AnyStateMachine>>): string =>
+  page.replace(DIAGRAM_PATTERN, (match, marker: string, name: string) => {
     const machine = machines[name];
-    return machine === undefined ? whole : `${place}\`\`\`mermaid\n${toMermaid(machine)}\n\`\`\`\n`;
+    return machine === undefined ? match : `${marker}\`\`\`mermaid\n${toMermaid(machine)}\n\`\`\`\n`;
   });

@@ -1,31 +1,37 @@
 import { assign, setup } from 'xstate';
 
-/** The life of the process. It runs as an actor in `src/node`. `/readyz` and the log name its state. */
-export type NodeLifeEvent =
-  /** The data directory is open. The entries that the projection does not have yet are being replayed. */
+/**
+ * Events of the node lifecycle machine, which runs as an actor in `src/node`. `/readyz` and the process log report its
+ * state.
+ */
+export type NodeLifecycleEvent =
+  /** The data directory is open. Log entries that the projection has not applied yet are being replayed. */
   | { type: 'OPENED' }
-  /** A leader has answered this node, or it leads itself, and what was committed by then is applied here. */
+  /** This node is the leader or has had a response from one, and has applied all entries committed up to that point. */
   | { type: 'READY' }
-  /** No leader has answered for some seconds, or this node stood still for as long, or was removed. */
+  /**
+   * No leader has responded for several seconds, or this node stalled for that long, or it was removed from the
+   * cluster.
+   */
   | { type: 'LEADER_LOST' }
   | { type: 'STOP' }
-  /** This node has no open claim left, and everything it promised is on disk. */
+  /** This node has no open claims left, and all of its pending writes are durable. */
   | { type: 'DRAINED' }
-  /** A write or an fsync failed. The node still serves reads of what was acknowledged, but accepts nothing new. */
+  /** A write or an fsync failed. The node still serves reads of acknowledged data, but accepts no writes. */
   | { type: 'STORAGE_FAILED'; reason: string }
   | { type: 'INVARIANT_BROKEN'; reason: string };
 
-export interface NodeLifeContext {
+export interface NodeLifecycleContext {
   readonly reason: string | null;
 }
 
-const failures = {
+const failureTransitions = {
   STORAGE_FAILED: { target: 'storageFailed', actions: 'rememberReason' },
   INVARIANT_BROKEN: { target: 'halted', actions: 'rememberReason' },
 } as const;
 
 export const nodeMachine = setup({
-  types: {} as { events: NodeLifeEvent; context: NodeLifeContext },
+  types: {} as { events: NodeLifecycleEvent; context: NodeLifecycleContext },
   actions: {
     rememberReason: assign(({ event }) => ('reason' in event ? { reason: event.reason } : {})),
   },
@@ -36,19 +42,19 @@ export const nodeMachine = setup({
   states: {
     booting: {
       description: 'Opening the data directory.',
-      on: { OPENED: 'recovering', STOP: 'stopped', ...failures },
+      on: { OPENED: 'recovering', STOP: 'stopped', ...failureTransitions },
     },
     recovering: {
       description: 'Replaying the log, waiting for a leader, or catching up with it.',
-      on: { READY: 'serving', STOP: 'draining', ...failures },
+      on: { READY: 'serving', STOP: 'draining', ...failureTransitions },
     },
     serving: {
       description: 'Takes requests and sends callbacks.',
-      on: { LEADER_LOST: 'recovering', STOP: 'draining', ...failures },
+      on: { LEADER_LOST: 'recovering', STOP: 'draining', ...failureTransitions },
     },
     draining: {
       description: 'Stopping: not ready, claims nothing new, and lets the requests in flight end.',
-      on: { DRAINED: 'stopped', ...failures },
+      on: { DRAINED: 'stopped', ...failureTransitions },
     },
     storageFailed: {
       description: 'The disk refused a write. Only reads work until there is space again and the node is restarted.',

@@ -1,10 +1,10 @@
 import { assign, setup } from 'xstate';
 
 /**
- * The role of a node in its Raft group. This machine drives the node: it decides which inputs a role accepts, and it
- * alone changes role, term and vote (I8). The log, the votes and the progress of the peers live in `src/raft`, which
- * sends one event per batch and carries out the actions that this machine returns as data. Time arrives as events. The
- * machine needs no randomness.
+ * State machine for a node's Raft role. It decides which inputs each role accepts, and is the only code that changes
+ * role, term and vote (I8). The log, the vote tally and peer progress live in `src/raft`, which sends one event per
+ * batch and executes the actions that the machine returns as data. The machine is deterministic: timeouts arrive as
+ * events.
  */
 
 export interface RaftRoleContext {
@@ -16,44 +16,42 @@ export interface RaftRoleContext {
 }
 
 export type RaftRoleEvent =
-  /** No leader was heard for an election timeout (paper §5.2). */
+  /** The election timeout elapsed without a message from a leader (paper §5.2). */
   | { type: 'ELECTION_DUE' }
-  /** A quorum would vote for this node (thesis §9.6). */
+  /** A quorum granted this node's pre-vote (thesis §9.6). */
   | { type: 'PRE_VOTES_WON' }
-  /** A quorum voted for this node. Its own vote counts once it is on disk. */
+  /** A quorum voted for this node. The node's own vote counts only once it is durable. */
   | { type: 'VOTES_WON' }
   /**
-   * A message with a higher term arrived (paper §5.1). `leader` is its sender if that one leads the new term, else
-   * null.
+   * A message with a higher term arrived (paper §5.1). `leader` is the sender if it leads the new term, otherwise null.
    */
   | { type: 'HIGHER_TERM'; term: number; leader: string | null }
-  /** A message from the leader of the current term. */
+  /** A message arrived from the leader of the current term. */
   | { type: 'LEADER_SEEN'; leader: string }
-  /** This member votes for a candidate whose log is complete enough (paper §5.4.1). */
+  /** This member votes for a candidate whose log is at least as up to date as its own (paper §5.4.1). */
   | { type: 'VOTE_GRANTED'; candidate: string }
   /** This leader has not heard from a quorum for an election timeout (check-quorum). */
   | { type: 'QUORUM_LOST' }
   | { type: 'PROPOSED' }
   | { type: 'READ_ASKED' }
-  /** The current configuration gives this member a vote. */
+  /** This member is a voter in the current configuration. */
   | { type: 'PROMOTED' }
   /**
-   * The current configuration gives this member no vote: it never did, or the entry that did was truncated. A voter
-   * that is being removed may still campaign until its removal is committed (thesis §4.2.2).
+   * This member is not a voter in the current configuration: it never was, or the entry that promoted it was truncated.
+   * A voter that is being removed may still campaign until its removal is committed (thesis §4.2.2).
    */
   | { type: 'DEMOTED' }
-  /** The leader hands its leadership over to this member (thesis §3.10). */
+  /** The leader is transferring leadership to this member (thesis §3.10). */
   | { type: 'CAMPAIGN_NOW' }
   /**
-   * This member once acknowledged entries that its log no longer holds, as the leader can tell from the
-   * acknowledgements.
+   * This member's log is missing entries that it had acknowledged. The leader detects this from the acknowledgements.
    */
   | { type: 'LOG_LOST' }
-  /** The lost entries are back on disk. */
+  /** The lost entries have been replicated again and are durable. */
   | { type: 'CAUGHT_UP' }
-  /** A committed configuration no longer names this member. */
+  /** A committed configuration no longer includes this member. */
   | { type: 'REMOVED' }
-  /** A configuration names this member again. */
+  /** A configuration includes this member again. */
   | { type: 'READMITTED' };
 
 export interface RaftRoleInput {
@@ -62,7 +60,7 @@ export interface RaftRoleInput {
   readonly votedFor: string | null;
 }
 
-/** What the core has to carry out, in this order. */
+/** Actions for the Raft core to execute, in the order in which the machine returns them. */
 export type RaftRoleAction =
   | { type: 'persistHardState'; params: { term: number; votedFor: string | null } }
   | { type: 'askPreVotes'; params: { term: number } }
@@ -75,23 +73,22 @@ export type RaftRoleAction =
 const termOf = ({ context }: { context: RaftRoleContext }) => ({ term: context.term });
 const hardStateOf = ({ context }: { context: RaftRoleContext }) => ({ term: context.term, votedFor: context.votedFor });
 
-// These actions do nothing here: the pure transition returns them as { type, params }, and `src/raft/step.ts` runs
-// them.
+// Placeholder action: the pure transition returns it as { type, params }, and `src/raft/step.ts` executes it.
 const effect =
   <P>() =>
   (_: unknown, _params: P) => {};
 
-/** Term and vote are always written to disk together, before any message tells of them (paper Figure 2). */
-const persisted = { type: 'persistHardState', params: hardStateOf } as const;
-const inHigherTerm = { guard: 'isHigherTerm', actions: ['takeHigherTerm', persisted] } as const;
-const voteOnce = { guard: 'isVoteFree', actions: ['giveVote', persisted] } as const;
+/** Term and vote are always persisted together, before any message that depends on them is sent (paper Figure 2). */
+const persistAction = { type: 'persistHardState', params: hardStateOf } as const;
+const higherTermTransition = { guard: 'isHigherTerm', actions: ['takeHigherTerm', persistAction] } as const;
+const voteTransition = { guard: 'isVoteFree', actions: ['giveVote', persistAction] } as const;
 
 export const raftRoleMachine = setup({
   types: {} as { context: RaftRoleContext; events: RaftRoleEvent; input: RaftRoleInput },
   guards: {
-    /** A term never goes back (paper §5.1). */
+    /** The term never decreases (paper §5.1). */
     isHigherTerm: ({ context, event }) => event.type === 'HIGHER_TERM' && event.term > context.term,
-    /** A member votes once per term (paper §5.2). */
+    /** A member votes at most once per term (paper §5.2). */
     isVoteFree: ({ context, event }) =>
       event.type === 'VOTE_GRANTED' && (context.votedFor === null || context.votedFor === event.candidate),
   },
@@ -108,9 +105,7 @@ export const raftRoleMachine = setup({
     ),
     followLeader: assign(({ event }) => (event.type === 'LEADER_SEEN' ? { leader: event.leader } : {})),
     forgetLeader: assign({ leader: null }),
-    /**
-     * Term and vote change in one step, so that a candidate never carries its old vote into the new term (known bug 4).
-     */
+    /** Term and vote change atomically, so a candidate never carries its old vote into the new term (known bug 4). */
     raiseTermAndVoteForSelf: assign(({ context }) => ({
       term: context.term + 1,
       votedFor: context.self,
@@ -128,9 +123,9 @@ export const raftRoleMachine = setup({
       description: 'Lost part of its log. It takes entries, but has no vote until it has caught up.',
       on: {
         CAUGHT_UP: 'follower',
-        // REMOVED is ignored here. While this member catches up, it may read an old configuration from before it was
-        // added again, and in the role `removed` it would vote.
-        HIGHER_TERM: inHigherTerm,
+        // REMOVED is ignored here. While catching up, this member may replay an old configuration from before it was
+        // re-added, and the role `removed` would allow it to vote.
+        HIGHER_TERM: higherTermTransition,
         LEADER_SEEN: { actions: 'followLeader' },
       },
     },
@@ -141,9 +136,9 @@ export const raftRoleMachine = setup({
         PROMOTED: 'follower',
         REMOVED: 'removed',
         LOG_LOST: 'recovering',
-        HIGHER_TERM: inHigherTerm,
+        HIGHER_TERM: higherTermTransition,
         LEADER_SEEN: { actions: 'followLeader' },
-        VOTE_GRANTED: voteOnce,
+        VOTE_GRANTED: voteTransition,
       },
     },
     follower: {
@@ -154,9 +149,9 @@ export const raftRoleMachine = setup({
         DEMOTED: 'learner',
         REMOVED: 'removed',
         LOG_LOST: 'recovering',
-        HIGHER_TERM: inHigherTerm,
+        HIGHER_TERM: higherTermTransition,
         LEADER_SEEN: { actions: 'followLeader' },
-        VOTE_GRANTED: voteOnce,
+        VOTE_GRANTED: voteTransition,
       },
     },
     preCandidate: {
@@ -165,25 +160,25 @@ export const raftRoleMachine = setup({
       on: {
         PRE_VOTES_WON: 'candidate',
         CAMPAIGN_NOW: 'candidate',
-        // A pre-candidate has not voted in its term yet, so the first candidate that asks can still have the vote
-        // (paper §5.2).
-        VOTE_GRANTED: { ...voteOnce, target: 'follower' },
+        // A pre-candidate has not voted in its term yet, so it can still grant its vote to the first candidate (paper
+        // §5.2).
+        VOTE_GRANTED: { ...voteTransition, target: 'follower' },
         ELECTION_DUE: { target: 'preCandidate', reenter: true },
         DEMOTED: 'learner',
         REMOVED: 'removed',
-        HIGHER_TERM: { ...inHigherTerm, target: 'follower' },
+        HIGHER_TERM: { ...higherTermTransition, target: 'follower' },
         LEADER_SEEN: { target: 'follower', actions: 'followLeader' },
       },
     },
     candidate: {
       description: 'Stands for election in a new term.',
-      entry: ['raiseTermAndVoteForSelf', persisted, { type: 'askVotes', params: termOf }],
+      entry: ['raiseTermAndVoteForSelf', persistAction, { type: 'askVotes', params: termOf }],
       on: {
         VOTES_WON: 'leader',
         ELECTION_DUE: 'preCandidate',
         DEMOTED: 'learner',
         REMOVED: 'removed',
-        HIGHER_TERM: { ...inHigherTerm, target: 'follower' },
+        HIGHER_TERM: { ...higherTermTransition, target: 'follower' },
         LEADER_SEEN: { target: 'follower', actions: 'followLeader' },
       },
     },
@@ -195,8 +190,8 @@ export const raftRoleMachine = setup({
         PROPOSED: { actions: { type: 'acceptProposals', params: termOf } },
         READ_ASKED: { actions: { type: 'acceptReads', params: termOf } },
         QUORUM_LOST: { target: 'follower', actions: 'forgetLeader' },
-        HIGHER_TERM: { ...inHigherTerm, target: 'follower' },
-        // A leader has no other leader to follow after its removal.
+        HIGHER_TERM: { ...higherTermTransition, target: 'follower' },
+        // A leader that is removed does not know its successor.
         REMOVED: { target: 'removed', actions: 'forgetLeader' },
       },
     },
@@ -204,13 +199,13 @@ export const raftRoleMachine = setup({
       description:
         'No longer a member, as far as it knows, so it never campaigns. It takes entries and votes like a learner, because it may have been added again.',
       on: {
-        // New entries continue where its log ends. So when an entry names it again, it still has
-        // everything that it ever acknowledged.
+        // Replication resumes at the end of this member's log, so a re-added member still has every entry that it
+        // acknowledged.
         READMITTED: 'learner',
         LOG_LOST: 'recovering',
-        HIGHER_TERM: inHigherTerm,
+        HIGHER_TERM: higherTermTransition,
         LEADER_SEEN: { actions: 'followLeader' },
-        VOTE_GRANTED: voteOnce,
+        VOTE_GRANTED: voteTransition,
       },
     },
   },

@@ -1,19 +1,19 @@
 import { createMachine } from 'xstate';
 
 /**
- * What the leader knows of a target. Every node follows the same results in the log, so a new leader
- * knows it too.
+ * Events of a callback target's circuit breaker: `up` is closed, `down` is open and `returning` is half-open. Every
+ * node applies the same results from the log, so the state survives a failover.
  */
-export type TargetLifeEvent =
+export type TargetLifecycleEvent =
   /** A circuit breaker has opened, or a route has had consecutive gateway errors or timeouts. */
   | { type: 'FALL' }
   /** A probe has succeeded, a worker has connected, or the application has responded to a run. */
   | { type: 'ANSWER' }
-  /** Everything that waited was sent. */
+  /** The backlog has drained. */
   | { type: 'CATCH_UP' };
 
 export const targetMachine = createMachine({
-  types: {} as { events: TargetLifeEvent },
+  types: {} as { events: TargetLifecycleEvent },
   id: 'target',
   initial: 'up',
   states: {

@@ -1,23 +1,24 @@
 import { createMachine } from 'xstate';
 
 /**
- * The life of a task, as its committed events move it. No actor runs per task: `src/tasks/lifecycle.ts` builds a table
- * from this machine once, and `evolve` looks up every next state there.
+ * Events of the task state machine, derived from committed log events. There is no actor per task:
+ * `src/tasks/lifecycle.ts` builds a transition table from this machine once, and `evolve` looks up each next state in
+ * it.
  */
-export type TaskLifeEvent =
-  /** A due time was claimed, or a person asked for a run. */
+export type TaskLifecycleEvent =
+  /** A due time was claimed, or a user triggered a manual run. */
   | { type: 'FIRE' }
   | { type: 'UPDATE' }
-  /** An update has given a completed task due times again. */
+  /** An update gave a completed task new due times. */
   | { type: 'REOPEN' }
   | { type: 'PAUSE' }
   | { type: 'RESUME' }
-  /** No due time is left and the last execution has ended. */
+  /** The schedule has no more due times, and the last execution has finished. */
   | { type: 'FINISH' }
   | { type: 'CANCEL' };
 
 export const taskMachine = createMachine({
-  types: {} as { events: TaskLifeEvent },
+  types: {} as { events: TaskLifecycleEvent },
   id: 'task',
   initial: 'scheduled',
   states: {

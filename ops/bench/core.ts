@@ -2,7 +2,7 @@ import type { RaftRoleEvent } from '../../machines/raft-role.ts';
 import { createRaftCore, type RaftCore } from '../../src/raft/core.ts';
 import type { Message } from '../../src/raft/messages.ts';
 import type { Effect, Input, LogReader } from '../../src/raft/ports.ts';
-import { moveRole, roleAt } from '../../src/raft/role.ts';
+import { createRoleSnapshot, transitionRole } from '../../src/raft/role.ts';
 import { step } from '../../src/raft/step.ts';
 import type { Configuration, Entry, InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
 import { memberId } from '../../src/raft/types.ts';
@@ -115,9 +115,9 @@ function turnOfEntries(...names: readonly string[]): number {
 
 export function benchCore(): void {
   const self = idOf('n1');
-  const leader = roleAt('leader', { self, term: 3, votedFor: self, leader: self });
+  const leader = createRoleSnapshot('leader', { self, term: 3, votedFor: self, leader: self });
   const proposed: RaftRoleEvent = { type: 'PROPOSED' };
-  const event = microseconds(TIMES, () => moveRole(leader, proposed));
+  const event = microseconds(TIMES, () => transitionRole(leader, proposed));
   console.log(`one event of the role machine: ${event.toFixed(2)} µs (goal < 4)`);
   const alone = turnOfEntries('n1');
   console.log(

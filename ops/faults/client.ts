@@ -1,5 +1,5 @@
-import type { Outcome } from '../../test/sim/checks/linearizability.ts';
-import type { TaskCall, TaskSeen } from '../../test/sim/checks/task-model.ts';
+import type { OperationOutcome } from '../../test/sim/checks/linearizability.ts';
+import type { TaskModelCall, TaskModelState } from '../../test/sim/checks/task-model.ts';
 import { type Answer, type Call, call } from './call.ts';
 import { type Ledger, type TaskEntry, taskIdOf } from './ledger.ts';
 import { restUnless } from './waiting.ts';
@@ -40,7 +40,7 @@ export function createClient({ ledger, anyUrl, sinkUrl, isOver }: ClientOptions)
   const rest = (ms: number): Promise<void> => restUnless(isOver, ms);
 
   /** Makes the call, and adds it to the history of the task if the linearizability check models it. */
-  async function ask(entry: TaskEntry, what: Call, modelled: TaskCall | null): Promise<Answer> {
+  async function ask(entry: TaskEntry, what: Call, modelled: TaskModelCall | null): Promise<Answer> {
     const invokedAt = performance.now();
     const answer = await call(what);
     ledger.count(`${what.method} ${answer.kind === 'answered' ? answer.status : `${answer.kind}: ${answer.why}`}`);
@@ -52,7 +52,7 @@ export function createClient({ ledger, anyUrl, sinkUrl, isOver }: ClientOptions)
   const urlOf = (entry: TaskEntry, action = ''): string => `${anyUrl()}/v1/tasks/${taskIdOf(entry)}${action}`;
 
   /** Repeats the change until its outcome is known. A repetition that finds the change already made counts as known. */
-  async function change(entry: TaskEntry, method: Call['method'], action: string, modelled: TaskCall | null) {
+  async function change(entry: TaskEntry, method: Call['method'], action: string, modelled: TaskModelCall | null) {
     for (;;) {
       const answer = await ask(entry, { method, url: urlOf(entry, action) }, modelled);
       if (answer.kind === 'answered') return answer;
@@ -114,14 +114,14 @@ export function createClient({ ledger, anyUrl, sinkUrl, isOver }: ClientOptions)
   };
 }
 
-function outcomeOf(answer: Answer, returnedAt: number): Outcome<TaskSeen> {
+function outcomeOf(answer: Answer, returnedAt: number): OperationOutcome<TaskModelState> {
   if (answer.kind === 'refused') return { kind: 'refused' };
   if (answer.kind === 'unknown') return { kind: 'unknown' };
   const result = seenIn(answer.status, answer.value);
   return result === null ? { kind: 'refused' } : { kind: 'ok', result, returnedAt };
 }
 
-function seenIn(status: number, value: Readonly<Record<string, unknown>>): TaskSeen | null {
+function seenIn(status: number, value: Readonly<Record<string, unknown>>): TaskModelState | null {
   if (status === 404) return 'absent';
   // Cancelling a cancelled task changes nothing, and the answer says so.
   if (status === 409) return value.code === 'task_finished' ? 'cancelled' : null;

@@ -1,6 +1,6 @@
 import { MISFIRE_AFTER_MS } from '../../src/tasks/limits.ts';
-import { checkLinearizable, type Operation } from '../../test/sim/checks/linearizability.ts';
-import { type TaskCall, type TaskSeen, taskModel } from '../../test/sim/checks/task-model.ts';
+import { checkLinearizable, type HistoryOperation } from '../../test/sim/checks/linearizability.ts';
+import { type TaskModelCall, type TaskModelState, taskModel } from '../../test/sim/checks/task-model.ts';
 import { type TaskEntry, taskIdOf } from './ledger.ts';
 import type { Callback } from './sink.ts';
 
@@ -253,7 +253,7 @@ export const inWords = (callback: Callback): string =>
 
 const iso = (ms: number): string => new Date(ms).toISOString();
 
-function shown({ call, invokedAt, outcome }: Operation<TaskCall, TaskSeen>): string {
+function shown({ call, invokedAt, outcome }: HistoryOperation<TaskModelCall, TaskModelState>): string {
   const from = invokedAt.toFixed(1);
   return outcome.kind === 'ok'
     ? `${call} ${from}–${outcome.returnedAt.toFixed(1)} → ${outcome.result}`

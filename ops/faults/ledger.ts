@@ -1,5 +1,5 @@
-import type { Operation } from '../../test/sim/checks/linearizability.ts';
-import type { TaskCall, TaskSeen } from '../../test/sim/checks/task-model.ts';
+import type { HistoryOperation } from '../../test/sim/checks/linearizability.ts';
+import type { TaskModelCall, TaskModelState } from '../../test/sim/checks/task-model.ts';
 
 /** What the clients asked for and how it was answered, task by task. Nothing else in here comes from the nodes. */
 export type TaskKind =
@@ -24,7 +24,7 @@ export interface TaskEntry {
   readonly excused: Span[];
   /** Times in which nothing may be received, because a change holds as soon as it is acknowledged. */
   readonly silent: Silence[];
-  readonly history: Operation<TaskCall, TaskSeen>[];
+  readonly history: HistoryOperation<TaskModelCall, TaskModelState>[];
 }
 
 export interface Span {

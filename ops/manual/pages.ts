@@ -1,7 +1,7 @@
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { machines } from '../../machines/all.ts';
-import { machinesPage, withDiagrams } from '../../machines/mermaid.ts';
+import { renderMachinesPage, updateDiagrams } from '../../machines/mermaid.ts';
 import { commandSections } from './commands.ts';
 import { errorsPage } from './errors.ts';
 import { metricsTable } from './metrics.ts';
@@ -27,12 +27,12 @@ export const pathOf = (page: string): string => join(ROOT, page);
 export function madePages(): ReadonlyMap<string, string> {
   const pages = new Map([
     ['docs/errors.md', errorsPage()],
-    ['docs/machines.md', machinesPage(machines)],
+    ['docs/machines.md', renderMachinesPage(machines)],
   ]);
   for (const page of ['ops/runbook.md', ...globSync('docs/*.md', { cwd: ROOT }).sort()]) {
     if (pages.has(page)) continue;
     const text = readFileSync(pathOf(page), 'utf8');
-    const made = withDiagrams(withParts(text, page), machines);
+    const made = updateDiagrams(withParts(text, page), machines);
     if (made !== text || /<!-- (?:made|diagram):/.test(text)) pages.set(page, made);
   }
   return pages;

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { runScript } from '../../test/raft/script/run-script.ts';
-import { difference, parseScript, writeScript } from '../../test/raft/script/script-file.ts';
+import { diffScripts, parseScript, writeScript } from '../../test/raft/script/script-file.ts';
 
 /**
  * Runs the golden scripts of consensus. With --rewrite, the current behaviour becomes the expected one: read the diff
@@ -14,7 +14,7 @@ for (const name of readdirSync(folder).sort()) {
   const file = new URL(name, folder);
   const lines = parseScript(readFileSync(file, 'utf8'));
   const now = runScript(path, lines);
-  const found = difference(path, lines, now);
+  const found = diffScripts(path, lines, now);
   if (found === null) continue;
   if (rewrite) {
     writeFileSync(file, writeScript(now));

@@ -2,14 +2,14 @@
 import { createWriteStream } from 'node:fs';
 import { performance } from 'node:perf_hooks';
 import { hashText, mix } from '../../src/sim/hash.ts';
-import { readFlags, type SimFlags, USAGE } from '../../test/sim/flags.ts';
+import { parseSimFlags, type SimFlags, USAGE } from '../../test/sim/flags.ts';
 import { MUTANTS } from '../../test/sim/mutants.ts';
-import { type Found, tryMutants } from '../../test/sim/mutation-gate.ts';
-import { OWNERS, simulateOwners } from '../../test/sim/owners/simulate-owners.ts';
+import { type MutantDetection, testMutants } from '../../test/sim/mutation-gate.ts';
+import { OWNER_COUNT, simulateOwners } from '../../test/sim/owners/simulate-owners.ts';
 import { runSeeds } from '../../test/sim/seed-runner.ts';
-import { runOf } from '../../test/sim/seed-worker.ts';
+import { runSimulation } from '../../test/sim/seed-worker.ts';
 import { shrink } from '../../test/sim/shrink.ts';
-import type { RunReport } from '../../test/sim/simulate.ts';
+import type { SimulationReport } from '../../test/sim/simulate.ts';
 
 const EXIT_BROKEN = 1;
 const EXIT_USAGE = 2;
@@ -26,7 +26,7 @@ const MUTANT_STEPS = 20_000;
 async function runOne(seed: number, flags: SimFlags): Promise<number> {
   const { steps, faults, trace, nodes } = flags;
   const out = trace === null ? null : createWriteStream(trace);
-  const report = await runOf(nodes, {
+  const report = await runSimulation(nodes, {
     seed,
     steps,
     ...(faults === null ? {} : { keepFaults: faults }),
@@ -48,7 +48,7 @@ async function runMany(flags: SimFlags): Promise<number> {
   console.log(nodes ? 'production nodes with tasks' : 'the consensus core alone');
   const began = performance.now();
   const untilMs = minutes === null ? null : began + minutes * 60_000;
-  const runs: RunReport[] = [];
+  const runs: SimulationReport[] = [];
   let given = 0;
   let saidMs = began;
   const next = () => {
@@ -73,7 +73,7 @@ async function runMany(flags: SimFlags): Promise<number> {
 
 async function runMutants({ seeds }: SimFlags): Promise<number> {
   const options = { seeds: seeds ?? MUTANT_SEEDS, steps: MUTANT_STEPS };
-  const verdicts = await tryMutants(MUTANTS, options, ({ mutant, found }) => {
+  const verdicts = await testMutants(MUTANTS, options, ({ mutant, found }) => {
     console.log(`${mutant.name} (${mutant.from}): ${howFound(found)}`);
   });
   const caught = verdicts.filter(({ found }) => found.by === 'seed' || found.by === 'script').length;
@@ -81,7 +81,7 @@ async function runMutants({ seeds }: SimFlags): Promise<number> {
   return caught === verdicts.length ? 0 : EXIT_BROKEN;
 }
 
-function howFound(found: Found): string {
+function howFound(found: MutantDetection): string {
   switch (found.by) {
     case 'seed':
       return `${found.rule}, seed ${found.seed}`;
@@ -105,27 +105,27 @@ async function runOwners({ seed, seeds, minutes }: SimFlags): Promise<number> {
     if (isOver) break;
     const drawn = seed ?? (untilMs === null ? run : freshSeed());
     const report = await simulateOwners(drawn);
-    lives += OWNERS;
+    lives += OWNER_COUNT;
     calls += report.calls;
-    if (report.wrong.length === 0) continue;
+    if (report.violations.length === 0) continue;
     wrong += 1;
-    console.log(`npm run sim -- --owners --seed ${drawn}\n  ${report.wrong.join('\n  ')}`);
+    console.log(`npm run sim -- --owners --seed ${drawn}\n  ${report.violations.join('\n  ')}`);
   }
   const tookMs = performance.now() - began;
   console.log(`${lives} lives with ${calls} callbacks in ${Math.round(tookMs / 1_000)} s; ${wrong} seeds are wrong`);
   return wrong === 0 ? 0 : EXIT_BROKEN;
 }
 
-const failed = ({ failure }: RunReport): boolean => failure !== null;
+const failed = ({ failure }: SimulationReport): boolean => failure !== null;
 
 const freshSeed = (): number => FRESH_SEEDS_FROM + Math.floor(Math.random() * FRESH_SEEDS);
 
-function oneLine({ seed, steps, counts, traceHash, failure }: RunReport): string {
+function oneLine({ seed, steps, counts, traceHash, failure }: SimulationReport): string {
   const run = `seed ${seed}  steps ${steps}  elections ${counts.elections}  trace ${traceHash}`;
   return failure === null ? run : `${run}  FAILED at step ${failure.step}, ${failure.atMs} ms: ${failure.message}`;
 }
 
-function summarise(runs: readonly RunReport[], tookMs: number): void {
+function summarise(runs: readonly SimulationReport[], tookMs: number): void {
   const sum = (part: 'faults' | 'counts'): string => {
     const total = new Map<string, number>();
     for (const run of runs) {
@@ -145,10 +145,10 @@ function summarise(runs: readonly RunReport[], tookMs: number): void {
   );
 }
 
-async function tellShrunk(run: RunReport, { steps, nodes }: SimFlags): Promise<void> {
+async function tellShrunk(run: SimulationReport, { steps, nodes }: SimFlags): Promise<void> {
   const { seed, failure } = run;
   if (failure === null) return;
-  const shrunk = await shrink(run, run.faultsBegun, (keepFaults) => runOf(nodes, { seed, steps, keepFaults }));
+  const shrunk = await shrink(run, run.faultsBegun, (keepFaults) => runSimulation(nodes, { seed, steps, keepFaults }));
   const command = `npm run sim -- ${nodes ? '--nodes ' : ''}--seed ${seed} --steps ${steps}`;
   const few = shrunk.faults.length === 0 ? 'none' : shrunk.faults.join(',');
   console.log(`\nseed ${seed} breaks "${failure.rule}" at step ${failure.step}: ${failure.message}`);
@@ -158,7 +158,7 @@ async function tellShrunk(run: RunReport, { steps, nodes }: SimFlags): Promise<v
   );
 }
 
-const flags = readFlags(process.argv.slice(2));
+const flags = parseSimFlags(process.argv.slice(2));
 if (typeof flags === 'string') {
   process.stderr.write(`xcron: ${flags}\n${USAGE}\n`);
   process.exitCode = EXIT_USAGE;

@@ -1,7 +1,7 @@
 import type { ELK, ElkEdgeSection, ElkExtendedEdge, ElkNode } from 'elkjs/lib/elk.bundled.js';
 import elkModule from 'elkjs/lib/elk.bundled.js';
-import type { Chart, ChartMove, ChartState } from '../../machines/chart.ts';
-import { printMove } from '../../machines/chart.ts';
+import type { Chart, ChartState, ChartTransition } from '../../machines/chart.ts';
+import { formatTransition } from '../../machines/chart.ts';
 import type { DrawnArrow, DrawnChart, DrawnLine, DrawnState } from '../../src/ui/debug/drawn-chart.ts';
 
 /**
@@ -117,7 +117,7 @@ type Line = Omit<DrawnLine, 'x' | 'y'>;
 function boxOf(state: ChartState): Box {
   const lines = [
     ...state.entry.map((action) => ({ text: `entry / ${action}`, event: null })),
-    ...state.inside.flatMap(linesOf),
+    ...state.selfTransitions.flatMap(linesOf),
     ...state.exit.map((action) => ({ text: `exit / ${action}`, event: null })),
   ];
   const width = Math.max(widthOf(lines), state.id.length * TITLE_CHAR_WIDTH, 70) + 2 * PAD;
@@ -125,7 +125,8 @@ function boxOf(state: ChartState): Box {
   return { id: state.id, state, width: Math.ceil(width), height, lines };
 }
 
-const linesOf = (move: ChartMove): readonly Line[] => printMove(move).map((text) => ({ text, event: move.event }));
+const linesOf = (move: ChartTransition): readonly Line[] =>
+  formatTransition(move).map((text) => ({ text, event: move.event }));
 
 const widthOf = (lines: readonly { readonly text: string }[]): number =>
   Math.max(0, ...lines.map(({ text }) => text.length * CHAR_WIDTH));

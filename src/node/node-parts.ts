@@ -2,19 +2,19 @@ import type { Clock } from '../clock.ts';
 import type { ProgramsHere } from '../dispatch/receivers.ts';
 import type { Secrets } from '../dispatch/secrets.ts';
 import type { Sender } from '../dispatch/sender.ts';
-import type { Wanted } from '../raft/forming.ts';
-import type { SnapshotHead } from '../raft/messages.ts';
+import type { JoinIntent } from '../raft/forming.ts';
+import type { SnapshotMetadata } from '../raft/messages.ts';
 import type { RaftRole } from '../raft/role.ts';
 import type {
   ClusterId,
   Configuration,
   Incarnation,
+  IndexedConfiguration,
   InstanceId,
   LogIndex,
   Member,
   MemberId,
   NodeId,
-  PlacedConfiguration,
 } from '../raft/types.ts';
 import type { Misread } from '../schedule/misread.ts';
 import type { LogStore } from '../store/log/log-store.ts';
@@ -51,9 +51,9 @@ export interface NodeParts {
     readonly aloneFrom?: Incarnation;
   };
   /** The configurations in the log, oldest first. The first one is that which was in force where the log begins. */
-  readonly configurations: readonly PlacedConfiguration[];
+  readonly configurations: readonly IndexedConfiguration[];
   /** The kind of member that this node wants to become, if it is none yet. */
-  readonly wants: Wanted;
+  readonly wants: JoinIntent;
   /** The version of entries that this node says it can read. If it is left out, that is the newest one it knows. */
   readonly featureLevel?: number;
   /**
@@ -124,7 +124,7 @@ export interface StateInUse {
   /** Whether nobody else has what is lost here. */
   readonly isAlone: () => boolean;
   /** Fetches a whole state from another member into `paths.partial`. Resolves to null when the node stops. */
-  readonly fetch: (paths: GroupPaths, fromIndex: LogIndex, why: Error) => Promise<SnapshotHead | null>;
+  readonly fetch: (paths: GroupPaths, fromIndex: LogIndex, why: Error) => Promise<SnapshotMetadata | null>;
 }
 
 /** The due times of this many tasks have changed. */

@@ -3,7 +3,7 @@ import { nodeMachine } from '../../machines/node.ts';
 import { isBug } from '../invariant.ts';
 import { createRaftCore } from '../raft/core.ts';
 import type { ChangeOutcome, MembershipChange, TransferOutcome } from '../raft/ports.ts';
-import { areAllNeeded, isSoleVoter } from '../raft/quorum.ts';
+import { isSoleVoter, quorumNeedsAllVoters } from '../raft/quorum.ts';
 import type { RaftRole } from '../raft/role.ts';
 import type { MemberId, NodeId } from '../raft/types.ts';
 import { StorageRefused } from '../store/log/log-store.ts';
@@ -292,7 +292,7 @@ export class Node implements SchedulerNode {
     if (this.#state === 'serving') this.#life.send({ type: 'LEADER_LOST' });
     let mayRestart = false;
     try {
-      if (!areAllNeeded(core.voters)) log.tailLost();
+      if (!quorumNeedsAllVoters(core.voters)) log.tailLost();
       mayRestart = true;
       startAbove(incarnation);
     } catch (error) {

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { type Clock, systemClock, type Timer } from '../clock.ts';
 import { featureLevelOf } from '../raft/membership.ts';
-import type { Configuration, PlacedConfiguration } from '../raft/types.ts';
+import type { Configuration, IndexedConfiguration } from '../raft/types.ts';
 import type { DataDirectory } from '../store/data-directory.ts';
 import { isDamage, type LogStore, StorageRefused } from '../store/log/log-store.ts';
 import { openLogStore } from '../store/log/sqlite-log-store.ts';
@@ -139,8 +139,8 @@ function checkLevel(log: LogStore, directory: DataDirectory): void {
 /**
  * Returns the configurations in the log, oldest first. The first one is that which was in force where the log begins.
  */
-export function configurationsOf(log: LogStore): readonly PlacedConfiguration[] {
-  const placed: PlacedConfiguration[] = [];
+export function configurationsOf(log: LogStore): readonly IndexedConfiguration[] {
+  const placed: IndexedConfiguration[] = [];
   let entry = log.lastOfKind('configuration', log.lastIndex);
   while (entry !== undefined) {
     placed.unshift({ index: entry.index, configuration: JSON.parse(entry.data) as Configuration });

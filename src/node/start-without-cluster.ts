@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { Wanted } from '../raft/forming.ts';
+import type { JoinIntent } from '../raft/forming.ts';
 import type { ClusterId, NodeId } from '../raft/types.ts';
 import { tooNarrow } from '../transport/counts.ts';
 import type { NatsAccess } from '../transport/nats-access.ts';
@@ -24,7 +24,7 @@ export interface Peering {
   readonly secret: string | null;
   /** The nodes that found the cluster together. Only a node with an empty data directory reads this. */
   readonly peers: readonly NodeId[];
-  readonly wants: Wanted;
+  readonly wants: JoinIntent;
   readonly events: NatsEvents;
 }
 

@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs';
 import type { Clock } from '../clock.ts';
-import { everyoneIn } from '../raft/membership.ts';
-import type { SnapshotHead } from '../raft/messages.ts';
+import { allMemberIds } from '../raft/membership.ts';
+import type { SnapshotMetadata } from '../raft/messages.ts';
 import { type LogIndex, type MemberId, memberId } from '../raft/types.ts';
 import type { DataDirectory } from '../store/data-directory.ts';
 import { lastIncludedAt, StorageRefused } from '../store/log/log-store.ts';
@@ -52,7 +52,7 @@ export function otherMembersOf(directory: DataDirectory): KnownMembers | null {
     const log = openLogStore(directory, { verifyFrom: 1 });
     try {
       const configuration = lastIncludedAt(log, log.lastIndex)?.configuration ?? { members: [] };
-      const others = everyoneIn(configuration).filter((one) => one !== memberId(nodeId, instance));
+      const others = allMemberIds(configuration).filter((one) => one !== memberId(nodeId, instance));
       return others.length === 0 ? null : { others, fromIndex: log.base.index };
     } finally {
       log.close();
@@ -132,7 +132,7 @@ function trouble(transport: Transport): string {
  * The log continues after the new state. If it ends before that, or has another entry there, it begins anew, as after a
  * snapshot (paper §7).
  */
-function putInPlace(directory: DataDirectory, { index, term, configuration }: SnapshotHead): void {
+function putInPlace(directory: DataDirectory, { index, term, configuration }: SnapshotMetadata): void {
   const paths = groupPaths(directory.path);
   const log = openLogStore(directory, { verifyFrom: 1 });
   const goesOn = log.termAt(index) === term;

@@ -1,20 +1,20 @@
 import { onConfigurationCommitted } from './changing-members.ts';
-import type { Leading } from './core.ts';
-import { answerReads } from './reading.ts';
+import type { LeaderState } from './core.ts';
+import { confirmReads } from './reading.ts';
 import { committableIndex } from './replicating.ts';
-import type { Turn } from './turn.ts';
+import type { StepEffects } from './turn.ts';
 
-/** What happens when the commit index moves, on the leader and on everybody else. */
+/** Advances the leader's commit index, and runs the follow-up work of a commit on every member. */
 
-export function advanceCommit(turn: Turn, leading: Leading): void {
-  const index = committableIndex(turn.core, leading);
-  if (index <= turn.core.commitIndex) return;
-  turn.core.commitIndex = index;
-  onCommitted(turn);
+export function advanceCommit(ctx: StepEffects, leading: LeaderState): void {
+  const index = committableIndex(ctx.core, leading);
+  if (index <= ctx.core.commitIndex) return;
+  ctx.core.commitIndex = index;
+  onCommitted(ctx);
 }
 
-export function onCommitted(turn: Turn): void {
-  const { core } = turn;
-  onConfigurationCommitted(turn);
-  if (core.leading !== null) answerReads(turn, core.leading);
+export function onCommitted(ctx: StepEffects): void {
+  const { core } = ctx;
+  onConfigurationCommitted(ctx);
+  if (core.leading !== null) confirmReads(ctx, core.leading);
 }

@@ -1,173 +1,179 @@
 import type { RaftRoleEvent } from '../../machines/raft-role.ts';
 import { invariant } from '../invariant.ts';
-import { isJoint, mayStand } from './membership.ts';
-import type { Message, SnapshotHead } from './messages.ts';
-import type { RaftStart, RaftTimings } from './ports.ts';
+import { isJoint, mayCampaign } from './membership.ts';
+import type { Message, SnapshotMetadata } from './messages.ts';
+import type { RaftInitialState, RaftTimings } from './ports.ts';
 import type { Progress } from './progress.ts';
 import { type VoterSets, voterSetsOf } from './quorum.ts';
 import { createRaftLog, type RaftLog } from './raft-log.ts';
 import type { RaftRole, RoleSnapshot } from './role.ts';
-import { roleAt } from './role.ts';
-import type { Configuration, LogIndex, MemberId, PlacedConfiguration, Term } from './types.ts';
+import { createRoleSnapshot } from './role.ts';
+import type { Configuration, IndexedConfiguration, LogIndex, MemberId, Term } from './types.ts';
 
-/** The persistent and volatile state of paper Figure 2, as one plain structure that `step` works on. */
+/** A Raft member's persistent and volatile state (paper Figure 2), as one plain object that `step` mutates. */
 export interface RaftCore {
   readonly self: MemberId;
   readonly timings: RaftTimings;
   readonly featureLevel: number;
   role: RoleSnapshot;
-  /** Records every event sent to the role machine while a trace is being written. Null otherwise. */
-  watched: RaftRoleEvent[] | null;
+  /** Collects the events sent to the role machine while tracing is on. Null when tracing is off. */
+  tracedEvents: RaftRoleEvent[] | null;
   readonly log: RaftLog;
 
-  /** Oldest first. The last one is in force, whether it is committed or not (paper §6). */
-  configurations: PlacedConfiguration[];
+  /** Configurations in the log, oldest first. The last one is in effect even if it is uncommitted (paper §6). */
+  configurations: IndexedConfiguration[];
   configuration: Configuration;
   voters: VoterSets;
 
-  /** The last entry that is certainly on this node's own disk. */
+  /** Index of the last entry that is known to be on this node's disk. */
   durableIndex: LogIndex;
   durableTerm: Term;
   commitIndex: LogIndex;
-  /** The last entry that the shell has been told is committed. It is also on this node's disk. */
-  committedTold: LogIndex;
+  /** The last index reported to the driver in a `committed` effect. That entry is also durable on this node. */
+  reportedCommitIndex: LogIndex;
   appliedIndex: LogIndex;
 
   lastPersistId: number;
-  /** Writes that are on their way to the disk, oldest first. */
-  readonly persists: {
+  /** In-flight disk writes, oldest first. */
+  readonly pendingWrites: {
     readonly persistId: number;
     lastIndex: LogIndex;
     readonly term: Term;
     readonly sinceMs: number;
   }[];
-  /** Messages that wait until the write with `persistId` is on disk (I1, I8). */
-  readonly held: { readonly persistId: number; readonly message: Message }[];
+  /** Outgoing messages that are held back until the write with `persistId` is durable (I1, I8). */
+  readonly heldMessages: { readonly persistId: number; readonly message: Message }[];
 
-  /** Null until the first tick. A node does not campaign just because it has started, unless it is the only voter. */
+  /**
+   * The election deadline, or null before the first tick. A node does not campaign at startup unless it is the sole
+   * voter.
+   */
   electionDueAtMs: number | null;
-  /** Before the first tick the core does not know the time, so the times of earlier messages mean nothing. */
+  /** The core has no clock before the first tick, so the timestamps of earlier messages are meaningless. */
   hasTicked: boolean;
   monotonicMs: number;
   /**
-   * Since then, the core was told the time whenever that was due. Before, the node stood still for a while, and others
-   * may have sent messages that it has not read yet.
+   * End of the last stall: since this time, every tick has arrived on schedule. Messages that peers sent during the
+   * stall may still be unread.
    */
-  listensSinceMs: number;
+  responsiveSinceMs: number;
   random: number;
   /**
-   * When this node last heard a leader. While that leader lives, this node refuses to vote for others (thesis §4.2.3).
-   * If this node is elected next, it also knows how long the old leader has been silent. Null while this node leads.
+   * The last contact with a leader, or null while this node leads. While that leader is alive, this node rejects other
+   * candidates (thesis §4.2.3). If this node is elected next, the value shows how long the old leader has been
+   * unresponsive.
    */
-  leaderHeard: LeaderHeard | null;
+  leaderContact: LeaderContact | null;
   readonly votes: Map<MemberId, boolean>;
-  /** This node is about to stop and leaves it to others to lead. */
-  retiring: boolean;
-  /** The leader asked for this campaign. */
+  /** This node is about to shut down and avoids becoming the leader. */
+  draining: boolean;
+  /** The current campaign was started by a leadership transfer. */
   transferCampaign: boolean;
-  /** How far the log is known to match the log of the leader of `term`. */
+  /** The highest index at which this log is known to match the log of the leader of `term`. */
   matched: { readonly term: Term; index: LogIndex };
-  /** The commit index of the leader when it last sent entries. */
+  /** The leader's commit index, from its latest append message. */
   leaderCommitIndex: LogIndex;
-  /** Set while recovering: the log is complete once it matches the leader of `term` up to `index`. */
-  wholeFrom: { readonly term: Term; readonly index: LogIndex } | null;
+  /** Set while recovering from log loss: recovery ends once the log matches the leader of `term` through `index`. */
+  recoveryTarget: { readonly term: Term; readonly index: LogIndex } | null;
 
   /**
-   * The number of the last round of heartbeats. It goes on over all terms, so that an old
-   * answer never confirms a newer round.
+   * Number of the latest heartbeat round. It is not reset between terms, so a stale response never confirms a newer
+   * round.
    */
   round: number;
-  /** Null unless this node is the leader. */
-  leading: Leading | null;
-  /** A leadership transfer that this node has started. It ends when somebody else leads or when it times out. */
-  transfer: Transfer | null;
-  /** Reads that wait for an answer from a leader, each with the time since when it waits. */
+  /** Leader-only state. Null on every other member. */
+  leading: LeaderState | null;
+  /** The leadership transfer that this node started. It ends when another node becomes the leader, or on timeout. */
+  transfer: PendingTransfer | null;
+  /** Reads that are waiting for the leader's ReadIndex response: read id → time of the request. */
   readonly forwardedReads: Map<number, number>;
-  /** The leader of this term has been asked to confirm the forwarded reads. 0 while no leader is known. */
-  readsAskedTerm: Term;
-  /** The snapshot that is being received. */
-  receiving: Receiving | null;
+  /** The term whose leader was sent the forwarded reads. 0 while no leader is known. */
+  readsForwardedTerm: Term;
+  /** The snapshot that this node is receiving, if any. */
+  receiving: IncomingSnapshot | null;
 }
 
-export interface LeaderHeard {
+export interface LeaderContact {
   readonly leader: MemberId;
   readonly atMs: number;
-  /** When the transport was last asked about this leader. At first the time when the leader was heard. */
-  readonly lookedForAtMs: number;
-  /** The transport said that the leader's process is gone. */
+  /** Time of the last liveness probe of this leader. Initially the time of the last contact. */
+  readonly probedAtMs: number;
+  /** The transport reported that the leader's process has exited. */
   readonly isGone: boolean;
 }
 
-export interface Leading {
-  /** The first entry of the term. Only entries from here on are committed by counting copies (paper §5.4.2). */
+export interface LeaderState {
+  /**
+   * Index of the term's first entry. Only entries from this index on are committed by counting replicas (paper §5.4.2).
+   */
   readonly termStartIndex: LogIndex;
   readonly peers: Map<MemberId, Progress>;
-  /** How the leadership before this one ended, as far as this node knows. */
-  readonly succeeds: Succession;
+  /** How the previous leadership ended, as far as this node knows. */
+  readonly predecessor: LeaderPredecessor;
   heartbeatDueAtMs: number;
-  /** When the log last grew. */
+  /** Time of the last append to the log. */
   appendedAtMs: number;
   quorumCheckAtMs: number;
-  readonly reads: Reads;
-  /** A change of members that a caller waits for. It is done when the configuration at `index` is committed. */
+  readonly reads: PendingReads;
+  /** The membership change that a caller is waiting for. It completes when the configuration at `index` commits. */
   change: { readonly changeId: number; index: LogIndex } | null;
   /** The configuration for which `peers` was last updated. */
-  peersOf: Configuration | null;
-  /** The newest snapshot that can be sent. */
-  snapshot: SnapshotHead | null;
-  /** The leader asks for no new snapshot before this time. It is infinite while one is being made. */
-  snapshotAskedAgainAtMs: number;
+  peersConfiguration: Configuration | null;
+  /** The newest snapshot available for sending. */
+  snapshot: SnapshotMetadata | null;
+  /** The earliest time at which the leader may request another snapshot. Infinite while one is being created. */
+  snapshotRetryAtMs: number;
 }
 
-export interface Succession {
+export interface LeaderPredecessor {
   readonly before: MemberId | null;
   readonly wasHandedOver: boolean;
-  /** Its process had ended. Otherwise it was only silent. */
+  /** The previous leader's process is known to have exited. If false, it was only unresponsive. */
   readonly isGone: boolean;
-  /** How long ago it was last heard. */
+  /** Time since the last contact with the previous leader. */
   readonly silentMs: number;
 }
 
-/** `from` is the follower that asked, or null for this node itself. */
-export interface AskedReads {
+/** A batch of ReadIndex requests. `from` is the requesting follower, or null for local reads. */
+export interface ReadIndexBatch {
   readonly from: MemberId | null;
   readonly readIds: readonly number[];
 }
 
-export interface Reads {
-  /** Reads that will be confirmed by the next round of heartbeats. */
-  waiting: AskedReads[];
-  /** Reads that are confirmed once a quorum has answered `round`. */
-  confirming: { readonly round: number; readonly index: LogIndex; readonly asked: readonly AskedReads[] } | null;
+export interface PendingReads {
+  /** Reads that the next heartbeat round will confirm. */
+  waiting: ReadIndexBatch[];
+  /** Reads that are confirmed once a quorum has responded to heartbeat round `round`. */
+  confirming: { readonly round: number; readonly index: LogIndex; readonly batches: readonly ReadIndexBatch[] } | null;
 }
 
-export interface Transfer {
+export interface PendingTransfer {
   readonly transferId: number;
   readonly to: MemberId;
   readonly untilMs: number;
   /** The term in which this node started the transfer. */
   readonly term: Term;
-  /** The target has been told to campaign. */
-  told: boolean;
+  /** The leader has sent `timeout-now` to the transferee. */
+  timeoutNowSent: boolean;
   /**
-   * The first leader of a later term that this node has heard. It is kept because that leader may have handed
-   * over again before the next tick.
+   * The first leader of a later term that this node heard from. It is recorded because that leader may transfer
+   * leadership again before the next tick.
    */
   successor: { readonly leader: MemberId; readonly term: Term } | null;
 }
 
-export interface Receiving {
-  readonly head: SnapshotHead;
-  /** The member that sends the snapshot now. After an election, the new leader may continue with the same snapshot. */
+export interface IncomingSnapshot {
+  readonly head: SnapshotMetadata;
+  /** The current sender. After an election, the new leader may resume the same snapshot. */
   from: MemberId;
-  /** Everything before this offset is on disk. */
+  /** All bytes before this offset are on disk. */
   writtenOffset: number;
-  /** Everything before this offset has been given to the shell to be written. */
+  /** All bytes before this offset have been passed to the driver for writing. */
   acceptedOffset: number;
   installing: boolean;
 }
 
-export function createRaftCore(start: RaftStart, timings: RaftTimings): RaftCore {
+export function createRaftCore(start: RaftInitialState, timings: RaftTimings): RaftCore {
   invariant(
     start.appliedIndex <= start.lastIndex && start.appliedIndex >= start.base.index,
     'I4',
@@ -184,13 +190,13 @@ export function createRaftCore(start: RaftStart, timings: RaftTimings): RaftCore
     self: start.self,
     timings,
     featureLevel: start.featureLevel,
-    role: roleAt(firstRole(start), {
+    role: createRoleSnapshot(initialRole(start), {
       self: start.self,
       term: start.hardState.term,
       votedFor: start.hardState.votedFor,
       leader: null,
     }),
-    watched: null,
+    tracedEvents: null,
     log: createRaftLog(start),
     configurations: [...start.configurations],
     configuration,
@@ -198,40 +204,40 @@ export function createRaftCore(start: RaftStart, timings: RaftTimings): RaftCore
     durableIndex: start.lastIndex,
     durableTerm: start.hardState.term,
     commitIndex: start.appliedIndex,
-    committedTold: start.appliedIndex,
+    reportedCommitIndex: start.appliedIndex,
     appliedIndex: start.appliedIndex,
     lastPersistId: 0,
-    persists: [],
-    held: [],
+    pendingWrites: [],
+    heldMessages: [],
     electionDueAtMs: null,
     hasTicked: false,
     monotonicMs: 0,
-    listensSinceMs: 0,
+    responsiveSinceMs: 0,
     random: 0,
-    leaderHeard: null,
+    leaderContact: null,
     votes: new Map(),
-    retiring: false,
+    draining: false,
     transferCampaign: false,
     matched: { term: 0, index: 0 },
     leaderCommitIndex: 0,
-    wholeFrom: null,
+    recoveryTarget: null,
     transfer: null,
     round: 0,
     leading: null,
     forwardedReads: new Map(),
-    readsAskedTerm: 0,
+    readsForwardedTerm: 0,
     receiving: null,
   };
 }
 
-function firstRole({ recovering, configurations, appliedIndex, self }: RaftStart): RaftRole {
+function initialRole({ recovering, configurations, appliedIndex, self }: RaftInitialState): RaftRole {
   if (recovering) return 'recovering';
-  return mayStand(configurations, appliedIndex, self) ? 'follower' : 'learner';
+  return mayCampaign(configurations, appliedIndex, self) ? 'follower' : 'learner';
 }
 
 /**
- * Whether a change of members is in progress: a configuration is not committed yet, or it is joint. The next change has
- * to wait, because only one may happen at a time.
+ * Whether a membership change is in progress, which means that the newest configuration is uncommitted or joint. Only
+ * one change may run at a time.
  */
 export function isChangingMembers(core: RaftCore): boolean {
   const newest = core.configurations.at(-1);

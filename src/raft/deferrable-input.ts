@@ -1,55 +1,61 @@
-import type { Leading, RaftCore } from './core.ts';
+import type { LeaderState, RaftCore } from './core.ts';
 import type { Message } from './messages.ts';
 import type { Input } from './ports.ts';
 import { mayAppend } from './progress.ts';
 import { committableIndex } from './replicating.ts';
 
 /**
- * Whether an input may wait for the next turn, which comes with the next tick at the latest. A leader gets many that
- * nothing follows from, and a turn for each was more than half of all its turns: answers to heartbeats without news, and
- * the word that an entry is on a disk which its commit does not need, or cannot yet need.
+ * Whether an input can be deferred to the next turn, which starts no later than the next tick. Many of a leader's
+ * inputs have no effect, and running a turn for each accounted for more than half of its turns: heartbeat responses
+ * with no new information, and acknowledgements of writes that a commit does not need, or does not need yet.
  */
-export function mayWait(core: Readonly<RaftCore>, input: Input): boolean {
+export function canDeferInput(core: Readonly<RaftCore>, input: Input): boolean {
   const { leading, transfer } = core;
   if (leading === null || transfer !== null) return false;
-  if (input.type === 'persisted') return isTooFewToCommit(core, leading);
+  if (input.type === 'persisted') return isLocalWriteInsufficient(core, leading);
   if (input.type !== 'receive') return false;
   return (
-    input.messages.every((message) => isOnDiskAnyway(core, leading, message)) ||
-    hasNoNews(core, leading, input.messages)
+    input.messages.every((message) => isRedundantAck(core, leading, message)) ||
+    areRedundantHeartbeatResponses(core, leading, input.messages)
   );
 }
 
-/** Whether the own disk alone commits nothing. The word of the first peer then begins a turn, and this is part of it. */
-const isTooFewToCommit = (core: Readonly<RaftCore>, leading: Leading): boolean =>
-  core.held.length === 0 &&
+/**
+ * Whether the leader's own write cannot advance the commit index. The input is then handled in the turn that the first
+ * peer acknowledgement starts.
+ */
+const isLocalWriteInsufficient = (core: Readonly<RaftCore>, leading: LeaderState): boolean =>
+  core.heldMessages.length === 0 &&
   core.commitIndex <= core.durableIndex &&
   committableIndex(core, leading, core.log.lastIndex) <= core.commitIndex;
 
-/** Whether a peer acknowledges what is committed already. Its place in flight must not be needed either. */
-function isOnDiskAnyway({ commitIndex, role }: Readonly<RaftCore>, { peers }: Leading, message: Message): boolean {
+/**
+ * Whether the message only acknowledges committed entries, and the leader does not need the in-flight slot that it
+ * frees.
+ */
+function isRedundantAck({ commitIndex, role }: Readonly<RaftCore>, { peers }: LeaderState, message: Message): boolean {
   if (message.type !== 'appended' || message.term !== role.context.term) return false;
-  const known = peers.get(message.from);
-  return message.matchIndex <= commitIndex && known?.state === 'replicate' && mayAppend(known);
+  const progress = peers.get(message.from);
+  return message.matchIndex <= commitIndex && progress?.state === 'replicate' && mayAppend(progress);
 }
 
-/** Whether all of these are answers to heartbeats that tell nothing new, above all no loss (known bug 30). */
-function hasNoNews(
+/** Whether all messages are heartbeat responses with no new information, in particular no log loss (known bug 30). */
+function areRedundantHeartbeatResponses(
   { commitIndex, log, role }: Readonly<RaftCore>,
-  leading: Leading,
+  leading: LeaderState,
   messages: readonly Message[],
 ): boolean {
   if (commitIndex < log.lastIndex) return false;
   if (leading.reads.confirming !== null || leading.reads.waiting.length > 0) return false;
   return messages.every((message) => {
     if (message.type !== 'heartbeat-answer' || message.term !== role.context.term || message.recovering) return false;
-    const known = leading.peers.get(message.from);
+    const progress = leading.peers.get(message.from);
     return (
-      known?.wholeFromIndex === null &&
-      known.featureLevel === message.featureLevel &&
-      // A client's acknowledgement may wait for news about how far this peer has applied the log (see
+      progress?.recoveryIndex === null &&
+      progress.featureLevel === message.featureLevel &&
+      // A response to a client may be waiting for this peer's applied index to advance (see
       // `src/node/requests/acknowledging.ts`).
-      known.appliedIndex === message.appliedIndex &&
+      progress.appliedIndex === message.appliedIndex &&
       message.appliedIndex === log.lastIndex &&
       message.durableIndex === log.lastIndex
     );

@@ -1,173 +1,170 @@
 import type { RaftCore } from './core.ts';
-import { RETIRING_TIMEOUTS } from './limits.ts';
+import { DRAINING_TIMEOUT_FACTOR } from './limits.ts';
 import type { MessageOf } from './messages.ts';
-import { askAgainSoon } from './missing-leader.ts';
+import { schedulePreVoteRetry } from './missing-leader.ts';
 import { allVoters, countVotes, isSoleVoter } from './quorum.ts';
-import type { Turn } from './turn.ts';
+import type { StepEffects } from './turn.ts';
 import type { LogIndex, MemberId, Term } from './types.ts';
 
 /**
- * Elections (paper §5.2 and §5.4.1) with pre-vote (thesis §9.6). Voters that hear a leader refuse
+ * Leader election (paper §5.2 and §5.4.1) with pre-vote (thesis §9.6). A voter that is in contact with a leader rejects
  * other candidates (thesis §4.2.3).
  */
 
-/**
- * Timeouts are random so that elections rarely collide (paper §5.2). A sole voter has nobody to
- * wait for and campaigns at once.
- */
+/** Election timeouts are randomized so that split votes are rare (paper §5.2). A sole voter campaigns immediately. */
 export function restartElectionTimer(core: RaftCore): void {
   const { electionTimeoutMinMs: min, electionTimeoutMaxMs: max } = core.timings;
   const sole = isSoleVoter(core.voters, core.self);
-  const patience = core.retiring ? RETIRING_TIMEOUTS : 1;
-  core.electionDueAtMs = core.monotonicMs + (sole ? 0 : patience * (min + core.random * (max - min)));
+  const timeoutFactor = core.draining ? DRAINING_TIMEOUT_FACTOR : 1;
+  core.electionDueAtMs = core.monotonicMs + (sole ? 0 : timeoutFactor * (min + core.random * (max - min)));
 }
 
 /**
- * A node that is about to stop waits longer before it campaigns, because its leadership would end soon and cost another
- * election. If nobody else is there, it still campaigns in the end: a short leadership is better than none.
+ * Lengthens the election timeout of a node that is about to shut down, because its leadership would end soon and cost
+ * another election. If no other node is elected, it still campaigns eventually: a short leadership is better than none.
  */
-export function retire(core: RaftCore): void {
-  core.retiring = true;
+export function startDraining(core: RaftCore): void {
+  core.draining = true;
   if (core.electionDueAtMs !== null) restartElectionTimer(core);
 }
 
-export function tickElection(turn: Turn): void {
-  const { core } = turn;
+export function tickElection(ctx: StepEffects): void {
+  const { core } = ctx;
   if (core.electionDueAtMs === null) restartElectionTimer(core);
   if (core.electionDueAtMs === null || core.monotonicMs < core.electionDueAtMs) return;
-  // A learner does not campaign when its timer runs out. It may have been promoted without knowing it yet,
-  // so it waits on (known bug 12).
-  if (!turn.move({ type: 'ELECTION_DUE' })) restartElectionTimer(core);
+  // A learner does not campaign on timeout. It may have been promoted without knowing it yet, so its timer keeps
+  // running (known bug 12).
+  if (!ctx.transition({ type: 'ELECTION_DUE' })) restartElectionTimer(core);
 }
 
-export function askPreVotes(turn: Turn, forTerm: Term): void {
-  const { core } = turn;
+export function requestPreVotes(ctx: StepEffects, forTerm: Term): void {
+  const { core } = ctx;
   core.votes.clear();
   core.transferCampaign = false;
   restartElectionTimer(core);
-  askAgainSoon(core);
-  // A pre-vote promises nothing, so this node can count its own without waiting for the disk.
+  schedulePreVoteRetry(core);
+  // A pre-vote is not binding, so this node counts its own without a disk write.
   core.votes.set(core.self, true);
   const { lastIndex, lastTerm } = core.log;
-  for (const voter of othersAmong(core)) turn.send(voter, { type: 'pre-vote', forTerm, lastIndex, lastTerm });
-  countPreVotes(turn);
+  for (const voter of otherVoters(core)) ctx.send(voter, { type: 'pre-vote', forTerm, lastIndex, lastTerm });
+  countPreVotes(ctx);
 }
 
-/** The requests leave once this node's own vote and the new term are on disk (I8, known bug 2). */
-export function askVotes(turn: Turn): void {
-  const { core } = turn;
+/** Sends vote requests once this node's own vote and the new term are durable (I8, known bug 2). */
+export function requestVotes(ctx: StepEffects): void {
+  const { core } = ctx;
   core.votes.clear();
   restartElectionTimer(core);
   const { lastIndex, lastTerm } = core.log;
-  for (const voter of othersAmong(core)) {
-    turn.promise(voter, { type: 'vote', lastIndex, lastTerm, transfer: core.transferCampaign });
+  for (const voter of otherVoters(core)) {
+    ctx.sendWhenDurable(voter, { type: 'vote', lastIndex, lastTerm, transfer: core.transferCampaign });
   }
 }
 
-const othersAmong = (core: RaftCore): readonly MemberId[] =>
+const otherVoters = (core: RaftCore): readonly MemberId[] =>
   allVoters(core.voters).filter((voter) => voter !== core.self);
 
-/** Called after each completed write. A candidate's own vote counts once it is on disk. */
-export function countOwnVote(turn: Turn): void {
-  const { core } = turn;
-  if (turn.role !== 'candidate' || core.durableTerm !== turn.term || core.votes.has(core.self)) return;
+/** Counts a candidate's own vote once it is durable. Called after each completed write. */
+export function countOwnVote(ctx: StepEffects): void {
+  const { core } = ctx;
+  if (ctx.role !== 'candidate' || core.durableTerm !== ctx.term || core.votes.has(core.self)) return;
   core.votes.set(core.self, true);
-  countVotesWon(turn);
+  checkElectionWon(ctx);
 }
 
-export function onPreVote(turn: Turn, message: MessageOf<'pre-vote'>): void {
-  const { core } = turn;
+export function onPreVote(ctx: StepEffects, message: MessageOf<'pre-vote'>): void {
+  const { core } = ctx;
   const granted =
-    message.forTerm > turn.term &&
-    !hearsALeader(turn) &&
-    turn.role !== 'recovering' &&
+    message.forTerm > ctx.term &&
+    !hasLiveLeader(ctx) &&
+    ctx.role !== 'recovering' &&
     isUpToDate(core, message.lastIndex, message.lastTerm);
-  if (granted && isAsking(turn) && goesFirst(core, message)) standAside(core);
-  // A pre-vote at a lower term also gets an answer. The sender learns the current term from it, instead of
-  // asking for ever (known bug 15).
-  turn.promise(message.from, { type: 'pre-vote-answer', forTerm: message.forTerm, granted });
+  if (granted && isCollectingPreVotes(ctx) && senderHasPriority(core, message)) yieldCampaign(core);
+  // A pre-vote from a lower term also gets a response, so the sender learns the current term instead of retrying
+  // forever (known bug 15).
+  ctx.sendWhenDurable(message.from, { type: 'pre-vote-answer', forTerm: message.forTerm, granted });
 }
 
-export function onPreVoteAnswer(turn: Turn, message: MessageOf<'pre-vote-answer'>): void {
-  const { core } = turn;
-  if (!isAsking(turn) || message.forTerm !== turn.term + 1) return;
+export function onPreVoteResponse(ctx: StepEffects, message: MessageOf<'pre-vote-answer'>): void {
+  const { core } = ctx;
+  if (!isCollectingPreVotes(ctx) || message.forTerm !== ctx.term + 1) return;
   core.votes.set(message.from, message.granted);
-  countPreVotes(turn);
+  countPreVotes(ctx);
 }
 
-export function onVote(turn: Turn, message: MessageOf<'vote'>): void {
-  const { core } = turn;
+export function onVote(ctx: StepEffects, message: MessageOf<'vote'>): void {
+  const { core } = ctx;
   const { votedFor } = core.role.context;
-  const complete = isUpToDate(core, message.lastIndex, message.lastTerm);
-  // If this node knows the leader of this term, the election is over and it votes for nobody else.
-  const free = turn.leader === null && (votedFor === null || votedFor === message.from);
-  const granted = complete && free && turn.move({ type: 'VOTE_GRANTED', candidate: message.from });
+  const upToDate = isUpToDate(core, message.lastIndex, message.lastTerm);
+  // Once this node knows the leader of the term, the election is over and it grants no more votes.
+  const canVote = ctx.leader === null && (votedFor === null || votedFor === message.from);
+  const granted = upToDate && canVote && ctx.transition({ type: 'VOTE_GRANTED', candidate: message.from });
   if (granted) restartElectionTimer(core);
-  turn.promise(message.from, { type: 'vote-answer', granted });
+  ctx.sendWhenDurable(message.from, { type: 'vote-answer', granted });
 }
 
-export function onVoteAnswer(turn: Turn, message: MessageOf<'vote-answer'>): void {
-  if (turn.role !== 'candidate') return;
-  turn.core.votes.set(message.from, message.granted);
-  countVotesWon(turn);
+export function onVoteResponse(ctx: StepEffects, message: MessageOf<'vote-answer'>): void {
+  if (ctx.role !== 'candidate') return;
+  ctx.core.votes.set(message.from, message.granted);
+  checkElectionWon(ctx);
 }
 
-/** Campaigns at once and without pre-votes, because the leader itself asked for it (thesis §3.10). */
-export function onTimeoutNow(turn: Turn): void {
-  if (turn.core.retiring) return;
-  turn.core.transferCampaign = true;
-  turn.move({ type: 'CAMPAIGN_NOW' });
+/** Campaigns immediately and skips the pre-vote, because the leader itself requested the election (thesis §3.10). */
+export function onTimeoutNow(ctx: StepEffects): void {
+  if (ctx.core.draining) return;
+  ctx.core.transferCampaign = true;
+  ctx.transition({ type: 'CAMPAIGN_NOW' });
 }
 
 /**
- * Whether there is a living leader: this node itself, or one that was heard within the shortest election
- * timeout and is not known to be gone.
+ * Whether a live leader exists: this node itself, or a leader that sent a message within the minimum election timeout
+ * and is not known to have exited.
  */
-export function hearsALeader(turn: Turn): boolean {
-  const { core } = turn;
-  if (turn.role === 'leader') return true;
-  if (turn.leader === null || core.leaderHeard === null || core.leaderHeard.isGone) return false;
-  return core.monotonicMs - core.leaderHeard.atMs < core.timings.electionTimeoutMinMs;
+export function hasLiveLeader(ctx: StepEffects): boolean {
+  const { core } = ctx;
+  if (ctx.role === 'leader') return true;
+  if (ctx.leader === null || core.leaderContact === null || core.leaderContact.isGone) return false;
+  return core.monotonicMs - core.leaderContact.atMs < core.timings.electionTimeoutMinMs;
 }
 
 /**
- * Decides which of two pre-candidates goes first. If two ask at the same moment, each grants the other's pre-vote and
- * then votes for itself. With three voters and one of them dead, neither wins. That cost a whole extra timeout in 1 of
- * 30 failovers. So the one with the more complete log goes first, or the one with the higher id if the logs are equal.
- * Not campaigning is always safe, and the timer of the other one still runs in case the first one fails.
+ * Tie-break between two pre-candidates: whether the sender takes priority over this node. Without it, simultaneous
+ * pre-candidates grant each other's pre-vote and then each votes for itself. With one of three voters down, neither
+ * wins, which cost a full extra timeout in 1 of 30 failovers. The more up-to-date log has priority, then the higher id.
+ * Yielding is always safe, and the yielding node's timer keeps running in case the other node fails.
  */
-function goesFirst({ log, self }: RaftCore, { from, lastIndex, lastTerm }: MessageOf<'pre-vote'>): boolean {
-  const isAlike = lastTerm === log.lastTerm && lastIndex === log.lastIndex;
-  return !isAlike || from > self;
+function senderHasPriority({ log, self }: RaftCore, { from, lastIndex, lastTerm }: MessageOf<'pre-vote'>): boolean {
+  const isSameLog = lastTerm === log.lastTerm && lastIndex === log.lastIndex;
+  return !isSameLog || from > self;
 }
 
 /**
- * False after this node has stepped aside. So a member that asks again and again without ever
+ * Whether this node is collecting pre-votes. False after it has yielded, so a member that keeps retrying without
  * winning can delay it only once.
  */
-const isAsking = ({ role, core }: Turn): boolean => role === 'preCandidate' && core.votes.has(core.self);
+const isCollectingPreVotes = ({ role, core }: StepEffects): boolean =>
+  role === 'preCandidate' && core.votes.has(core.self);
 
-function standAside(core: RaftCore): void {
+function yieldCampaign(core: RaftCore): void {
   core.votes.clear();
   restartElectionTimer(core);
 }
 
-/** Whether the candidate's log is at least as complete as this one (paper §5.4.1). */
+/** Whether the candidate's log is at least as up to date as this node's (paper §5.4.1). */
 function isUpToDate(core: RaftCore, lastIndex: LogIndex, lastTerm: Term): boolean {
   const { log } = core;
   return lastTerm > log.lastTerm || (lastTerm === log.lastTerm && lastIndex >= log.lastIndex);
 }
 
-// `countVotes` looks only at the votes of current voters, so the answers of removed
-// members do not count (known bug 10).
-function countPreVotes(turn: Turn): void {
-  if (countVotes(turn.core.voters, turn.core.votes) === 'won') turn.move({ type: 'PRE_VOTES_WON' });
+// `countVotes` considers only current voters, so responses from removed members do not count (known bug 10).
+function countPreVotes(ctx: StepEffects): void {
+  if (countVotes(ctx.core.voters, ctx.core.votes) === 'won') ctx.transition({ type: 'PRE_VOTES_WON' });
 }
 
-function countVotesWon(turn: Turn): void {
-  const { core } = turn;
-  if (core.durableTerm !== turn.term) return;
+function checkElectionWon(ctx: StepEffects): void {
+  const { core } = ctx;
+  if (core.durableTerm !== ctx.term) return;
   const count = countVotes(core.voters, core.votes);
-  if (count === 'won') turn.move({ type: 'VOTES_WON' });
-  // A lost election needs no action: after its next timeout the candidate asks for pre-votes again.
+  if (count === 'won') ctx.transition({ type: 'VOTES_WON' });
+  // A lost election needs no action: the candidate starts a new pre-vote at its next timeout.
 }

@@ -2,29 +2,28 @@ import type { ClusterId, Configuration, InstanceId, Member, NodeId } from './typ
 import { memberId } from './types.ts';
 
 /**
- * How a cluster is founded, and how an empty node finds an existing one. Before that there
- * is no log, no term and no vote.
+ * Cluster bootstrap and discovery: how empty nodes create a cluster or find an existing one. This runs before there is
+ * a log, a term or a vote.
  *
- * Nodes send a hail to everyone on their list of peers. They found a cluster when all peers on the list are empty and
- * all of them have seen the same instances. Each node then begins its log with the same first entry. A node that agreed
- * but comes late begins with an empty log, and finds itself named in the first entry that it receives.
+ * Each node sends discovery messages to its configured peers. The nodes bootstrap a cluster when all peers are empty
+ * and all have seen the same set of instances. Each node then writes the same first log entry. A node that agreed but
+ * is late starts with an empty log, and finds itself in the first entry that it receives.
  *
- * The cluster id is computed from the instances. So nodes that found with another set of instances get another
- * cluster id, and the two clusters ignore each other's messages. Each instance founds only once, so at most one of
- * the two clusters has a majority.
+ * The cluster id is a hash of the instances. Nodes that bootstrap with a different set get a different id, and the two
+ * clusters ignore each other's messages. Each instance bootstraps only once, so at most one of the two has a majority.
  */
-export type Hail =
-  /** "I have no data. These nodes have hailed me, and they were empty as well." */
+export type DiscoveryMessage =
+  /** Discovery request from a node without data. `sees` lists the empty nodes that it has heard from. */
   | {
       readonly state: 'empty';
       readonly nodeId: NodeId;
       readonly instance: InstanceId;
-      readonly sees: Seen;
-      readonly wants: Wanted;
-      /** Absent in hails from versions without greetings. */
+      readonly sees: SeenInstances;
+      readonly wants: JoinIntent;
+      /** The greetings that members have sent to this node. Absent in messages from versions that predate greetings. */
       readonly answers?: Greetings;
     }
-  /** "I already belong to a cluster." */
+  /** Discovery reply from a node that already belongs to a cluster. */
   | {
       readonly state: 'member';
       readonly nodeId: NodeId;
@@ -34,116 +33,122 @@ export type Hail =
     };
 
 /**
- * The greeting of each member that has answered this node's hails. A node that wants to join repeats these greetings.
- * That proves the hail is recent: a recorded hail does not contain the greeting of a member that has started since, and
- * to other members it is outdated (I2).
+ * Replay protection (I2): the greeting, a freshness token, of each member that has replied to this node. A joining node
+ * echoes the greetings to prove that its request is recent. A replayed request lacks the greeting of any member that
+ * has restarted since, and the other members treat it as stale.
  */
 export type Greetings = Readonly<Record<string, string>>;
 
-/** A greeting is valid for one start of the process, like the incarnation. */
+/** A member's greeting: a freshness token that is valid for one incarnation. */
 export const greetingOf = (instance: InstanceId, incarnation: number): string => `${instance}.${incarnation}`;
 
-/** The instances by node id of all nodes that hail as empty, including the sender. */
-export type Seen = Readonly<Record<string, InstanceId>>;
+/** Node id → instance id of every node that has announced itself as empty, including the sender. */
+export type SeenInstances = Readonly<Record<string, InstanceId>>;
 
 /**
- * What an empty node wants. `found`: found a cluster with the peers on its list, or take its old place in a cluster
- * that knows its name. `learner` and `worker`: join an existing cluster as that.
+ * The intent of an empty node. `found`: bootstrap a cluster with the configured peers, or rejoin a cluster that already
+ * has a member with this node id. `learner` and `worker`: join an existing cluster in that role.
  */
-export type Wanted = 'found' | 'learner' | 'worker';
+export type JoinIntent = 'found' | 'learner' | 'worker';
 
-export interface Forming {
+export interface BootstrapState {
   readonly nodeId: NodeId;
   readonly instance: InstanceId;
-  /** The nodes on the list of peers, including this one. */
+  /** The configured peers, including this node. */
   readonly peers: readonly NodeId[];
-  readonly wants: Wanted;
-  readonly heard: Map<NodeId, Hail>;
+  readonly wants: JoinIntent;
+  readonly received: Map<NodeId, DiscoveryMessage>;
 }
 
-export type FormingOutcome =
+export type BootstrapOutcome =
   | { readonly kind: 'waiting'; readonly for: readonly NodeId[] }
   | { readonly kind: 'found'; readonly clusterId: ClusterId; readonly configuration: Configuration }
   /**
-   * A peer already belongs to a cluster. This node begins with an empty log, and joins unless the
-   * cluster already has it as a member.
+   * A peer already belongs to a cluster. This node starts with an empty log, and joins unless it is already a member.
    */
   | { readonly kind: 'join'; readonly clusterId: ClusterId };
 
-export function beginForming(
+export function startBootstrap(
   self: { readonly nodeId: NodeId; readonly instance: InstanceId },
   peers: readonly NodeId[],
-  wants: Wanted,
-): Forming {
-  return { ...self, peers: [...new Set([self.nodeId, ...peers])].sort(), wants, heard: new Map() };
+  wants: JoinIntent,
+): BootstrapState {
+  return { ...self, peers: [...new Set([self.nodeId, ...peers])].sort(), wants, received: new Map() };
 }
 
-/** The hail that this node sends again and again to everyone on its list. */
-export function hailOf(forming: Forming): Hail {
-  const { nodeId, instance, wants } = forming;
-  return { state: 'empty', nodeId, instance, sees: seenBy(forming), wants, answers: {} };
+/** The discovery request that this node periodically sends to its configured peers. */
+export function createDiscoveryRequest(bootstrap: BootstrapState): DiscoveryMessage {
+  const { nodeId, instance, wants } = bootstrap;
+  return { state: 'empty', nodeId, instance, sees: seenInstances(bootstrap), wants, answers: {} };
 }
 
-export function hear(forming: Forming, hail: Hail): void {
-  if (hail.nodeId === forming.nodeId) return;
-  // A node that wants to join takes an answer from any member, not only from the peers on its list.
-  const isAsked = forming.wants !== 'found' && hail.state === 'member';
-  if (isAsked || forming.peers.includes(hail.nodeId)) forming.heard.set(hail.nodeId, hail);
+export function onDiscoveryMessage(bootstrap: BootstrapState, message: DiscoveryMessage): void {
+  if (message.nodeId === bootstrap.nodeId) return;
+  // A joining node accepts a reply from any member, not only from its configured peers.
+  const isJoinReply = bootstrap.wants !== 'found' && message.state === 'member';
+  if (isJoinReply || bootstrap.peers.includes(message.nodeId)) bootstrap.received.set(message.nodeId, message);
 }
 
-/** `digest` makes a short id from a text. The caller provides it, because this folder computes no hashes. */
-export function outcomeOf(forming: Forming, digest: (text: string) => string): FormingOutcome {
-  for (const hail of forming.heard.values()) {
-    if (hail.state === 'member') return { kind: 'join', clusterId: hail.clusterId };
+/**
+ * Decides whether to wait, bootstrap or join. `digest` hashes a string to a short id, and is injected because this
+ * module does no hashing.
+ */
+export function decideBootstrap(bootstrap: BootstrapState, digest: (text: string) => string): BootstrapOutcome {
+  for (const message of bootstrap.received.values()) {
+    if (message.state === 'member') return { kind: 'join', clusterId: message.clusterId };
   }
-  const mine = seenBy(forming);
-  const missing = forming.peers.filter((peer) => mine[peer] === undefined || !agrees(forming, peer, mine));
-  if (missing.length > 0 || forming.wants !== 'found') return { kind: 'waiting', for: missing };
-  const members = forming.peers.flatMap((nodeId): Member[] => {
-    const instance = mine[nodeId];
+  const ownView = seenInstances(bootstrap);
+  const missing = bootstrap.peers.filter(
+    (peer) => ownView[peer] === undefined || !peerAgrees(bootstrap, peer, ownView),
+  );
+  if (missing.length > 0 || bootstrap.wants !== 'found') return { kind: 'waiting', for: missing };
+  const members = bootstrap.peers.flatMap((nodeId): Member[] => {
+    const instance = ownView[nodeId];
     return instance === undefined ? [] : [{ nodeId, instance, kind: 'voter' }];
   });
   const names = members.map(({ nodeId, instance }) => memberId(nodeId, instance));
-  // The first entry must be the same on every node, so it must not contain anything that depends on the build.
+  // The first entry must be identical on every node, so it must not depend on the build.
   return { kind: 'found', clusterId: digest(names.join('\n')) as ClusterId, configuration: { members } };
 }
 
-function seenBy({ nodeId, instance, heard }: Forming): Seen {
+function seenInstances({ nodeId, instance, received }: BootstrapState): SeenInstances {
   const seen: Record<string, InstanceId> = { [nodeId]: instance };
-  for (const hail of heard.values()) if (hail.state === 'empty') seen[hail.nodeId] = hail.instance;
+  for (const message of received.values()) if (message.state === 'empty') seen[message.nodeId] = message.instance;
   return seen;
 }
 
 /** Whether a peer has seen exactly the same instances. */
-function agrees({ nodeId, heard }: Forming, peer: NodeId, mine: Seen): boolean {
+function peerAgrees({ nodeId, received }: BootstrapState, peer: NodeId, ownView: SeenInstances): boolean {
   if (peer === nodeId) return true;
-  const hail = heard.get(peer);
-  if (hail?.state !== 'empty' || hail.wants !== 'found') return false;
-  const names = Object.keys(mine);
-  return Object.keys(hail.sees).length === names.length && names.every((name) => hail.sees[name] === mine[name]);
+  const message = received.get(peer);
+  if (message?.state !== 'empty' || message.wants !== 'found') return false;
+  const names = Object.keys(ownView);
+  return (
+    Object.keys(message.sees).length === names.length && names.every((name) => message.sees[name] === ownView[name])
+  );
 }
 
 /**
- * Decides how a leader takes in an empty node that hails. A node with the name of a member replaces that member after
- * it has caught up, as a new instance (known bug 32). A node with a new name is taken in only if it asked to join.
- * Returns null if there is nothing to do.
+ * Returns the member that the leader should add for an empty node's discovery request, or null if there is none. A node
+ * with the id of an existing member joins as a new instance and replaces that member once it has caught up (known bug
+ * 32). A node with a new id is admitted only if it requested to join.
  */
-export function takenIn(
+export function memberToAdmit(
   configuration: Configuration,
-  hail: Hail,
+  message: DiscoveryMessage,
 ): (Member & { readonly kind: 'learner' | 'worker' }) | null {
-  if (hail.state !== 'empty') return null;
-  const { nodeId, instance, wants } = hail;
-  const known = configuration.members.filter((member) => member.nodeId === nodeId);
-  if (known.some((member) => member.instance === instance)) return null;
-  if (known.length === 0 && wants === 'found') return null;
-  const kind = wants === 'worker' || known.some((member) => member.kind === 'worker') ? 'worker' : 'learner';
+  if (message.state !== 'empty') return null;
+  const { nodeId, instance, wants } = message;
+  const existing = configuration.members.filter((member) => member.nodeId === nodeId);
+  if (existing.some((member) => member.instance === instance)) return null;
+  if (existing.length === 0 && wants === 'found') return null;
+  const kind = wants === 'worker' || existing.some((member) => member.kind === 'worker') ? 'worker' : 'learner';
   return { nodeId, instance, kind };
 }
 
 /**
- * Checks node ids and instances, because both become part of message subjects. The name `all` is
- * reserved for messages to every node.
+ * Node ids and instance ids are validated because both become part of NATS subjects. The id `all` is reserved for
+ * broadcasts.
  */
 const isNodeId = (value: unknown): boolean =>
   typeof value === 'string' && /^[a-z0-9-]{1,32}$/.test(value) && value !== 'all';
@@ -151,20 +156,25 @@ const isGreeting = (value: unknown): boolean =>
   typeof value === 'string' && /^[A-Za-z0-9_-]{1,64}\.\d{1,16}$/.test(value);
 const isInstance = (value: unknown): boolean => typeof value === 'string' && /^[A-Za-z0-9_-]{1,64}$/.test(value);
 
-/** Returns null if the data is not a hail. Anybody may send on this subject, so everything is checked. */
-export function readHail(said: unknown): Hail | null {
-  if (typeof said !== 'object' || said === null) return null;
-  const { state, nodeId, instance, sees, wants, clusterId, answers, greeting } = said as Readonly<
+/**
+ * Parses a discovery message, or returns null if it is invalid. Any client may publish on this subject, so every field
+ * is validated.
+ */
+export function parseDiscoveryMessage(payload: unknown): DiscoveryMessage | null {
+  if (typeof payload !== 'object' || payload === null) return null;
+  const { state, nodeId, instance, sees, wants, clusterId, answers, greeting } = payload as Readonly<
     Record<string, unknown>
   >;
   if (!isNodeId(nodeId) || !isInstance(instance)) return null;
   if (state === 'member') {
-    return isInstance(clusterId) && (greeting === undefined || isGreeting(greeting)) ? (said as Hail) : null;
+    return isInstance(clusterId) && (greeting === undefined || isGreeting(greeting))
+      ? (payload as DiscoveryMessage)
+      : null;
   }
   if (state !== 'empty' || (wants !== 'found' && wants !== 'learner' && wants !== 'worker')) return null;
   if (typeof sees !== 'object' || sees === null) return null;
   if (answers !== undefined && (typeof answers !== 'object' || answers === null)) return null;
   return Object.values(sees).every(isInstance) && Object.values(answers ?? {}).every(isGreeting)
-    ? (said as Hail)
+    ? (payload as DiscoveryMessage)
     : null;
 }

@@ -1,13 +1,13 @@
-import type { Leading, RaftCore } from './core.ts';
-import { REST_AFTER_HEARTBEATS, REST_STRETCH } from './limits.ts';
+import type { LeaderState, RaftCore } from './core.ts';
+import { IDLE_AFTER_HEARTBEATS, IDLE_HEARTBEAT_FACTOR } from './limits.ts';
 
 /**
- * The time between two rounds of heartbeats. In an idle cluster, heartbeats make up three quarters of a node's work and
- * nobody waits for them, so they are sent less often. Entries, commits and reads send messages of their own. A new
- * entry also brings the next round forward (`append` in `turn.ts`).
+ * The interval between heartbeat rounds. In an idle cluster, heartbeats are three quarters of a node's work and nothing
+ * waits for them, so the interval is longer. Appends, commits and reads send their own messages. A new entry also
+ * brings the next round forward (see `append` in `turn.ts`).
  */
-export function heartbeatIntervalMs(core: Readonly<RaftCore>, leading: Readonly<Leading>): number {
+export function heartbeatIntervalMs(core: Readonly<RaftCore>, leading: Readonly<LeaderState>): number {
   const { heartbeatMs } = core.timings;
-  const isAtRest = core.monotonicMs - leading.appendedAtMs >= REST_AFTER_HEARTBEATS * heartbeatMs;
-  return isAtRest ? REST_STRETCH * heartbeatMs : heartbeatMs;
+  const isIdle = core.monotonicMs - leading.appendedAtMs >= IDLE_AFTER_HEARTBEATS * heartbeatMs;
+  return isIdle ? IDLE_HEARTBEAT_FACTOR * heartbeatMs : heartbeatMs;
 }

@@ -1,31 +1,31 @@
-/** All limits of the consensus core are here (I10). */
+/** All limits of the Raft core (I10). */
 
-/** Limits the data of one append message. With its frame it stays well below the `max_payload` of NATS, 1 MiB. */
+/** Maximum entry data per append message. With framing, a message stays well below the NATS `max_payload` of 1 MiB. */
 export const APPEND_BYTES_MAX = 256 * 1_024;
 export const APPEND_ENTRIES_MAX = 1_024;
-/** Limits the appends that were sent to a peer and not acknowledged yet. */
+/** Flow control: maximum unacknowledged appends per peer. */
 export const IN_FLIGHT_MESSAGES_MAX = 64;
 export const IN_FLIGHT_BYTES_MAX = 4 * 1_024 * 1_024;
-/** Limits the appends to one peer in one turn, so that a peer that catches up does not block the event loop. */
+/** Maximum appends to one peer per turn, so that catching up a peer does not block the event loop. */
 export const APPENDS_PER_TURN_MAX = 8;
 
-/** Recent entries stay in memory for peers that are almost up to date. */
+/** Size of the in-memory cache of recent entries, which serves peers that are nearly up to date. */
 export const RECENT_BYTES_MAX = 4 * 1_024 * 1_024;
 export const RECENT_ENTRIES_MAX = 8_192;
 
 export const SNAPSHOT_CHUNK_BYTES = 256 * 1_024;
 export const SNAPSHOT_CHUNKS_IN_FLIGHT = 2;
 
-/** Limits the reads that wait to be confirmed by heartbeats. Further reads are refused. */
+/** Maximum reads waiting for ReadIndex confirmation. Further reads are rejected. */
 export const READS_WAITING_MAX = 20_000;
-/** Limits the messages that wait until the disk has what they promise. */
+/** Maximum outgoing messages held back until a disk write completes. */
 export const HELD_MESSAGES_MAX = 10_000;
 
 /**
- * A message is dropped if its term is further ahead of ours than this. Terms count elections, and even an election
- * every 400 ms for fifty years adds fewer. Without this limit, one faulty message that is well-formed and signed could
- * use up all terms (2^53) at once. It does not stop an attacker who can sign, but then it takes two million messages.
- * An absolute limit would not help: a term just below it would end all elections.
+ * A message is dropped if its term is more than this far ahead of the local term. Even an election every 400 ms for
+ * fifty years adds fewer terms. Without the limit, one faulty but well-formed and signed message could exhaust all 2^53
+ * terms. An attacker who can sign still can, but needs two million messages. An absolute limit would not help: a term
+ * just below it would end all elections.
  */
 export const TERM_JUMP_MAX = 2 ** 32;
 
@@ -33,38 +33,42 @@ export const VOTERS_MAX = 7;
 export const MEMBERS_MAX = 64;
 
 /** A learner counts as caught up when it is fewer entries than this behind the leader. */
-export const CAUGHT_UP_ENTRIES = 64;
-/** A member that is about to stop waits this many times longer before it campaigns. */
-export const RETIRING_TIMEOUTS = 4;
-/** The leader goes on telling removed members about their removal for this many election timeouts. */
-export const FAREWELL_TIMEOUTS = 4;
-/** If a peer does not answer for this many heartbeats, what was sent to it counts as lost and is sent again. */
-export const RESEND_HEARTBEATS = 4;
-/** A leader is at rest when its log has not grown for this many heartbeats. */
-export const REST_AFTER_HEARTBEATS = 25;
+export const CAUGHT_UP_LAG_ENTRIES = 64;
+/** Multiplier for the election timeout of a member that is about to shut down. */
+export const DRAINING_TIMEOUT_FACTOR = 4;
 /**
- * A leader at rest sends heartbeats this many times further apart. Three of them still fit into
- * the shortest election timeout.
+ * For this many election timeouts, the leader keeps replicating to a removed member so that it learns of its removal.
  */
-export const REST_STRETCH = 1.5;
+export const REMOVED_PEER_GRACE_TIMEOUTS = 4;
 /**
- * A follower asks the transport about its leader after this many heartbeat intervals of silence. A leader at rest
- * is never silent for that long.
+ * If a peer does not respond for this many heartbeat intervals, its in-flight messages are presumed lost and resent.
  */
-export const LOOK_FOR_LEADER_HEARTBEATS = 2;
+export const RESEND_AFTER_HEARTBEATS = 4;
+/** A leader is idle once its log has not grown for this many heartbeat intervals. */
+export const IDLE_AFTER_HEARTBEATS = 25;
 /**
- * If a step comes this many heartbeats later than the core had to be told the time, this node stood still, and messages
- * from that time may still be unread.
+ * Multiplier for the heartbeat interval of an idle leader. Three such intervals still fit in the minimum election
+ * timeout.
  */
-export const DEAF_HEARTBEATS = 1.5;
-/** Limits the entries that are compared for one refused append. A longer conflict takes another round trip. */
+export const IDLE_HEARTBEAT_FACTOR = 1.5;
+/**
+ * A follower probes its leader through the transport after this many heartbeat intervals without a message. Even an
+ * idle leader sends heartbeats more often than that.
+ */
+export const LEADER_PROBE_AFTER_HEARTBEATS = 2;
+/**
+ * If a step runs this many heartbeat intervals after its tick was due, the node has stalled, and messages from that
+ * period may still be unread.
+ */
+export const STALL_THRESHOLD_HEARTBEATS = 1.5;
+/** Maximum entries compared per rejected append. A longer conflict takes another round trip. */
 export const CONFLICT_STEPS_MAX = 256;
-/** The time until the leader tries again after a snapshot could not be made. */
+/** Delay before the leader retries a failed snapshot creation. */
 export const SNAPSHOT_RETRY_MS = 5_000;
-/** The log keeps this many entries for a peer that is behind, so that it does not need a snapshot. */
-export const KEPT_FOR_PEERS_ENTRIES = 20_000;
+/** Log compaction retains up to this many entries for a lagging peer, so that the peer does not need a snapshot. */
+export const LAGGING_PEER_RETAINED_ENTRIES = 20_000;
 /**
- * The log keeps nothing for a peer that has been silent for longer than this. Such a peer gets
- * a snapshot when it comes back.
+ * Log compaction retains no entries for a peer that has been unresponsive for longer than this. The peer gets a
+ * snapshot when it returns.
  */
-export const SNAPSHOT_PEER_SILENT_MS = 60_000;
+export const LAGGING_PEER_RETENTION_MS = 60_000;

@@ -2,21 +2,21 @@ import type { Result } from '../result.ts';
 import { ok, refused } from '../result.ts';
 import { MEMBERS_MAX, VOTERS_MAX } from './limits.ts';
 import type { MembershipChange } from './ports.ts';
-import { idOf, isVoter, voterSetsOf } from './quorum.ts';
-import type { Configuration, LogIndex, Member, MemberId, PlacedConfiguration } from './types.ts';
+import { isVoter, memberIdOf, voterSetsOf } from './quorum.ts';
+import type { Configuration, IndexedConfiguration, LogIndex, Member, MemberId } from './types.ts';
 
 /**
- * Computes the configuration that follows from a change (paper §6). Whether a change may begin now is
- * decided in `changing-members.ts`.
+ * Computes the configuration that results from a membership change (paper §6). `changing-members.ts` decides when a
+ * change may start.
  */
 
 export const isJoint = (configuration: Configuration): boolean => configuration.outgoing !== undefined;
 
 export const featureLevelOf = (configuration: Configuration): number => configuration.featureLevel ?? 1;
 
-/** Everyone who receives the log: the members and, in a joint configuration, the previous voters. */
-export function everyoneIn({ members, outgoing = [] }: Configuration): readonly MemberId[] {
-  return [...new Set([...members, ...outgoing].map(idOf))];
+/** All replication recipients: the members and, in a joint configuration, the outgoing voters. */
+export function allMemberIds({ members, outgoing = [] }: Configuration): readonly MemberId[] {
+  return [...new Set([...members, ...outgoing].map(memberIdOf))];
 }
 
 const isMember = (value: Partial<Member> | null): boolean =>
@@ -24,14 +24,14 @@ const isMember = (value: Partial<Member> | null): boolean =>
 
 const areMembers = (value: unknown): boolean => Array.isArray(value) && value.every(isMember);
 
-/** Checks the shape of a configuration that came from another node. */
+/** Validates the shape of a configuration received from another node. */
 export function isConfiguration(value: Partial<Configuration> | null): value is Configuration {
   if (value === null || typeof value !== 'object' || !areMembers(value.members)) return false;
   return value.outgoing === undefined || areMembers(value.outgoing);
 }
 
 /** Parses the data of a configuration entry. Returns null if it is not a configuration. */
-export function readConfiguration(data: string): Configuration | null {
+export function parseConfiguration(data: string): Configuration | null {
   try {
     const value = JSON.parse(data) as Partial<Configuration> | null;
     return isConfiguration(value) ? value : null;
@@ -40,45 +40,45 @@ export function readConfiguration(data: string): Configuration | null {
   }
 }
 
-/** The next configuration after a change. It is a joint one if the set of voters changes. */
-export function changed(from: Configuration, change: MembershipChange): Result<Configuration, string> {
+/** Returns the configuration after a change. It is a joint configuration if the set of voters changes. */
+export function applyMembershipChange(from: Configuration, change: MembershipChange): Result<Configuration, string> {
   const members = membersAfter(from.members, change);
   if (!members.ok) return members;
   const voters = members.value.filter(({ kind }) => kind === 'voter');
   if (voters.length === 0) return refused('no voter would be left');
   if (voters.length > VOTERS_MAX) return refused(`at most ${VOTERS_MAX} voters are allowed`);
   if (members.value.length > MEMBERS_MAX) return refused(`at most ${MEMBERS_MAX} members are allowed`);
-  return ok(entering(from, members.value));
+  return ok(enterJointIfNeeded(from, members.value));
 }
 
-function entering(from: Configuration, members: readonly Member[]): Configuration {
+function enterJointIfNeeded(from: Configuration, members: readonly Member[]): Configuration {
   const before = from.members.filter(({ kind }) => kind === 'voter');
   const after = members.filter(({ kind }) => kind === 'voter');
-  const { outgoing: _, ...kept } = from;
-  return sameMembers(before, after) ? { ...kept, members } : { ...kept, members, outgoing: before };
+  const { outgoing: _, ...rest } = from;
+  return sameMembers(before, after) ? { ...rest, members } : { ...rest, members, outgoing: before };
 }
 
-export function leaving(joint: Configuration): Configuration {
+export function leaveJoint(joint: Configuration): Configuration {
   const { outgoing: _, ...simple } = joint;
   return simple;
 }
 
 const sameMembers = (a: readonly Member[], b: readonly Member[]): boolean =>
-  a.length === b.length && a.every((member) => b.some((other) => idOf(other) === idOf(member)));
+  a.length === b.length && a.every((member) => b.some((other) => memberIdOf(other) === memberIdOf(member)));
 
 function membersAfter(members: readonly Member[], change: MembershipChange): Result<readonly Member[], string> {
   switch (change.type) {
     case 'add': {
       const { member } = change;
-      const id = idOf(member);
-      const known = members.find((other) => idOf(other) === id);
-      if (known !== undefined) return refused(`${id} is already a member, as ${known.kind}`);
+      const id = memberIdOf(member);
+      const existing = members.find((other) => memberIdOf(other) === id);
+      if (existing !== undefined) return refused(`${id} is already a member, as ${existing.kind}`);
       const voter = members.find(({ nodeId, kind }) => nodeId === member.nodeId && kind === 'voter');
       if (voter !== undefined && member.kind === 'worker') {
-        return refused(`${idOf(voter)} is a voter: remove it before its node comes back as a worker`);
+        return refused(`${memberIdOf(voter)} is a voter: remove it before its node comes back as a worker`);
       }
-      // An older instance of the node is replaced at once if it has no vote. A voter stays until the
-      // new instance has caught up (I8).
+      // An older non-voting instance of the node is replaced immediately. A voter stays until the new instance has
+      // caught up (I8).
       return ok([...members.filter(({ nodeId, kind }) => nodeId !== member.nodeId || kind === 'voter'), member]);
     }
     case 'promote': {
@@ -88,31 +88,35 @@ function membersAfter(members: readonly Member[], change: MembershipChange): Res
       return ok([...members.filter((member) => member.nodeId !== nodeId), { ...learner, kind: 'voter' }]);
     }
     case 'remove': {
-      const left = members.filter(({ nodeId }) => nodeId !== change.nodeId);
-      return left.length === members.length ? refused(`${change.nodeId} is not a member`) : ok(left);
+      const remaining = members.filter(({ nodeId }) => nodeId !== change.nodeId);
+      return remaining.length === members.length ? refused(`${change.nodeId} is not a member`) : ok(remaining);
     }
   }
 }
 
-/** The newest configuration at or below `index`. The list is short, and the oldest comes first. */
+/** The newest configuration at or below `index`. The list is short and sorted oldest first. */
 export const configurationAt = (
-  placed: readonly PlacedConfiguration[],
+  configurations: readonly IndexedConfiguration[],
   index: number,
-): PlacedConfiguration | undefined => placed.findLast((one) => one.index <= index);
+): IndexedConfiguration | undefined => configurations.findLast((entry) => entry.index <= index);
 
 /**
- * Whether this member may campaign. It may as a voter of the current configuration. A voter that is being removed may
- * campaign until its removal is known to be committed: its log may be the most complete one left, so that nobody else
- * could be elected (thesis §4.2.2). Its own vote does not count then.
+ * Whether this member may campaign, as any voter of the current configuration may. A voter that is being removed may
+ * also campaign until it knows that the removal is committed, because its log may be so far ahead that no other node
+ * can be elected (thesis §4.2.2). Its own vote does not count in that case.
  */
-export function mayStand(placed: readonly PlacedConfiguration[], commitIndex: LogIndex, self: MemberId): boolean {
-  const newest = placed.at(-1);
+export function mayCampaign(
+  configurations: readonly IndexedConfiguration[],
+  commitIndex: LogIndex,
+  self: MemberId,
+): boolean {
+  const newest = configurations.at(-1);
   if (newest === undefined) return false;
-  const votesIn = ({ configuration }: PlacedConfiguration): boolean => isVoter(voterSetsOf(configuration), self);
+  const votesIn = ({ configuration }: IndexedConfiguration): boolean => isVoter(voterSetsOf(configuration), self);
   if (votesIn(newest)) return true;
   const isCommitted = newest.index <= commitIndex;
-  if (isCommitted || everyoneIn(newest.configuration).includes(self)) return false;
+  if (isCommitted || allMemberIds(newest.configuration).includes(self)) return false;
   // At most one configuration is uncommitted, so the one before it is the committed one.
-  const before = placed.at(-2);
+  const before = configurations.at(-2);
   return before !== undefined && votesIn(before);
 }

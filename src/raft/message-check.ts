@@ -1,21 +1,22 @@
 import { unreachable } from '../invariant.ts';
 import type { RaftCore } from './core.ts';
 import { READS_WAITING_MAX, TERM_JUMP_MAX } from './limits.ts';
-import { isConfiguration, readConfiguration } from './membership.ts';
+import { isConfiguration, parseConfiguration } from './membership.ts';
 import type { Message, MessageOf } from './messages.ts';
 
 /**
- * Returns why a message cannot be right, or null. Such a message is dropped and counted, so that a garbled or forged
- * message stops no node and changes nothing. The shape of the message was already checked when it was decoded.
+ * Returns the reason why a Raft message is invalid, or null if it is valid. Invalid messages are dropped and counted,
+ * so that a corrupt or forged message cannot crash a node or change its state. The decoder has already validated the
+ * message's shape.
  */
-export function whyImpossible(core: RaftCore, message: Message): string | null {
+export function validateMessage(core: RaftCore, message: Message): string | null {
   if (message.to !== core.self) return 'addressed to another member';
   if (message.from === core.self) return 'from this member itself';
   if (!isCount(message.term)) return 'the term is not a whole number';
-  if (isBeyondReach(core, message.term)) return 'the term is too far ahead';
+  if (isTermTooFarAhead(core, message.term)) return 'the term is too far ahead';
   switch (message.type) {
     case 'append':
-      return whyNoAppend(message);
+      return validateAppend(message);
     case 'appended':
       if (!isCount(message.matchIndex)) return 'an index that is not a whole number';
       if (message.term === core.role.context.term && core.leading !== null && message.matchIndex > core.log.lastIndex) {
@@ -27,7 +28,7 @@ export function whyImpossible(core: RaftCore, message: Message): string | null {
         ? null
         : 'an index that is not a whole number';
     case 'heartbeat':
-      return whyNoHeartbeat(message);
+      return validateHeartbeat(message);
     case 'heartbeat-answer':
       if (![message.round, message.durableIndex, message.appliedIndex, message.featureLevel].every(isCount)) {
         return 'an index that is not a whole number';
@@ -36,24 +37,24 @@ export function whyImpossible(core: RaftCore, message: Message): string | null {
         ? 'answers a heartbeat that was never sent'
         : null;
     case 'vote':
-      return whyNoLogEnd(message, message.term);
+      return validateLastEntry(message, message.term);
     case 'pre-vote':
       return message.forTerm <= message.term
         ? 'a pre-vote for a term that is not later than its own'
-        : whyNoLogEnd(message, message.forTerm);
+        : validateLastEntry(message, message.forTerm);
     case 'snapshot-chunk':
-      return whyNoChunk(message);
+      return validateSnapshotChunk(message);
     case 'pre-vote-answer':
       return isCount(message.forTerm) ? null : 'the term is not a whole number';
     case 'snapshot-received':
       return isCount(message.offset) ? null : 'the offset is not a whole number';
     case 'read-index-answer':
-      if (!areReads(message.readIds)) return 'read ids that cannot be right';
+      if (!areValidReadIds(message.readIds)) return 'read ids that cannot be right';
       return message.index === null || isCount(message.index) ? null : 'an index that is not a whole number';
     case 'timeout-now':
-      return whyNoLeader(core, message);
+      return validateTimeoutNow(core, message);
     case 'read-index':
-      return areReads(message.readIds) ? null : 'read ids that cannot be right';
+      return areValidReadIds(message.readIds) ? null : 'read ids that cannot be right';
     case 'vote-answer':
       return null;
     default:
@@ -64,29 +65,35 @@ export function whyImpossible(core: RaftCore, message: Message): string | null {
 const isCount = (value: number): boolean => Number.isSafeInteger(value) && value >= 0;
 
 /**
- * A node that is joining has no configuration yet and accepts any term, because it does
- * not know the term of its cluster.
+ * Whether `term` is implausibly far ahead. A joining node has no configuration and does not know the cluster's term
+ * yet, so it accepts any term.
  */
-const isBeyondReach = ({ role, configuration }: RaftCore, term: number): boolean =>
+const isTermTooFarAhead = ({ role, configuration }: RaftCore, term: number): boolean =>
   configuration.members.length > 0 && term > role.context.term + TERM_JUMP_MAX;
 
-const areReads = (readIds: readonly number[]): boolean => readIds.length <= READS_WAITING_MAX && readIds.every(isCount);
+const areValidReadIds = (readIds: readonly number[]): boolean =>
+  readIds.length <= READS_WAITING_MAX && readIds.every(isCount);
 
 /**
- * Only a leader may ask for a campaign (thesis §3.10). If the receiver does not know the leader of the
- * term yet, it believes the sender.
+ * Only the leader may request a campaign (thesis §3.10). A receiver that does not know the term's leader yet trusts the
+ * sender.
  */
-function whyNoLeader({ role }: RaftCore, { from, term }: MessageOf<'timeout-now'>): string | null {
-  const { leader, term: known } = role.context;
-  return term === known && leader !== null && leader !== from ? 'asks for an election, but is not the leader' : null;
+function validateTimeoutNow({ role }: RaftCore, { from, term }: MessageOf<'timeout-now'>): string | null {
+  const { leader, term: currentTerm } = role.context;
+  return term === currentTerm && leader !== null && leader !== from
+    ? 'asks for an election, but is not the leader'
+    : null;
 }
 
-function whyNoLogEnd(message: { readonly lastIndex: number; readonly lastTerm: number }, term: number): string | null {
+function validateLastEntry(
+  message: { readonly lastIndex: number; readonly lastTerm: number },
+  term: number,
+): string | null {
   if (!isCount(message.lastIndex) || !isCount(message.lastTerm)) return 'an index that is not a whole number';
   return message.lastTerm > term ? 'a log with a later term than its own' : null;
 }
 
-function whyNoAppend(message: MessageOf<'append'>): string | null {
+function validateAppend(message: MessageOf<'append'>): string | null {
   const { prevIndex, prevTerm, entries, commitIndex, term } = message;
   if (![prevIndex, prevTerm, commitIndex].every(isCount)) return 'an index that is not a whole number';
   let index = prevIndex;
@@ -96,13 +103,13 @@ function whyNoAppend(message: MessageOf<'append'>): string | null {
     if (entry.index !== index) return 'entries that are not consecutive';
     if (!isCount(entry.term) || entry.term < entryTerm) return 'entries whose terms go back';
     entryTerm = entry.term;
-    if (entry.kind === 'configuration' && readConfiguration(entry.data) === null)
+    if (entry.kind === 'configuration' && parseConfiguration(entry.data) === null)
       return 'a configuration that cannot be read';
   }
   return entryTerm > term ? 'entries with a later term than its own' : null;
 }
 
-function whyNoHeartbeat(message: MessageOf<'heartbeat'>): string | null {
+function validateHeartbeat(message: MessageOf<'heartbeat'>): string | null {
   const { round, commitIndex, lastIndex, matchIndex = 0, matchTerm = 0, term } = message;
   if (![round, commitIndex, lastIndex, matchIndex, matchTerm].every(isCount))
     return 'an index that is not a whole number';
@@ -110,7 +117,7 @@ function whyNoHeartbeat(message: MessageOf<'heartbeat'>): string | null {
   return matchIndex > lastIndex || matchTerm > term ? 'an acknowledged entry that is not in its log' : null;
 }
 
-function whyNoChunk({ head, offset, data, term }: MessageOf<'snapshot-chunk'>): string | null {
+function validateSnapshotChunk({ head, offset, data, term }: MessageOf<'snapshot-chunk'>): string | null {
   if (![head.index, head.term, head.bytes, offset].every(isCount)) return 'an index that is not a whole number';
   if (!isConfiguration(head.configuration)) return 'a configuration that cannot be read';
   if (head.term > term) return 'a snapshot with a later term than its own';

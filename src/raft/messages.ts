@@ -1,35 +1,37 @@
 import type { Configuration, Entry, LogIndex, MemberId, Term } from './types.ts';
 
 /**
- * The messages between members: the two calls of paper Figure 2 and InstallSnapshot of Figure 13, each split
- * into a question and an answer, and the additions of the thesis (pre-vote §9.6, leadership transfer §3.10,
- * ReadIndex §6.4). Any message may be lost, delayed, repeated or reordered (I2). The transport takes care of
- * cluster, group and incarnation.
+ * Raft messages: the two RPCs of paper Figure 2 and InstallSnapshot (Figure 13), each split into a request and a
+ * response, plus the extensions from the thesis (pre-vote §9.6, leadership transfer §3.10, ReadIndex §6.4). Any message
+ * may be lost, delayed, duplicated or reordered (I2). The transport checks cluster, group and incarnation.
  */
 
-/** `term` is the sender's current term. A question about another term carries that one in `forTerm`. */
-interface Between {
+/**
+ * Fields common to all messages. `term` is the sender's current term; a pre-vote carries the proposed term in
+ * `forTerm`.
+ */
+interface Envelope {
   readonly from: MemberId;
   readonly to: MemberId;
   readonly term: Term;
 }
 
-/** "Would you vote for me in `forTerm`?" The question changes nobody's term. */
+/** Pre-vote request: would the receiver vote for the sender in `forTerm`? It does not change any member's term. */
 export interface PreVote {
   readonly type: 'pre-vote';
   readonly forTerm: Term;
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
 }
-export interface PreVoteAnswer {
+export interface PreVoteResponse {
   readonly type: 'pre-vote-answer';
   readonly forTerm: Term;
   readonly granted: boolean;
 }
 
 /**
- * RequestVote. With `transfer`, the leader itself asked for this election, so a voter must not refuse
- * because it still hears that leader.
+ * RequestVote. `transfer` is set if the leader requested this election, so a voter must not reject the candidate merely
+ * because it is still in contact with that leader.
  */
 export interface Vote {
   readonly type: 'vote';
@@ -37,7 +39,7 @@ export interface Vote {
   readonly lastTerm: Term;
   readonly transfer: boolean;
 }
-export interface VoteAnswer {
+export interface VoteResponse {
   readonly type: 'vote-answer';
   readonly granted: boolean;
 }
@@ -49,53 +51,53 @@ export interface Append {
   readonly prevTerm: Term;
   readonly entries: readonly Entry[];
   readonly commitIndex: LogIndex;
-  /** The message only tells a peer with a matching log how far the log is committed. It needs no answer. */
+  /** The message only sends the commit index to a peer whose log matches, and needs no response. */
   readonly quiet?: boolean;
 }
-/** The sender's log is on disk and matches the leader's through `matchIndex`. */
-export interface Appended {
+/** AppendEntries success: the sender's log is durable and matches the leader's through `matchIndex`. */
+export interface AppendAccepted {
   readonly type: 'appended';
   readonly matchIndex: LogIndex;
 }
 /**
- * The log has no entry with this `prevIndex` and `prevTerm`. The hint lets the leader skip a whole term of
- * conflicts at once (paper §5.3).
+ * AppendEntries rejection: the log has no entry that matches `prevIndex` and `prevTerm`. The hint lets the leader skip
+ * a whole term of conflicting entries at once (paper §5.3).
  */
-export interface AppendRefused {
+export interface AppendRejected {
   readonly type: 'append-refused';
   readonly prevIndex: LogIndex;
   readonly lastIndex: LogIndex;
-  /** The follower's log may match the leader's up to this entry. It certainly does not match after it. */
+  /** The last index at which the follower's log may match the leader's. Later entries are known not to match. */
   readonly hintIndex: LogIndex;
   readonly hintTerm: Term;
 }
 
 /**
- * Tells the receiver who leads, how far it may commit, and the number of this round of heartbeats. Heartbeats are
- * separate from appends, so that they work even while the leader does not know where the receiver's log ends.
- * `lastIndex` is how far the log of a *recovering* member must reach to be complete.
+ * Announces the leader, the index that the receiver may commit, and the heartbeat round. Heartbeats are separate from
+ * appends, so they work even while the leader does not know where the receiver's log ends. `lastIndex` is the index
+ * that a recovering member must reach to finish its recovery.
  */
 export interface Heartbeat {
   readonly type: 'heartbeat';
   readonly round: number;
   readonly commitIndex: LogIndex;
   readonly lastIndex: LogIndex;
-  /** The receiver has lost part of its log: the leader has an acknowledgement for entries that are no longer there. */
+  /** The leader has detected log loss: the receiver no longer has entries that it acknowledged. */
   readonly logLost: boolean;
   /**
-   * The last entry that the receiver acknowledged to this leader. If the receiver's log still has this entry, both logs
-   * are the same up to it (Log Matching, paper §5.3). If not, the receiver's log has changed since. Absent if the
-   * leader runs an older version or no longer knows the term of that entry.
+   * The last entry that the receiver acknowledged to this leader. If the receiver still has it, the two logs are
+   * identical up to it (Log Matching, paper §5.3); otherwise the receiver's log has changed since. Absent if the leader
+   * runs an older version or no longer knows the entry's term.
    */
   readonly matchIndex?: LogIndex;
   readonly matchTerm?: Term;
 }
-export interface HeartbeatAnswer {
+export interface HeartbeatResponse {
   readonly type: 'heartbeat-answer';
   readonly round: number;
   /**
-   * How much of the receiver's log is on disk. While the receiver is recovering, only the part that is known to match
-   * the leader's log. If this is less than what it acknowledged, the receiver has lost entries.
+   * The responder's last durable index. While it is recovering, only entries known to match the leader's log count. A
+   * value below an earlier acknowledgement means that it has lost entries.
    */
   readonly durableIndex: LogIndex;
   readonly appliedIndex: LogIndex;
@@ -103,7 +105,7 @@ export interface HeartbeatAnswer {
   readonly featureLevel: number;
 }
 
-export interface SnapshotHead {
+export interface SnapshotMetadata {
   readonly snapshotId: string;
   readonly index: LogIndex;
   readonly term: Term;
@@ -111,35 +113,35 @@ export interface SnapshotHead {
   readonly bytes: number;
 }
 
-/** InstallSnapshot, one piece at a time. */
+/** One chunk of InstallSnapshot. */
 export interface SnapshotChunk {
   readonly type: 'snapshot-chunk';
-  readonly head: SnapshotHead;
+  readonly head: SnapshotMetadata;
   readonly offset: number;
   readonly data: Uint8Array;
   readonly checksum: number;
 }
-/** The receiver has everything before `offset`, so the next piece begins there. */
+/** The receiver has all bytes before `offset`, so the next chunk starts there. */
 export interface SnapshotReceived {
   readonly type: 'snapshot-received';
   readonly snapshotId: string;
   readonly offset: number;
-  /** The assembled snapshot was damaged and the receiver deleted it. It needs another copy. */
+  /** The assembled snapshot was corrupt, so the receiver deleted it and needs a new one. */
   readonly refused?: boolean;
 }
 
-/** "Campaign now": the last message of a leadership transfer. */
+/** Instructs the transferee to campaign immediately. This is the last message of a leadership transfer. */
 export interface TimeoutNow {
   readonly type: 'timeout-now';
 }
 
-/** A follower asks the leader to confirm these reads. */
+/** A follower's request that the leader confirm these reads. */
 export interface ReadIndex {
   readonly type: 'read-index';
   readonly readIds: readonly number[];
 }
-/** `index` is null if the sender does not lead, or has lost its quorum. */
-export interface ReadIndexAnswer {
+/** Response to ReadIndex. `index` is null if the responder is not the leader or has lost its quorum. */
+export interface ReadIndexResponse {
   readonly type: 'read-index-answer';
   readonly readIds: readonly number[];
   readonly index: LogIndex | null;
@@ -147,23 +149,23 @@ export interface ReadIndexAnswer {
 
 export type MessageBody =
   | PreVote
-  | PreVoteAnswer
+  | PreVoteResponse
   | Vote
-  | VoteAnswer
+  | VoteResponse
   | Append
-  | Appended
-  | AppendRefused
+  | AppendAccepted
+  | AppendRejected
   | Heartbeat
-  | HeartbeatAnswer
+  | HeartbeatResponse
   | SnapshotChunk
   | SnapshotReceived
   | TimeoutNow
   | ReadIndex
-  | ReadIndexAnswer;
+  | ReadIndexResponse;
 
-export type Message = Between & MessageBody;
+export type Message = Envelope & MessageBody;
 export type MessageType = MessageBody['type'];
-export type MessageOf<T extends MessageType> = Between & Extract<MessageBody, { readonly type: T }>;
+export type MessageOf<T extends MessageType> = Envelope & Extract<MessageBody, { readonly type: T }>;
 
 /** Only the leader of `term` sends these messages. */
 export const isFromLeader = (message: Message): boolean =>

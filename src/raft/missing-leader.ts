@@ -1,55 +1,55 @@
 import type { RaftCore } from './core.ts';
-import { LOOK_FOR_LEADER_HEARTBEATS } from './limits.ts';
+import { LEADER_PROBE_AFTER_HEARTBEATS } from './limits.ts';
 import { roleOf } from './role.ts';
-import type { Turn } from './turn.ts';
+import type { StepEffects } from './turn.ts';
 import type { MemberId } from './types.ts';
 
 /**
- * Followers normally notice a dead leader only after an election timeout without a message (paper §5.2). But if the
- * leader's process has ended, the transport can tell at once that nobody listens there any more. So a follower that has
- * not heard its leader for two heartbeats asks the transport. If the leader is gone, the follower campaigns without
- * waiting for the rest of its timeout. The transport's answer is only a hint and may be wrong. That is safe, because
- * everyone who still hears the leader refuses to vote.
+ * Fast failover by probing the leader. Followers normally detect a dead leader only after an election timeout (paper
+ * §5.2). But if the leader's process has exited, the transport can report at once that its subject has no subscriber.
+ * So a follower probes the leader after two heartbeat intervals without a message, and campaigns early if the leader is
+ * gone. The probe result is only a hint and may be wrong. That is safe, because voters that are still in contact with
+ * the leader reject the candidate.
  */
 
 /**
- * When to ask the transport about the leader if it stays silent. Null if the leader is known to be gone, or if
- * this member would not campaign.
+ * The time at which to probe the leader if no message arrives. Null if the leader is known to be gone, or if this
+ * member would not campaign.
  */
-export function lookForLeaderAtMs({ role, leaderHeard, timings }: Readonly<RaftCore>): number | null {
-  if (roleOf(role) !== 'follower' || role.context.leader === null || leaderHeard === null) return null;
-  return leaderHeard.isGone ? null : leaderHeard.lookedForAtMs + LOOK_FOR_LEADER_HEARTBEATS * timings.heartbeatMs;
+export function nextLeaderProbeAtMs({ role, leaderContact, timings }: Readonly<RaftCore>): number | null {
+  if (roleOf(role) !== 'follower' || role.context.leader === null || leaderContact === null) return null;
+  return leaderContact.isGone ? null : leaderContact.probedAtMs + LEADER_PROBE_AFTER_HEARTBEATS * timings.heartbeatMs;
 }
 
-export function tickLookingForLeader(turn: Turn): void {
-  const { core, leader } = turn;
-  const atMs = lookForLeaderAtMs(core);
-  if (atMs === null || core.monotonicMs < atMs || core.leaderHeard === null || leader === null) return;
-  core.leaderHeard = { ...core.leaderHeard, lookedForAtMs: core.monotonicMs };
-  turn.emit({ type: 'look-for', peer: leader });
+export function tickLeaderProbe(ctx: StepEffects): void {
+  const { core, leader } = ctx;
+  const atMs = nextLeaderProbeAtMs(core);
+  if (atMs === null || core.monotonicMs < atMs || core.leaderContact === null || leader === null) return;
+  core.leaderContact = { ...core.leaderContact, probedAtMs: core.monotonicMs };
+  ctx.emit({ type: 'look-for', peer: leader });
 }
 
 /**
- * The first member that asks for votes may be refused by others who have not heard yet that the leader is gone. But it
- * may be the only one whose log is complete enough to win. So it asks again soon, for as long as its normal timeout
- * would have lasted. After that, a refusal has other reasons.
+ * Shortens the pre-vote retry delay after the leader has exited. Voters that do not know this yet reject the first
+ * pre-candidate, which may be the only member whose log is up to date enough to win. It retries quickly until its
+ * normal election timeout would have elapsed. After that, a rejection has other causes.
  */
-export function askAgainSoon(core: RaftCore): void {
-  const { leaderHeard, electionDueAtMs, monotonicMs, random, timings } = core;
-  if (leaderHeard?.isGone !== true || electionDueAtMs === null || core.retiring) return;
-  if (monotonicMs - leaderHeard.atMs > timings.electionTimeoutMaxMs) return;
+export function schedulePreVoteRetry(core: RaftCore): void {
+  const { leaderContact, electionDueAtMs, monotonicMs, random, timings } = core;
+  if (leaderContact?.isGone !== true || electionDueAtMs === null || core.draining) return;
+  if (monotonicMs - leaderContact.atMs > timings.electionTimeoutMaxMs) return;
   core.electionDueAtMs = Math.min(electionDueAtMs, monotonicMs + (1 + random) * timings.heartbeatMs);
 }
 
 /**
- * All followers learn at the same time that the leader is gone. Each waits a random time before it campaigns, for the
- * reason given at `restartElectionTimer`.
+ * Handles a probe that found the leader gone. All followers learn this at the same time, so each waits a random delay
+ * before it campaigns (see `restartElectionTimer`).
  */
-export function onAbsent({ core, leader }: Turn, peer: MemberId): void {
-  const { leaderHeard, electionDueAtMs, monotonicMs, random, timings } = core;
-  if (leaderHeard === null || leader !== peer || electionDueAtMs === null) return;
-  // The leader was heard after the transport was asked, so it has come back.
-  if (monotonicMs - leaderHeard.atMs < LOOK_FOR_LEADER_HEARTBEATS * timings.heartbeatMs) return;
-  core.leaderHeard = { ...leaderHeard, isGone: true };
-  if (!core.retiring) core.electionDueAtMs = Math.min(electionDueAtMs, monotonicMs + random * timings.heartbeatMs);
+export function onPeerAbsent({ core, leader }: StepEffects, peer: MemberId): void {
+  const { leaderContact, electionDueAtMs, monotonicMs, random, timings } = core;
+  if (leaderContact === null || leader !== peer || electionDueAtMs === null) return;
+  // The leader sent a message after the probe, so it is alive.
+  if (monotonicMs - leaderContact.atMs < LEADER_PROBE_AFTER_HEARTBEATS * timings.heartbeatMs) return;
+  core.leaderContact = { ...leaderContact, isGone: true };
+  if (!core.draining) core.electionDueAtMs = Math.min(electionDueAtMs, monotonicMs + random * timings.heartbeatMs);
 }

@@ -1,75 +1,77 @@
 import { IN_FLIGHT_BYTES_MAX, IN_FLIGHT_MESSAGES_MAX } from './limits.ts';
-import type { SnapshotHead } from './messages.ts';
+import type { SnapshotMetadata } from './messages.ts';
 import type { LogIndex } from './types.ts';
 
 /**
- * What a leader knows about the log of one peer, and what it may send to that peer.
+ * Replication progress: the leader's view of one peer's log, and what it may send to that peer.
  *
- * - `probe`: the leader does not know where the logs match. It sends one message and waits for the answer.
- * - `replicate`: the logs match. The leader sends without waiting for answers, up to the limits for messages in flight.
- * - `snapshot`: the peer needs entries that the log no longer has. The leader sends no appends
- *   until the peer has the snapshot.
+ * - `probe`: the match index is unknown. The leader sends one append and waits for the response.
+ * - `replicate`: the logs match. The leader pipelines appends, up to the in-flight limits.
+ * - `snapshot`: the peer needs compacted entries. The leader sends no appends until the peer has the snapshot.
  */
 export interface Progress {
   state: 'probe' | 'replicate' | 'snapshot';
-  /** The entries up to here are certainly on the peer's disk and match the leader's. */
+  /** All entries through this index are durable on the peer and match the leader's. */
   matchIndex: LogIndex;
   /**
-   * The current round of heartbeats when `matchIndex` was acknowledged. Answers to later rounds are
-   * newer than that acknowledgement.
+   * The heartbeat round in which `matchIndex` was acknowledged. Responses to later rounds are newer than that
+   * acknowledgement.
    */
   matchRound: number;
   nextIndex: LogIndex;
-  /** A probe was sent and has no answer yet. */
+  /** A probe is in flight. */
   probing: boolean;
   /** The last index and size of each append in flight, oldest first. */
   readonly inFlight: { readonly lastIndex: LogIndex; readonly bytes: number }[];
   inFlightBytes: number;
-  /** The commit index that the peer has been told. */
+  /** The highest commit index sent to the peer. */
   commitSent: LogIndex;
-  /** Since when the leader has been waiting for an answer. If this takes too long, it sends again. */
+  /** When the leader started waiting for a response. It resends after a timeout. */
   waitingSinceMs: number | null;
-  /** Whether the peer was heard since the last check of the quorum (thesis §6.2). */
+  /** Whether the peer has sent a message since the last quorum check (thesis §6.2). */
   active: boolean;
   /**
-   * When the peer was last heard. A new leader knows this only for the leader before it; for all others it starts
-   * with the time of its election.
+   * Time of the peer's last message. A new leader knows this only for its predecessor, and uses the time of its
+   * election for all other peers.
    */
-  heardAtMs: number;
-  /** Whether this leader has ever heard from the peer. Until then nobody knows whether the peer is running. */
-  hasAnswered: boolean;
-  /** How far the peer has applied the log, according to its last answer. */
+  lastContactAtMs: number;
+  /** Whether this leader has received any message from the peer. Until then, the peer may or may not be running. */
+  hasResponded: boolean;
+  /** The applied index from the peer's last response. */
   appliedIndex: LogIndex;
   /**
-   * When a read of this peer was last confirmed. The send lease that it got from that read began no later than this.
+   * When the leader last confirmed a read for this peer. The send lease granted by that read started no later than
+   * this.
    */
   readConfirmedAtMs: number | null;
-  /** The latest round of heartbeats that the peer answered. It never goes back (known bug 19). */
+  /** The latest heartbeat round that the peer acknowledged. It never decreases (known bug 19). */
   ackedRound: number;
-  /** Null until the peer has told it. */
+  /** The peer's feature level, or null until the peer has reported it. */
   featureLevel: number | null;
   /**
-   * Set while the peer lacks entries that it had acknowledged. It is complete again once it reaches this index.
-   * Until then it counts for nothing.
+   * Set while the peer is missing entries that it had acknowledged: the index that it must reach to recover. Until
+   * then, the peer does not count toward commits or reads.
    */
-  wholeFromIndex: LogIndex | null;
+  recoveryIndex: LogIndex | null;
   /**
-   * Heartbeats tell the peer about its loss from this round on, until it has answered one of them. If it were told for
-   * ever, it would never finish recovering.
+   * Heartbeats set `logLost` from this round on, until the peer responds to one of them. If the flag were never
+   * cleared, the peer would never finish recovering.
    */
-  lossToldFromRound: number | null;
+  logLostFromRound: number | null;
   snapshot: SnapshotProgress | null;
-  /** The peer was removed. Until this time the leader still tells it so. */
-  leavingUntilMs: number | null;
+  /**
+   * Set once the peer is removed. The leader keeps replicating to it until this time, so that it learns of its removal.
+   */
+  removalGraceUntilMs: number | null;
 }
 
 export interface SnapshotProgress {
-  /** The snapshot that this peer receives. It is sent to its end, even if there is a newer one by now. */
-  readonly head: SnapshotHead;
-  /** The peer has everything before this offset. */
+  /** The snapshot being sent to this peer. The transfer continues even if a newer snapshot exists. */
+  readonly head: SnapshotMetadata;
+  /** The peer has all bytes before this offset. */
   ackedOffset: number;
-  /** Everything before this offset has been requested from the disk or sent. */
-  askedOffset: number;
+  /** All bytes before this offset have been requested from disk or sent. */
+  requestedOffset: number;
   chunksInFlight: number;
 }
 
@@ -84,35 +86,37 @@ export const createProgress = (nextIndex: LogIndex, nowMs: number): Progress => 
   commitSent: 0,
   waitingSinceMs: nowMs,
   active: true,
-  heardAtMs: nowMs,
-  hasAnswered: false,
+  lastContactAtMs: nowMs,
+  hasResponded: false,
   appliedIndex: 0,
   readConfirmedAtMs: null,
   ackedRound: 0,
   featureLevel: null,
-  wholeFromIndex: null,
-  lossToldFromRound: null,
+  recoveryIndex: null,
+  logLostFromRound: null,
   snapshot: null,
-  leavingUntilMs: null,
+  removalGraceUntilMs: null,
 });
 
-/** Any message shows that the peer is running. */
-export function heard(progress: Progress, nowMs: number): void {
+/** Records a message from the peer. Any message shows that the peer is alive. */
+export function recordContact(progress: Progress, nowMs: number): void {
   progress.active = true;
-  progress.heardAtMs = nowMs;
-  progress.hasAnswered = true;
+  progress.lastContactAtMs = nowMs;
+  progress.hasResponded = true;
 }
 
-/** Whether the peer was heard recently. `active` does not tell this, because every check of the quorum resets it. */
-export const isThere = (progress: Progress, nowMs: number, withinMs: number): boolean =>
-  nowMs - progress.heardAtMs < withinMs;
+/**
+ * Whether the peer sent a message within `withinMs`. `active` cannot show this, because every quorum check resets it.
+ */
+export const isRecentlyActive = (progress: Progress, nowMs: number, withinMs: number): boolean =>
+  nowMs - progress.lastContactAtMs < withinMs;
 
 export const mayAppend = (progress: Progress): boolean =>
   progress.state === 'replicate'
     ? progress.inFlight.length < IN_FLIGHT_MESSAGES_MAX && progress.inFlightBytes < IN_FLIGHT_BYTES_MAX
     : progress.state === 'probe' && !progress.probing;
 
-export function sent(progress: Progress, lastIndex: LogIndex, bytes: number, nowMs: number): void {
+export function recordSent(progress: Progress, lastIndex: LogIndex, bytes: number, nowMs: number): void {
   if (progress.state === 'probe') progress.probing = true;
   else {
     progress.inFlight.push({ lastIndex, bytes });
@@ -122,16 +126,15 @@ export function sent(progress: Progress, lastIndex: LogIndex, bytes: number, now
   progress.waitingSinceMs ??= nowMs;
 }
 
-/** Returns whether `matchIndex` has grown. */
-export function acknowledged(progress: Progress, matchIndex: LogIndex, round: number, nowMs: number): boolean {
+/** Records an acknowledgement, and returns whether `matchIndex` advanced. */
+export function recordAck(progress: Progress, matchIndex: LogIndex, round: number, nowMs: number): boolean {
   while (progress.inFlight[0] !== undefined && progress.inFlight[0].lastIndex <= matchIndex) {
     progress.inFlightBytes -= progress.inFlight.shift()?.bytes ?? 0;
   }
-  // A late acknowledgement of an append tells nothing about the snapshot pieces in flight, so
-  // the leader still waits for those.
+  // A late append acknowledgement does not cover the snapshot chunks in flight, so the leader keeps waiting for those.
   if (progress.state !== 'snapshot') progress.waitingSinceMs = progress.inFlight.length === 0 ? null : nowMs;
-  const news = matchIndex > progress.matchIndex;
-  if (news) {
+  const advanced = matchIndex > progress.matchIndex;
+  if (advanced) {
     progress.matchIndex = matchIndex;
     progress.matchRound = round;
   }
@@ -142,45 +145,48 @@ export function acknowledged(progress: Progress, matchIndex: LogIndex, round: nu
   ) {
     becomeReplicate(progress);
   }
-  return news;
+  return advanced;
 }
 
-/** The peer's log ends before something that it had acknowledged. None of its entries count until it has caught up. */
-export function lostLog(
+/**
+ * Records that the peer's log ends before an entry that it had acknowledged. None of its entries count until it has
+ * caught up.
+ */
+export function recordLogLoss(
   progress: Progress,
   endIndex: LogIndex,
-  wholeFromIndex: LogIndex,
-  lossToldFromRound: number,
+  recoveryIndex: LogIndex,
+  logLostFromRound: number,
 ): void {
   progress.matchIndex = 0;
   progress.commitSent = 0;
-  progress.wholeFromIndex = wholeFromIndex;
-  progress.lossToldFromRound = lossToldFromRound;
+  progress.recoveryIndex = recoveryIndex;
+  progress.logLostFromRound = logLostFromRound;
   becomeProbe(progress, endIndex + 1);
 }
 
 function becomeReplicate(progress: Progress): void {
-  forgetInFlight(progress);
+  resetInFlight(progress);
   progress.state = 'replicate';
   progress.snapshot = null;
   progress.nextIndex = progress.matchIndex + 1;
 }
 
-/** Looks again for the point where the logs match, after a refusal or when the messages in flight were lost. */
+/** Returns to probing for the match index, after a rejection or after in-flight messages were lost. */
 export function becomeProbe(progress: Progress, nextIndex: LogIndex): void {
-  forgetInFlight(progress);
+  resetInFlight(progress);
   progress.state = 'probe';
   progress.snapshot = null;
   progress.nextIndex = Math.max(nextIndex, progress.matchIndex + 1);
 }
 
 export function becomeSnapshot(progress: Progress, snapshot: SnapshotProgress): void {
-  forgetInFlight(progress);
+  resetInFlight(progress);
   progress.state = 'snapshot';
   progress.snapshot = snapshot;
 }
 
-function forgetInFlight(progress: Progress): void {
+function resetInFlight(progress: Progress): void {
   progress.inFlight.length = 0;
   progress.inFlightBytes = 0;
   progress.probing = false;

@@ -1,14 +1,14 @@
 import type { Configuration, LogIndex, Member, MemberId } from './types.ts';
 import { memberId } from './types.ts';
 
-/** Computes majorities (paper §5.3, §6). Only voters count, never learners or workers. */
+/** Quorum arithmetic (paper §5.3, §6). Only voters count, never learners or workers. */
 
-export const idOf = (member: Member): MemberId => memberId(member.nodeId, member.instance);
+export const memberIdOf = (member: Member): MemberId => memberId(member.nodeId, member.instance);
 
-const votersAmong = (members: readonly Member[]): readonly MemberId[] =>
-  members.filter((member) => member.kind === 'voter').map(idOf);
+const voterIds = (members: readonly Member[]): readonly MemberId[] =>
+  members.filter((member) => member.kind === 'voter').map(memberIdOf);
 
-/** Usually there is one set of voters. A joint configuration has two, and needs a majority of each. */
+/** The voters of a configuration. A joint configuration has two sets, and needs a majority of each. */
 export interface VoterSets {
   readonly incoming: readonly MemberId[];
   readonly outgoing: readonly MemberId[] | null;
@@ -16,23 +16,23 @@ export interface VoterSets {
 
 export function voterSetsOf(configuration: Configuration): VoterSets {
   const { members, outgoing } = configuration;
-  return { incoming: votersAmong(members), outgoing: outgoing === undefined ? null : votersAmong(outgoing) };
+  return { incoming: voterIds(members), outgoing: outgoing === undefined ? null : voterIds(outgoing) };
 }
 
 export const isVoter = ({ incoming, outgoing }: VoterSets, member: MemberId): boolean =>
   incoming.includes(member) || (outgoing?.includes(member) ?? false);
 
-/** All voters of both sets, each of them once. */
+/** The union of both voter sets. */
 export const allVoters = ({ incoming, outgoing }: VoterSets): readonly MemberId[] =>
   outgoing === null ? incoming : [...new Set([...incoming, ...outgoing])];
 
-/** Whether no voter can be missing in a majority. Then what one of them has promised is known to the other one as well. */
-export const areAllNeeded = (voters: VoterSets): boolean => allVoters(voters).length <= 2;
+/** Whether every quorum needs all voters. In that case, each voter has every entry that a quorum has acknowledged. */
+export const quorumNeedsAllVoters = (voters: VoterSets): boolean => allVoters(voters).length <= 2;
 
 export const isSoleVoter = ({ incoming, outgoing }: VoterSets, member: MemberId): boolean =>
   incoming.length === 1 && incoming[0] === member && (outgoing === null || outgoing.every((voter) => voter === member));
 
-/** More than half of the voters. An empty set has no majority. */
+/** Whether `has` is true for more than half of the voters. An empty set has no majority. */
 function hasMajority(voters: readonly MemberId[], has: (voter: MemberId) => boolean): boolean {
   let count = 0;
   for (const voter of voters) if (has(voter)) count += 1;
@@ -54,10 +54,10 @@ export function quorumIndex({ incoming, outgoing }: VoterSets, reached: (voter: 
   return outgoing === null ? newer : Math.min(newer, majorityIndex(outgoing, reached));
 }
 
-/** `lost`: the votes that are still missing can no longer change the result. */
-export type VoteCount = 'won' | 'lost' | 'open';
+/** The result of an election. `lost` means that the outstanding votes can no longer produce a quorum. */
+export type VoteResult = 'won' | 'lost' | 'open';
 
-export function countVotes(sets: VoterSets, votes: ReadonlyMap<MemberId, boolean>): VoteCount {
+export function countVotes(sets: VoterSets, votes: ReadonlyMap<MemberId, boolean>): VoteResult {
   if (isQuorum(sets, (voter) => votes.get(voter) === true)) return 'won';
   return isQuorum(sets, (voter) => votes.get(voter) !== false) ? 'open' : 'lost';
 }

@@ -4,13 +4,13 @@ import type { LogReader } from './ports.ts';
 import type { Entry, LogIndex, Term } from './types.ts';
 
 /**
- * The log as the core sees it. Recent entries are in memory, among them all that are not on disk yet. Older
- * ones are read from disk through the reader. Changes here take effect at once; the completions of
- * `persist` tell when they are durable.
+ * The core's view of the Raft log. Recent entries, including all that are not durable yet, are cached in memory. Older
+ * entries are read from disk through `reader`. Changes take effect immediately, and become durable when their `persist`
+ * effect completes.
  */
 export interface RaftLog {
   readonly reader: LogReader;
-  /** The last entry that was compacted away or replaced by a snapshot. The log begins after it. */
+  /** The last entry removed by compaction or replaced by a snapshot. The log starts after it. */
   base: { readonly index: LogIndex; readonly term: Term };
   lastIndex: LogIndex;
   lastTerm: Term;
@@ -33,25 +33,29 @@ export const createRaftLog = (start: {
   recentBytes: 0,
 });
 
-const firstRecent = (log: RaftLog): LogIndex => log.lastIndex - log.recent.length + 1;
+const firstRecentIndex = (log: RaftLog): LogIndex => log.lastIndex - log.recent.length + 1;
 
-/** Undefined if `index` is before `base.index` or after `lastIndex`. */
+/** The term of the entry at `index`, or undefined if `index` is before `base.index` or after `lastIndex`. */
 export function termAt(log: RaftLog, index: LogIndex): Term | undefined {
   if (index === log.lastIndex) return log.lastTerm;
   if (index === log.base.index) return log.base.term;
   if (index < log.base.index || index > log.lastIndex) return undefined;
-  const first = firstRecent(log);
+  const first = firstRecentIndex(log);
   return index >= first ? log.recent[index - first]?.term : log.reader.termAt(index);
 }
 
-/** Undefined if the entry is not in memory. */
-export const recentEntry = (log: RaftLog, index: LogIndex): Entry | undefined => log.recent[index - firstRecent(log)];
+/** The cached entry at `index`, or undefined if it is not in memory. */
+export const recentEntry = (log: RaftLog, index: LogIndex): Entry | undefined =>
+  log.recent[index - firstRecentIndex(log)];
 
-/** The entries from `fromIndex` on: at least one if there is any, at most `countMax`, and about `bytesMax` of data. */
+/**
+ * Returns entries starting at `fromIndex`: at most `countMax` and about `bytesMax` of data, but at least one if any
+ * exists.
+ */
 export function entriesFrom(log: RaftLog, fromIndex: LogIndex, bytesMax: number, countMax: number): readonly Entry[] {
   invariant(fromIndex > log.base.index, 'I2', `entry ${fromIndex} was compacted away with ${log.base.index}`);
   if (fromIndex > log.lastIndex) return [];
-  const first = firstRecent(log);
+  const first = firstRecentIndex(log);
   if (fromIndex < first) return log.reader.read(fromIndex, bytesMax).slice(0, Math.min(countMax, first - fromIndex));
   const entries: Entry[] = [];
   let bytes = 0;
@@ -78,7 +82,7 @@ export function appendEntry(log: RaftLog, entry: Entry): void {
 export function truncateFrom(log: RaftLog, index: LogIndex): void {
   const before = termAt(log, index - 1);
   invariant(before !== undefined, 'I2', `cannot truncate from ${index}: the log begins at ${log.base.index + 1}`);
-  const removed = log.recent.splice(Math.max(0, index - firstRecent(log)));
+  const removed = log.recent.splice(Math.max(0, index - firstRecentIndex(log)));
   for (const entry of removed) log.recentBytes -= entry.data.length;
   log.lastIndex = index - 1;
   log.lastTerm = before;
@@ -93,22 +97,20 @@ export function resetTo(log: RaftLog, base: RaftLog['base']): void {
   log.recentBytes = 0;
 }
 
-/** Forgets the entries up to `base` and keeps those after it. */
-export function forgetThrough(log: RaftLog, base: RaftLog['base']): void {
-  const covered = Math.max(0, base.index - firstRecent(log) + 1);
+/** Discards the entries through `base` and keeps the rest. */
+export function discardThrough(log: RaftLog, base: RaftLog['base']): void {
+  const covered = Math.max(0, base.index - firstRecentIndex(log) + 1);
   for (const entry of log.recent.splice(0, covered)) log.recentBytes -= entry.data.length;
   log.base = base;
 }
 
-/**
- * Drops old entries from memory when there are too many. Entries that are not on disk always stay, whatever their size.
- */
+/** Evicts old entries from the cache when it exceeds its limits. Entries that are not durable yet are never evicted. */
 export function trimRecent(log: RaftLog, durableIndex: LogIndex): void {
   if (log.recentBytes <= RECENT_BYTES_MAX && log.recent.length <= RECENT_ENTRIES_MAX) return;
-  const first = firstRecent(log);
+  const first = firstRecentIndex(log);
   let bytes = log.recentBytes;
   let count = 0;
-  // Drops down to half of the limit, so that the array is not shifted again for every new entry.
+  // Evict down to half of the limit, so that the array is not shifted again for every new entry.
   while (
     first + count <= durableIndex &&
     (bytes > RECENT_BYTES_MAX / 2 || log.recent.length - count > RECENT_ENTRIES_MAX / 2)

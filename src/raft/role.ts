@@ -4,15 +4,14 @@ import type { RaftRoleAction, RaftRoleContext, RaftRoleEvent } from '../../machi
 import { raftRoleMachine } from '../../machines/raft-role.ts';
 
 /**
- * This is the only file that calls XState's pure transition. `transition()` builds a new actor scope on
- * every call, which takes 5–7.5 µs. Reusing one inert scope takes about 2.5 µs. Once XState does this
- * quickly by itself, this file can go.
+ * The only file that calls XState's pure transition. `transition()` builds a new actor scope on every call, which takes
+ * 5–7.5 µs; reusing one inert scope takes about 2.5 µs. This file can be removed once XState makes that fast itself.
  */
 
 export type RaftRole = 'recovering' | 'learner' | 'follower' | 'preCandidate' | 'candidate' | 'leader' | 'removed';
 export type RoleSnapshot = SnapshotFrom<typeof raftRoleMachine>;
 
-const nothing = (): void => {};
+const noop = (): void => {};
 const collected: RaftRoleAction[] = [];
 const inertActor = createActor(raftRoleMachine, { input: { self: '', term: 0, votedFor: null } });
 const inertScope = {
@@ -20,28 +19,28 @@ const inertScope = {
   system: inertActor.system,
   id: inertActor.id,
   sessionId: inertActor.sessionId,
-  logger: nothing,
-  defer: nothing,
-  stopChild: nothing,
-  emit: nothing,
+  logger: noop,
+  defer: noop,
+  stopChild: noop,
+  emit: noop,
   actionExecutor: (action: { type: string; params: unknown }) => {
     collected.push({ type: action.type, params: action.params } as RaftRoleAction);
   },
 } as unknown as AnyActorScope;
 
-export function roleAt(role: RaftRole, context: RaftRoleContext): RoleSnapshot {
+export function createRoleSnapshot(role: RaftRole, context: RaftRoleContext): RoleSnapshot {
   return raftRoleMachine.resolveState({ value: role, context });
 }
 
 export const roleOf = (snapshot: RoleSnapshot): RaftRole => snapshot.value as RaftRole;
 
-export interface RoleMove {
+export interface RoleTransition {
   readonly snapshot: RoleSnapshot;
-  /** To be carried out in this order. Empty if the role ignores the event. */
+  /** The actions to execute, in order. Empty if the role ignores the event. */
   readonly actions: readonly RaftRoleAction[];
 }
 
-export function moveRole(snapshot: RoleSnapshot, event: RaftRoleEvent): RoleMove {
+export function transitionRole(snapshot: RoleSnapshot, event: RaftRoleEvent): RoleTransition {
   collected.length = 0;
   const next = raftRoleMachine.transition(snapshot, event, inertScope as never);
   return { snapshot: next, actions: collected.splice(0) };

@@ -1,355 +1,357 @@
 import type { RaftRoleAction } from '../../machines/raft-role.ts';
 import { invariant, unreachable } from '../invariant.ts';
-import { changeMembers, forgetChange, tickMembers } from './changing-members.ts';
+import { abandonChange, changeMembers, tickMembers } from './changing-members.ts';
 import { advanceCommit } from './committing.ts';
 import type { RaftCore } from './core.ts';
 import {
-  askPreVotes,
-  askVotes,
   countOwnVote,
-  hearsALeader,
+  hasLiveLeader,
   onPreVote,
-  onPreVoteAnswer,
+  onPreVoteResponse,
   onTimeoutNow,
   onVote,
-  onVoteAnswer,
+  onVoteResponse,
+  requestPreVotes,
+  requestVotes,
   restartElectionTimer,
-  retire,
+  startDraining,
   tickElection,
 } from './election.ts';
-import { finishRecovery, hearLeader, leaderHeardNow, onAppend, onHeartbeat } from './following.ts';
-import { DEAF_HEARTBEATS } from './limits.ts';
+import { finishRecovery, onAppend, onHeartbeat, onLeaderMessage, recordLeaderContact } from './following.ts';
+import { STALL_THRESHOLD_HEARTBEATS } from './limits.ts';
 import { configurationAt } from './membership.ts';
-import { whyImpossible } from './message-check.ts';
+import { validateMessage } from './message-check.ts';
 import { isFromLeader, type Message } from './messages.ts';
-import { onAbsent, tickLookingForLeader } from './missing-leader.ts';
+import { onPeerAbsent, tickLeaderProbe } from './missing-leader.ts';
 import { nextTickAtMs } from './next-tick.ts';
 import type { Effect, Input, Proposal } from './ports.ts';
-import { forgetThrough, termAt, trimRecent } from './raft-log.ts';
+import { discardThrough, termAt, trimRecent } from './raft-log.ts';
 import {
   acceptReads,
-  answerReads,
+  confirmReads,
   forwardToNextLeader,
-  handOnReads,
   onReadIndex,
-  onReadIndexAnswer,
-  read,
-  refuseForwardedReads,
+  onReadIndexResponse,
+  redirectReads,
+  rejectForwardedReads,
+  requestReadIndex,
   tickReads,
 } from './reading.ts';
-import { onSnapshotChunk, onSnapshotInstalled, onSnapshotRefused, onSnapshotWritten } from './receiving-snapshots.ts';
+import { onSnapshotChunk, onSnapshotInstalled, onSnapshotRejected, onSnapshotWritten } from './receiving-snapshots.ts';
 import {
-  onAppended,
-  onAppendRefused,
-  onHeartbeatAnswer,
+  onAppendAccepted,
+  onAppendRejected,
+  onHeartbeatResponse,
   onUnreachable,
   sendAppends,
-  startLeading,
-  tickLeading,
+  startLeaderTerm,
+  tickLeader,
 } from './replicating.ts';
-import { onSnapshotMade, onSnapshotRead, onSnapshotReceived } from './sending-snapshots.ts';
-import { leaveLeadership, refuseTransfer, tellTarget, tickTransfer, transfer } from './transferring.ts';
-import { Turn } from './turn.ts';
+import { onSnapshotCreated, onSnapshotRead, onSnapshotReceived } from './sending-snapshots.ts';
+import { maybeSendTimeoutNow, rejectTransfer, startTransfer, tickTransfer, transferOnRemoval } from './transferring.ts';
+import { StepEffects } from './turn.ts';
 
 /**
- * One turn of consensus. It takes all waiting inputs and returns their effects, with at most one disk write among them.
+ * Runs one step of the Raft core: processes all pending inputs and returns their effects, which include at most one
+ * disk write.
  */
 export function step(core: RaftCore, inputs: readonly Input[]): readonly Effect[] {
-  const turn = new Turn(core, act);
+  const ctx = new StepEffects(core, executeAction);
   for (const input of inputs) {
-    if (turn.role === 'removed' && isAsked(input)) refuse(turn, input);
-    else take(turn, input);
+    if (ctx.role === 'removed' && isRequestInput(input)) rejectAsRemoved(ctx, input);
+    else handleInput(ctx, input);
   }
-  forwardToNextLeader(turn);
+  forwardToNextLeader(ctx);
   if (core.leading !== null) {
-    advanceCommit(turn, core.leading);
-    answerReads(turn, core.leading);
-    tellTarget(turn, core.leading);
-    sendAppends(turn, core.leading);
+    advanceCommit(ctx, core.leading);
+    confirmReads(ctx, core.leading);
+    maybeSendTimeoutNow(ctx, core.leading);
+    sendAppends(ctx, core.leading);
   }
-  if (turn.removed) {
-    turn.removed = false;
-    if (core.leading !== null) leaveLeadership(turn, core.leading);
-    turn.move({ type: 'REMOVED' });
-    // Only members get answers from a leader, so whoever waits here would wait for ever.
-    refuseForwardedReads(turn);
-    refuseTransfer(turn, NO_MEMBER);
+  if (ctx.removed) {
+    ctx.removed = false;
+    if (core.leading !== null) transferOnRemoval(ctx, core.leading);
+    ctx.transition({ type: 'REMOVED' });
+    // A leader responds only to members, so pending requests would otherwise hang forever.
+    rejectForwardedReads(ctx);
+    rejectTransfer(ctx, NOT_A_MEMBER);
   }
   trimRecent(core.log, core.durableIndex);
-  return turn.effects();
+  return ctx.finish();
 }
 
-function take(turn: Turn, input: Input): void {
-  const { core } = turn;
+function handleInput(ctx: StepEffects, input: Input): void {
+  const { core } = ctx;
   switch (input.type) {
     case 'tick':
-      tick(turn, input.monotonicMs, input.random);
+      tick(ctx, input.monotonicMs, input.random);
       return;
     case 'now':
-      if (core.hasTicked) passTo(core, input.monotonicMs);
+      if (core.hasTicked) advanceClock(core, input.monotonicMs);
       return;
     case 'receive':
-      for (const message of input.messages) receive(turn, message);
+      for (const message of input.messages) receive(ctx, message);
       return;
     case 'unreachable':
       if (core.leading !== null) onUnreachable(core.leading, input.peer);
       return;
     case 'absent':
-      onAbsent(turn, input.peer);
+      onPeerAbsent(ctx, input.peer);
       return;
     case 'propose':
-      propose(turn, input.proposals);
+      propose(ctx, input.proposals);
       return;
     case 'persisted':
-      persisted(turn, input.persistId);
+      onPersisted(ctx, input.persistId);
       return;
     case 'applied':
-      applied(core, input.index);
+      onApplied(core, input.index);
       return;
     case 'read':
-      read(turn, input.readIds);
+      requestReadIndex(ctx, input.readIds);
       return;
     case 'change-members':
-      changeMembers(turn, input);
+      changeMembers(ctx, input);
       return;
     case 'retire':
-      retire(core);
+      startDraining(core);
       return;
     case 'transfer':
-      transfer(turn, input);
+      startTransfer(ctx, input);
       return;
     case 'compacted':
-      compacted(core, input.index, input.term);
+      onCompacted(core, input.index, input.term);
       return;
     case 'snapshot-made':
-      if (core.leading !== null) onSnapshotMade(turn, core.leading, input);
+      if (core.leading !== null) onSnapshotCreated(ctx, core.leading, input);
       return;
     case 'snapshot-read':
-      if (core.leading !== null) onSnapshotRead(turn, core.leading, input);
+      if (core.leading !== null) onSnapshotRead(ctx, core.leading, input);
       return;
     case 'snapshot-written':
-      onSnapshotWritten(turn, input);
+      onSnapshotWritten(ctx, input);
       return;
     case 'snapshot-installed':
-      onSnapshotInstalled(turn, input);
+      onSnapshotInstalled(ctx, input);
       return;
     case 'snapshot-refused':
-      onSnapshotRefused(turn, input);
+      onSnapshotRejected(ctx, input);
       return;
     default:
       unreachable(input);
   }
 }
 
-/** Carries out what the role machine asks for. */
-function act(turn: Turn, action: RaftRoleAction): void {
-  const { core } = turn;
+/** Executes an action of the role machine. */
+function executeAction(ctx: StepEffects, action: RaftRoleAction): void {
+  const { core } = ctx;
   switch (action.type) {
     case 'persistHardState':
-      turn.persistHardState(action.params as Parameters<Turn['persistHardState']>[0]);
+      ctx.persistHardState(action.params as Parameters<StepEffects['persistHardState']>[0]);
       return;
     case 'askPreVotes':
-      askPreVotes(turn, action.params.term);
+      requestPreVotes(ctx, action.params.term);
       return;
     case 'askVotes':
-      askVotes(turn);
+      requestVotes(ctx);
       return;
     case 'startTerm':
-      startLeading(turn);
+      startLeaderTerm(ctx);
       return;
     case 'stepDown':
-      stepDown(turn);
+      stepDown(ctx);
       return;
     case 'acceptProposals':
-      append(turn);
+      appendProposals(ctx);
       return;
     case 'acceptReads':
-      if (core.leading !== null) acceptReads(turn, core.leading);
+      if (core.leading !== null) acceptReads(ctx, core.leading);
       return;
     default:
       unreachable(action);
   }
 }
 
-function stepDown(turn: Turn): void {
-  const { core } = turn;
+function stepDown(ctx: StepEffects): void {
+  const { core } = ctx;
   const { leading } = core;
   core.leading = null;
   if (leading !== null) {
-    handOnReads(turn, leading);
-    forgetChange(turn, leading);
+    redirectReads(ctx, leading);
+    abandonChange(ctx, leading);
   }
   restartElectionTimer(core);
 }
 
-function tick(turn: Turn, monotonicMs: number, random: number): void {
-  const { core } = turn;
-  passTo(core, monotonicMs);
+function tick(ctx: StepEffects, monotonicMs: number, random: number): void {
+  const { core } = ctx;
+  advanceClock(core, monotonicMs);
   core.random = random;
   if (!core.hasTicked) startClock(core);
-  if (core.leading === null) tickElection(turn);
-  tickLookingForLeader(turn);
+  if (core.leading === null) tickElection(ctx);
+  tickLeaderProbe(ctx);
   // A sole voter becomes the leader on its first tick, in `tickElection` above.
-  if (core.leading !== null) tickLeading(turn, core.leading);
-  if (core.leading !== null) tickMembers(turn, core.leading);
-  tickTransfer(turn);
-  tickReads(turn);
+  if (core.leading !== null) tickLeader(ctx, core.leading);
+  if (core.leading !== null) tickMembers(ctx, core.leading);
+  tickTransfer(ctx);
+  tickReads(ctx);
 }
 
-function passTo(core: RaftCore, monotonicMs: number): void {
+function advanceClock(core: RaftCore, monotonicMs: number): void {
   invariant(monotonicMs >= core.monotonicMs, 'I9', `monotonic time went back to ${monotonicMs}`);
-  if (monotonicMs - nextTickAtMs(core) >= DEAF_HEARTBEATS * core.timings.heartbeatMs) core.listensSinceMs = monotonicMs;
+  if (monotonicMs - nextTickAtMs(core) >= STALL_THRESHOLD_HEARTBEATS * core.timings.heartbeatMs)
+    core.responsiveSinceMs = monotonicMs;
   core.monotonicMs = monotonicMs;
 }
 
 /**
- * Messages that came before the first tick count as heard now. Otherwise their senders would seem to
- * have been silent since time 0.
+ * Messages that arrived before the first tick count as received now. Otherwise their senders would appear to have been
+ * unresponsive since time 0.
  */
 function startClock(core: RaftCore): void {
   core.hasTicked = true;
   if (core.electionDueAtMs !== null) restartElectionTimer(core);
-  if (core.leaderHeard !== null) leaderHeardNow(core, core.leaderHeard.leader);
+  if (core.leaderContact !== null) recordLeaderContact(core, core.leaderContact.leader);
 }
 
-function receive(turn: Turn, message: Message): void {
-  const cause = whyImpossible(turn.core, message);
-  if (cause !== null) turn.emit({ type: 'dropped', from: message.from, cause });
-  // A voter answers a pre-vote without taking over the later term, so the answer may carry a lower term than ours. It
-  // counts for the term that was asked about.
-  else if (message.term < turn.term && message.type !== 'pre-vote-answer') answerStale(turn, message);
-  else if (followTerm(turn, message)) hear(turn, message);
+function receive(ctx: StepEffects, message: Message): void {
+  const cause = validateMessage(ctx.core, message);
+  if (cause !== null) ctx.emit({ type: 'dropped', from: message.from, cause });
+  // A voter responds to a pre-vote without adopting the proposed term, so the response may carry a lower term than this
+  // node's. It counts for the proposed term.
+  else if (message.term < ctx.term && message.type !== 'pre-vote-answer') respondToStale(ctx, message);
+  else if (reconcileTerm(ctx, message)) handleMessage(ctx, message);
 }
 
-/** Tells the sender of an outdated message the current term (paper §5.1). */
-function answerStale(turn: Turn, message: Message): void {
+/** Responds to a message from an earlier term, so that the sender learns the current term (paper §5.1). */
+function respondToStale(ctx: StepEffects, message: Message): void {
   const { from, type } = message;
-  if (type === 'pre-vote') onPreVote(turn, message);
-  else if (type === 'vote') turn.promise(from, { type: 'vote-answer', granted: false });
+  if (type === 'pre-vote') onPreVote(ctx, message);
+  else if (type === 'vote') ctx.sendWhenDurable(from, { type: 'vote-answer', granted: false });
   else if (isFromLeader(message)) {
-    const { lastIndex } = turn.core.log;
-    turn.promise(from, { type: 'append-refused', prevIndex: 0, lastIndex, hintIndex: 0, hintTerm: 0 });
+    const { lastIndex } = ctx.core.log;
+    ctx.sendWhenDurable(from, { type: 'append-refused', prevIndex: 0, lastIndex, hintIndex: 0, hintTerm: 0 });
   } else if (type === 'read-index') {
-    turn.send(from, { type: 'read-index-answer', readIds: message.readIds, index: null });
+    ctx.send(from, { type: 'read-index-answer', readIds: message.readIds, index: null });
   }
 }
 
 /**
- * Takes over a later term, and returns whether the message should be handled. A pre-vote only asks about a
- * later term, which has not begun.
+ * Adopts a higher term, and returns whether the message should be handled. A pre-vote only proposes a higher term, so
+ * it changes nothing.
  */
-function followTerm(turn: Turn, message: Message): boolean {
+function reconcileTerm(ctx: StepEffects, message: Message): boolean {
   if (message.type === 'pre-vote') return true;
-  if (message.term > turn.term) {
-    // While this node hears a leader, it ignores the campaigns of others (thesis §4.2.3; known bugs 14 and 17).
-    if (message.type === 'vote' && !message.transfer && hearsALeader(turn)) return false;
-    turn.move({ type: 'HIGHER_TERM', term: message.term, leader: isFromLeader(message) ? message.from : null });
+  if (message.term > ctx.term) {
+    // While this node is in contact with a leader, it ignores other candidates (thesis §4.2.3; known bugs 14 and 17).
+    if (message.type === 'vote' && !message.transfer && hasLiveLeader(ctx)) return false;
+    ctx.transition({ type: 'HIGHER_TERM', term: message.term, leader: isFromLeader(message) ? message.from : null });
   }
   if (!isFromLeader(message)) return true;
-  if (turn.role === 'leader') {
-    turn.emit({
+  if (ctx.role === 'leader') {
+    ctx.emit({
       type: 'dropped',
       from: message.from,
-      cause: `claims to lead term ${turn.term}, which this node leads`,
+      cause: `claims to lead term ${ctx.term}, which this node leads`,
     });
     return false;
   }
-  hearLeader(turn, message.from);
+  onLeaderMessage(ctx, message.from);
   return true;
 }
 
-function hear(turn: Turn, message: Message): void {
-  const { core } = turn;
+function handleMessage(ctx: StepEffects, message: Message): void {
+  const { core } = ctx;
   switch (message.type) {
     case 'pre-vote':
-      onPreVote(turn, message);
+      onPreVote(ctx, message);
       return;
     case 'pre-vote-answer':
-      onPreVoteAnswer(turn, message);
+      onPreVoteResponse(ctx, message);
       return;
     case 'vote':
-      onVote(turn, message);
+      onVote(ctx, message);
       return;
     case 'vote-answer':
-      onVoteAnswer(turn, message);
+      onVoteResponse(ctx, message);
       return;
     case 'append':
-      onAppend(turn, message);
+      onAppend(ctx, message);
       return;
     case 'appended':
-      if (core.leading !== null) onAppended(turn, core.leading, message);
+      if (core.leading !== null) onAppendAccepted(ctx, core.leading, message);
       return;
     case 'append-refused':
-      if (core.leading !== null) onAppendRefused(turn, core.leading, message);
+      if (core.leading !== null) onAppendRejected(ctx, core.leading, message);
       return;
     case 'heartbeat':
-      onHeartbeat(turn, message);
+      onHeartbeat(ctx, message);
       return;
     case 'heartbeat-answer':
-      if (core.leading !== null) onHeartbeatAnswer(turn, core.leading, message);
+      if (core.leading !== null) onHeartbeatResponse(ctx, core.leading, message);
       return;
     case 'snapshot-chunk':
-      onSnapshotChunk(turn, message);
+      onSnapshotChunk(ctx, message);
       return;
     case 'snapshot-received':
-      if (core.leading !== null) onSnapshotReceived(turn, core.leading, message);
+      if (core.leading !== null) onSnapshotReceived(ctx, core.leading, message);
       return;
     case 'timeout-now':
-      onTimeoutNow(turn);
+      onTimeoutNow(ctx);
       return;
     case 'read-index':
-      onReadIndex(turn, message);
+      onReadIndex(ctx, message);
       return;
     case 'read-index-answer':
-      onReadIndexAnswer(turn, message);
+      onReadIndexResponse(ctx, message);
       return;
     default:
       unreachable(message);
   }
 }
 
-function propose(turn: Turn, proposals: readonly Proposal[]): void {
-  turn.proposing = proposals;
-  const { core } = turn;
-  // Writes pause during a transfer, so that the target can reach the end of the log (thesis §3.10).
-  if (core.transfer === null && turn.move({ type: 'PROPOSED' })) return;
-  turn.proposing = [];
-  const leader = core.transfer?.to ?? turn.leader;
-  turn.emit({ type: 'refused', proposalIds: proposals.map(({ proposalId }) => proposalId), leader });
+function propose(ctx: StepEffects, proposals: readonly Proposal[]): void {
+  ctx.incomingProposals = proposals;
+  const { core } = ctx;
+  // Proposals are rejected during a transfer, so that the transferee can catch up (thesis §3.10).
+  if (core.transfer === null && ctx.transition({ type: 'PROPOSED' })) return;
+  ctx.incomingProposals = [];
+  const leader = core.transfer?.to ?? ctx.leader;
+  ctx.emit({ type: 'refused', proposalIds: proposals.map(({ proposalId }) => proposalId), leader });
 }
 
-function append(turn: Turn): void {
-  const proposals = turn.proposing;
-  turn.proposing = [];
-  const at = proposals.map(({ proposalId, kind, data }) => ({ proposalId, index: turn.append(kind, data) }));
-  turn.emit({ type: 'accepted', term: turn.term, at });
+function appendProposals(ctx: StepEffects): void {
+  const proposals = ctx.incomingProposals;
+  ctx.incomingProposals = [];
+  const at = proposals.map(({ proposalId, kind, data }) => ({ proposalId, index: ctx.append(kind, data) }));
+  ctx.emit({ type: 'accepted', term: ctx.term, at });
 }
 
-function persisted(turn: Turn, persistId: number): void {
-  const { core } = turn;
+function onPersisted(ctx: StepEffects, persistId: number): void {
+  const { core } = ctx;
   invariant(
     persistId <= core.lastPersistId,
     'I1',
     `write ${persistId} is durable, ${core.lastPersistId} were asked for`,
   );
-  while (core.persists[0] !== undefined && core.persists[0].persistId <= persistId) {
-    const { lastIndex, term } = core.persists[0];
-    core.persists.shift();
+  while (core.pendingWrites[0] !== undefined && core.pendingWrites[0].persistId <= persistId) {
+    const { lastIndex, term } = core.pendingWrites[0];
+    core.pendingWrites.shift();
     core.durableIndex = Math.max(core.durableIndex, Math.min(lastIndex, core.log.lastIndex));
     core.durableTerm = Math.max(core.durableTerm, term);
   }
-  turn.releaseHeld(persistId);
-  countOwnVote(turn);
-  finishRecovery(turn);
+  ctx.releaseHeld(persistId);
+  countOwnVote(ctx);
+  finishRecovery(ctx);
 }
 
-function applied(core: RaftCore, index: number): void {
+function onApplied(core: RaftCore, index: number): void {
   invariant(index >= core.appliedIndex, 'I4', `applied went back from ${core.appliedIndex} to ${index}`);
-  invariant(index <= core.committedTold, 'I4', `applied ${index}, committed ${core.committedTold}`);
+  invariant(index <= core.reportedCommitIndex, 'I4', `applied ${index}, committed ${core.reportedCommitIndex}`);
   core.appliedIndex = index;
 }
 
-function compacted(core: RaftCore, index: number, term: number): void {
+function onCompacted(core: RaftCore, index: number, term: number): void {
   if (index <= core.log.base.index) return;
   invariant(index <= core.appliedIndex, 'I4', `compacted through ${index}, applied ${core.appliedIndex}`);
   invariant(
@@ -357,33 +359,33 @@ function compacted(core: RaftCore, index: number, term: number): void {
     'I2',
     `compacted entry ${index} of term ${term}, which the log does not hold`,
   );
-  forgetThrough(core.log, { index, term });
+  discardThrough(core.log, { index, term });
   const oldest = configurationAt(core.configurations, index);
   core.configurations = core.configurations.filter((placed) => placed === oldest || placed.index > index);
 }
 
-const NO_MEMBER = 'this node is no longer a member';
+const NOT_A_MEMBER = 'this node is no longer a member';
 
-type Asked = Extract<Input, { readonly type: 'propose' | 'read' | 'change-members' | 'transfer' }>;
+type RequestInput = Extract<Input, { readonly type: 'propose' | 'read' | 'change-members' | 'transfer' }>;
 
-const isAsked = (input: Input): input is Asked =>
+const isRequestInput = (input: Input): input is RequestInput =>
   input.type === 'propose' || input.type === 'read' || input.type === 'change-members' || input.type === 'transfer';
 
-/** A removed member does not know a leader that the caller could turn to. */
-function refuse(turn: Turn, input: Asked): void {
-  const outcome = { kind: 'refused', reason: NO_MEMBER } as const;
+/** Rejects a request on a removed member, which knows no leader to redirect the caller to. */
+function rejectAsRemoved(ctx: StepEffects, input: RequestInput): void {
+  const outcome = { kind: 'refused', reason: NOT_A_MEMBER } as const;
   switch (input.type) {
     case 'propose':
-      turn.emit({ type: 'refused', proposalIds: input.proposals.map(({ proposalId }) => proposalId), leader: null });
+      ctx.emit({ type: 'refused', proposalIds: input.proposals.map(({ proposalId }) => proposalId), leader: null });
       return;
     case 'read':
-      turn.emit({ type: 'read-refused', readIds: input.readIds, leader: null });
+      ctx.emit({ type: 'read-refused', readIds: input.readIds, leader: null });
       return;
     case 'transfer':
-      turn.emit({ type: 'transfer-settled', transferId: input.transferId, outcome });
+      ctx.emit({ type: 'transfer-settled', transferId: input.transferId, outcome });
       return;
     case 'change-members':
-      turn.emit({ type: 'change-settled', changeId: input.changeId, outcome });
+      ctx.emit({ type: 'change-settled', changeId: input.changeId, outcome });
       return;
     default:
       unreachable(input);

@@ -1,9 +1,9 @@
 import type { EventQueue } from './event-queue.ts';
 
-/** The monotonic clock of one node. It may run a little too fast or too slow, but never backwards. */
+/** The monotonic clock of one simulated node. It may drift fast or slow, but never runs backwards. */
 export interface SimulatedClock {
   monotonicMs(): number;
-  /** How much time passes in the world while this clock counts this many milliseconds. */
+  /** Converts a delay on this clock to the simulator's global time. */
   worldMs(delayMs: number): number;
   setRate(rate: number): void;
 }

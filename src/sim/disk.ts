@@ -1,6 +1,6 @@
-import type { SnapshotHead } from '../raft/messages.ts';
-import type { LogReader, RaftStart } from '../raft/ports.ts';
-import type { Entry, HardState, LogIndex, PlacedConfiguration, Term } from '../raft/types.ts';
+import type { SnapshotMetadata } from '../raft/messages.ts';
+import type { LogReader, RaftInitialState } from '../raft/ports.ts';
+import type { Entry, HardState, IndexedConfiguration, LogIndex, Term } from '../raft/types.ts';
 import type { EventQueue } from './event-queue.ts';
 import type { Random } from './random.ts';
 
@@ -9,28 +9,28 @@ export interface StoredState {
   readonly index: LogIndex;
   readonly term: Term;
   readonly hash: number;
-  readonly configuration: PlacedConfiguration | null;
+  readonly configuration: IndexedConfiguration | null;
 }
 
 export type DiskWrite =
   | { readonly kind: 'log'; readonly hardState?: HardState; readonly entries: readonly Entry[] }
-  | { readonly kind: 'install'; readonly head: SnapshotHead; readonly state: StoredState };
+  | { readonly kind: 'install'; readonly head: SnapshotMetadata; readonly state: StoredState };
 
-/** The faults that can happen to a disk in use. */
+/** The faults that can be injected into a disk while it is in use. */
 export interface FailingDisk {
   stalledUntilMs: number;
   /**
-   * The next write fails. `lost` and `written` tell whether its data is on the disk afterwards. With `full`, every
-   * write fails and is lost until there is room again.
+   * Makes the next write fail. With `lost` its data does not reach the disk, and with `written` it does. With `full`,
+   * every write fails and is lost until the fault is cleared.
    */
   failing: 'lost' | 'written' | 'full' | null;
-  /** Some row has changed since it was written, and nobody has noticed yet. */
-  readonly isDamaged?: boolean;
+  /** Whether a row has been corrupted since it was written, without being detected yet. */
+  readonly isCorrupt?: boolean;
 }
 
 export type DiskPart = 'log' | 'state' | 'directory';
 
-/** The checksum of a row does not match its data. The process stops, and the next start looks for other damage. */
+/** Thrown when a row fails its checksum. The process stops, and the next startup checks for further corruption. */
 export class RowDamaged extends Error {
   constructor(index: LogIndex) {
     super(`row ${index} is damaged`);
@@ -44,48 +44,48 @@ const WRITE_MS_MIN = 0.2;
 const WRITE_MS_MAX = 2;
 
 /**
- * The disk of one node. Writes that are not durable yet are lost in a crash. The guard record remembers what was
- * durable, so it shows when some of that has disappeared (known bug 30).
+ * The simulated disk of one node. Writes that are not yet durable are lost in a crash. The guard record tracks the last
+ * durable entry, so that a later loss of durable data is detected (known bug 30).
  */
 export class SimulatedDisk implements FailingDisk {
   hardState: HardState = { term: 0, votedFor: null };
   base: StoredState = EMPTY_STATE;
   entries: Entry[] = [];
   state: StoredState = EMPTY_STATE;
-  /** Snapshots that were made on this disk, newest last. */
+  /** The snapshots that were created on this disk, newest last. */
   snapshots: { readonly snapshotId: string; readonly state: StoredState }[] = [];
   stalledUntilMs = 0;
-  /** Each write takes this many times as long. */
+  /** The factor by which write latency is multiplied. */
   slowness = 1;
   failing: FailingDisk['failing'] = null;
-  readonly #damaged = new Set<LogIndex>();
-  /** A read has found a damaged row. The next start checks all rows. */
-  #isMarked = false;
+  readonly #corruptIndexes = new Set<LogIndex>();
+  /** Whether a read has found a corrupt row, so that the next startup checks all rows. */
+  #needsFullCheck = false;
   #guard = { lastIndex: 0, lastTerm: 0 };
   /**
-   * Whether the node is recovering. This is stored with the guard record and survives restarts
-   * until the log is complete again.
+   * Whether the node is recovering. The flag is stored with the guard record, and survives restarts until the log is
+   * complete again.
    */
   #recovering = false;
-  #waiting: { readonly write: DiskWrite; readonly done: () => void }[] = [];
+  #pending: { readonly write: DiskWrite; readonly done: () => void }[] = [];
   #lastDoneMs = 0;
-  /** How often the whole directory was restored. */
+  /** The number of times that the whole directory was restored. */
   #restored = 0;
-  /** Changes with each crash, so that writes planned before the crash no longer complete. */
+  /** Incremented on each crash, so that writes scheduled before the crash never complete. */
   #generation = 0;
   readonly #queue: EventQueue;
   readonly #random: Random;
-  readonly #durable: (write: DiskWrite) => void;
+  readonly #onDurable: (write: DiskWrite) => void;
 
-  constructor(queue: EventQueue, random: Random, durable: (write: DiskWrite) => void) {
+  constructor(queue: EventQueue, random: Random, onDurable: (write: DiskWrite) => void) {
     this.#queue = queue;
     this.#random = random;
-    this.#durable = durable;
+    this.#onDurable = onDurable;
   }
 
-  /** Writes the first entry of a new cluster. All first voters write the same one. */
-  form(entry: Entry): void {
-    this.#keep({ kind: 'log', entries: [entry] });
+  /** Writes the first entry of a new cluster. All initial voters write the same entry. */
+  bootstrap(entry: Entry): void {
+    this.#commitWrite({ kind: 'log', entries: [entry] });
   }
 
   get lastIndex(): LogIndex {
@@ -95,11 +95,11 @@ export class SimulatedDisk implements FailingDisk {
     return this.entries.at(-1)?.term ?? this.base.term;
   }
 
-  /** Returns false if the write failed. Then nothing may be written until a restart (known bug 24). */
+  /** Queues a write. Returns false if it failed; nothing may then be written until a restart (known bug 24). */
   write(write: DiskWrite, done: () => void): boolean {
-    this.#waiting.push({ write, done });
+    this.#pending.push({ write, done });
     if (this.failing !== null) {
-      this.crash(this.failing === 'written' ? this.#waiting.length : this.#waiting.length - 1);
+      this.crash(this.failing === 'written' ? this.#pending.length : this.#pending.length - 1);
       if (this.failing !== 'full') this.failing = null;
       return false;
     }
@@ -113,42 +113,41 @@ export class SimulatedDisk implements FailingDisk {
     const generation = this.#generation;
     this.#queue.after(doneMs - nowMs, () => {
       if (generation !== this.#generation) return;
-      const first = this.#waiting.shift();
+      const first = this.#pending.shift();
       if (first === undefined) return;
-      this.#keep(first.write);
+      this.#commitWrite(first.write);
       first.done();
     });
     return true;
   }
 
   /**
-   * The process has crashed. The first `surviving` of the waiting writes reached the disk
-   * anyway, although nobody was told.
+   * Simulates a process crash. The first `surviving` pending writes still reach the disk, but are never acknowledged.
    */
   crash(surviving: number): void {
     this.#generation += 1;
-    for (const { write } of this.#waiting.splice(0).slice(0, surviving)) this.#keep(write);
+    for (const { write } of this.#pending.splice(0).slice(0, surviving)) this.#commitWrite(write);
     this.#lastDoneMs = 0;
   }
 
-  get waitingWrites(): number {
-    return this.#waiting.length;
+  get pendingWrites(): number {
+    return this.#pending.length;
   }
 
-  #keep(write: DiskWrite): void {
+  #commitWrite(write: DiskWrite): void {
     if (write.kind === 'log') {
       const first = write.entries[0];
       if (first !== undefined) {
-        this.#cut(first.index - 1);
+        this.#truncateAfter(first.index - 1);
         this.entries.push(...write.entries);
       }
       if (write.hardState !== undefined) this.hardState = write.hardState;
     } else {
       this.state = write.state;
-      this.#beginAt(write.state);
+      this.#resetTo(write.state);
     }
     this.#guard = { lastIndex: this.lastIndex, lastTerm: this.lastTerm };
-    this.#durable(write);
+    this.#onDurable(write);
   }
 
   /** Stores whether the log is known to be incomplete. */
@@ -163,70 +162,72 @@ export class SimulatedDisk implements FailingDisk {
   compact(through: StoredState): void {
     this.entries.splice(0, through.index - this.base.index);
     this.base = through;
-    for (const index of this.#damaged) if (index <= through.index) this.#damaged.delete(index);
+    for (const index of this.#corruptIndexes) if (index <= through.index) this.#corruptIndexes.delete(index);
   }
 
-  #cut(lastIndex: LogIndex): void {
+  #truncateAfter(lastIndex: LogIndex): void {
     this.entries.length = Math.min(this.entries.length, Math.max(0, lastIndex - this.base.index));
-    for (const index of this.#damaged) if (index > lastIndex) this.#damaged.delete(index);
+    for (const index of this.#corruptIndexes) if (index > lastIndex) this.#corruptIndexes.delete(index);
   }
 
-  #beginAt(state: StoredState): void {
+  #resetTo(state: StoredState): void {
     this.base = state;
     this.entries = [];
-    this.#damaged.clear();
+    this.#corruptIndexes.clear();
   }
 
-  /** Removes the last entries although they were durable. Returns the index that the log still reaches. */
+  /** Drops the last entries even though they were durable. Returns the last index that the disk still covers. */
   loseTail(count: number): LogIndex {
-    this.#cut(this.lastIndex - count);
+    this.#truncateAfter(this.lastIndex - count);
     return Math.max(this.lastIndex, this.state.index);
   }
 
-  /** Damages the row that is this far from the end. Returns false if it does not exist. */
-  damage(back: number): boolean {
+  /** Corrupts the row that is `back` entries from the end of the log. Returns false if that row does not exist. */
+  corruptRow(back: number): boolean {
     const index = this.lastIndex - back;
     const entry = this.entries[index - this.base.index - 1];
     if (entry === undefined) return false;
     this.entries[index - this.base.index - 1] = { ...entry, data: `${entry.data}\u0000` };
-    this.#damaged.add(index);
+    this.#corruptIndexes.add(index);
     return true;
   }
 
-  get isDamaged(): boolean {
-    return this.#damaged.size > 0;
+  get isCorrupt(): boolean {
+    return this.#corruptIndexes.size > 0;
   }
 
   /**
-   * Removes damaged rows at a start. A start reads only the entries that must be applied again, and the configurations.
-   * If one of those is damaged, the log is cut before it and is incomplete. Other damaged rows stay unnoticed until a
-   * peer needs them. After that, the next start makes the log begin after the state, so they are gone. Returns how far
-   * the log reaches, or null if nothing was lost.
+   * Handles corrupt rows at startup. Startup reads only the configurations and the entries that must be reapplied. If
+   * one of those is corrupt, the log is truncated before it and the node is recovering. Other corrupt rows go
+   * undetected until a peer needs them; the next startup then compacts the log up to the state, which removes them.
+   * Returns the last index that the disk covers, or null if nothing was lost.
    */
-  giveUpDamaged(): LogIndex | null {
+  dropCorruptRows(): LogIndex | null {
     const kindAt = (index: LogIndex): string | undefined => this.entries[index - this.base.index - 1]?.kind;
-    if (this.#isMarked && this.state.index > this.base.index && this.state.index <= this.lastIndex)
+    if (this.#needsFullCheck && this.state.index > this.base.index && this.state.index <= this.lastIndex)
       this.compact(this.state);
-    this.#isMarked = false;
-    const noticed = [...this.#damaged].filter((index) => index > this.state.index || kindAt(index) === 'configuration');
+    this.#needsFullCheck = false;
+    const noticed = [...this.#corruptIndexes].filter(
+      (index) => index > this.state.index || kindAt(index) === 'configuration',
+    );
     if (noticed.length === 0) return null;
-    this.#cut(Math.min(...noticed) - 1);
+    this.#truncateAfter(Math.min(...noticed) - 1);
     this.#recovering = true;
     return Math.max(this.lastIndex, this.state.index);
   }
 
   /**
-   * Remembers the current content of a part of the disk. Calling the result restores it. It returns false, and changes
-   * nothing, if log and state would not fit together, because a node would refuse to start with them. Nor do parts fit that
-   * are from before the whole directory was restored.
+   * Captures a part of the disk, and returns a function that restores it. That function returns false and changes
+   * nothing if the log and state would be inconsistent, because a node would refuse to start with them. It also rejects
+   * a part captured before the whole directory was last restored.
    */
-  keepPart(part: DiskPart): () => boolean {
-    const { base, state, hardState, isDamaged } = this;
+  capturePart(part: DiskPart): () => boolean {
+    const { base, state, hardState, isCorrupt } = this;
     const entries = [...this.entries];
     const [guard, recovering, restored] = [this.#guard, this.#recovering, this.#restored];
     return () => {
       const [laterState, laterBase] = [part === 'log' ? this.state : state, part === 'state' ? this.base : base];
-      if (isDamaged || this.isDamaged || laterState.index < laterBase.index || restored !== this.#restored)
+      if (isCorrupt || this.isCorrupt || laterState.index < laterBase.index || restored !== this.#restored)
         return false;
       this.state = laterState;
       if (part === 'state') return true;
@@ -243,33 +244,33 @@ export class SimulatedDisk implements FailingDisk {
     return index === this.base.index ? this.base.term : this.entries[index - this.base.index - 1]?.term;
   }
 
-  /** Returns an entry after checking its checksum, as for every row that is read. */
+  /** Reads an entry and verifies its checksum, like every row read. */
   entryAt(index: LogIndex): Entry | undefined {
-    if (this.#damaged.has(index)) {
-      this.#isMarked = true;
+    if (this.#corruptIndexes.has(index)) {
+      this.#needsFullCheck = true;
       throw new RowDamaged(index);
     }
     return this.entries[index - this.base.index - 1];
   }
 
-  /** The state that a process reads when it starts with this disk. */
-  read(): Omit<RaftStart, 'self' | 'featureLevel'> {
+  /** Returns the state that a process loads at startup. */
+  read(): Omit<RaftInitialState, 'self' | 'featureLevel'> {
     const { lastIndex, lastTerm } = this.#guard;
     if (this.lastIndex < lastIndex || this.termAt(lastIndex) !== lastTerm) this.#recovering = true;
-    // The state is ahead of the log or does not belong to it. So the log is emptied and begins after
-    // the state, as after a snapshot.
+    // The state is ahead of the log or does not match it, so the log is reset to start after the state, as after a
+    // snapshot install.
     if (this.termAt(this.state.index) !== this.state.term) {
       this.#recovering = true;
-      this.#beginAt(this.state);
+      this.#resetTo(this.state);
     }
     const first = this.base.configuration;
-    const placed: PlacedConfiguration[] = first === null ? [] : [first];
+    const configurations: IndexedConfiguration[] = first === null ? [] : [first];
     for (const { index, kind, data } of this.entries) {
-      if (kind === 'configuration') placed.push({ index, configuration: JSON.parse(data) });
+      if (kind === 'configuration') configurations.push({ index, configuration: JSON.parse(data) });
     }
     return {
       hardState: this.hardState,
-      configurations: placed,
+      configurations,
       log: this.#reader(),
       base: { index: this.base.index, term: this.base.term },
       lastIndex: this.lastIndex,

@@ -1,22 +1,25 @@
-/** Planned events, ordered by time. Events at the same time happen in the order in which they were planned. */
+/**
+ * The simulator's discrete event queue, ordered by virtual time. Events with the same time run in the order in which
+ * they were scheduled.
+ */
 export interface EventQueue {
   readonly nowMs: number;
   readonly size: number;
-  /** When the next event happens. Infinity if there is none. */
+  /** The time of the next event, or Infinity if the queue is empty. */
   readonly nextMs: number;
   after(delayMs: number, run: () => void): void;
-  /** Runs the next event. Returns false if there is none. */
+  /** Advances time to the next event and runs it. Returns false if the queue is empty. */
   step(): boolean;
 }
 
-interface Planned {
+interface ScheduledEvent {
   readonly atMs: number;
   readonly sequence: number;
   readonly run: () => void;
 }
 
 export function createEventQueue(): EventQueue {
-  const heap: Planned[] = [];
+  const heap: ScheduledEvent[] = [];
   let nowMs = 0;
   let sequence = 0;
 
@@ -44,22 +47,23 @@ export function createEventQueue(): EventQueue {
   };
 }
 
-const isBefore = (a: Planned, b: Planned): boolean => a.atMs < b.atMs || (a.atMs === b.atMs && a.sequence < b.sequence);
+const isBefore = (a: ScheduledEvent, b: ScheduledEvent): boolean =>
+  a.atMs < b.atMs || (a.atMs === b.atMs && a.sequence < b.sequence);
 
-function push(heap: Planned[], planned: Planned): void {
+function push(heap: ScheduledEvent[], event: ScheduledEvent): void {
   let at = heap.length;
-  heap.push(planned);
+  heap.push(event);
   while (at > 0) {
     const parentAt = (at - 1) >> 1;
     const parent = heap[parentAt];
-    if (parent === undefined || !isBefore(planned, parent)) break;
+    if (parent === undefined || !isBefore(event, parent)) break;
     heap[at] = parent;
     at = parentAt;
   }
-  heap[at] = planned;
+  heap[at] = event;
 }
 
-function pop(heap: Planned[]): Planned | undefined {
+function pop(heap: ScheduledEvent[]): ScheduledEvent | undefined {
   const first = heap[0];
   const last = heap.pop();
   if (first === undefined || last === undefined || heap.length === 0) return first;

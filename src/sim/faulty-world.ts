@@ -2,46 +2,49 @@ import type { Configuration } from '../raft/types.ts';
 import type { DiskPart, FailingDisk } from './disk.ts';
 import type { EventQueue } from './event-queue.ts';
 import type { Host } from './host.ts';
-import type { Links } from './network.ts';
+import type { NetworkFaults } from './network.ts';
 import type { HostedProcess } from './process.ts';
-import type { GarbledWhere } from './snapshot-pieces.ts';
+import type { CorruptionSite } from './snapshot-pieces.ts';
 
 export type AnyHost = Host<FailingDisk, HostedProcess>;
 
-/** The parts of a simulated world that faults need. They are the same for all kinds of processes. */
+/** The interface that fault injection needs from a simulated world. It is the same for all kinds of processes. */
 export interface FaultyWorld {
   readonly queue: EventQueue;
-  readonly network: Links;
+  readonly network: NetworkFaults;
   readonly hosts: readonly AnyHost[];
   readonly leader: AnyHost | null;
-  /** A removal of a member that was requested and has not ended yet. */
+  /** The member removal that is in progress, if any. */
   readonly removing: { readonly host: Pick<AnyHost, 'incarnation'>; readonly incarnation: number } | null;
-  /** All configurations that are in force on some node, or may come into force again. */
+  /** Returns all configurations that are active on some node or may become active again. */
   configurations(): Iterable<Configuration>;
   start(host: AnyHost): void;
   stop(host: AnyHost, surviving?: number): void;
   wipe(host: AnyHost): void;
   loseTail(host: AnyHost, count: number): void;
-  /** Informs a node with an outdated directory that others have heard a later start of it. It starts anew, and is heard again. */
-  outrun(host: AnyHost): void;
   /**
-   * Remembers the current content of a part of a node's disk. Calling the result restores it, while the node is down.
-   * It returns false if that part would not fit the rest.
+   * Fences a node with an outdated data directory, as if its peers had reported a later incarnation. The node restarts,
+   * and its messages are accepted again.
    */
-  keepPart(host: AnyHost, part: DiskPart): () => boolean;
-  /** The world has been healed, and nothing goes wrong in it any more. */
-  isWell: boolean;
-  /** Until this time, no client asks for anything. */
-  restsUntilMs?: number;
-  /** Returns false if there is no such row. */
-  damageRow?(host: AnyHost, back: number): boolean;
-  /** The last index of the log on the host's disk. */
+  fence(host: AnyHost): void;
+  /**
+   * Captures a part of a node's disk, and returns a function that restores it while the node is down. That function
+   * returns false if the part would be inconsistent with the rest of the disk.
+   */
+  capturePart(host: AnyHost, part: DiskPart): () => boolean;
+  /** Whether the world has been healed, so that no more faults occur. */
+  isHealed: boolean;
+  /** Clients send no requests until this time. */
+  clientsIdleUntilMs?: number;
+  /** Corrupts a log row. Returns false if the row does not exist. */
+  corruptRow?(host: AnyHost, back: number): boolean;
+  /** Returns the last log index on the host's disk. */
   logEnd?(host: AnyHost): number;
-  /** Called once, when a leader appends a configuration. After that it is removed. */
+  /** A one-shot hook, called when a leader appends a configuration. */
   onChange?: ((leader: AnyHost) => void) | null;
-  /** Called once, when a candidate asks for votes. After that it is removed. */
+  /** A one-shot hook, called when a candidate requests votes. */
   onCandidate?: ((candidate: AnyHost) => void) | null;
-  /** How pieces of snapshots are damaged. Null if they arrive unchanged. */
-  garbling?: { readonly share: number; readonly where: GarbledWhere } | null;
+  /** How snapshot chunks are corrupted, or null if they arrive intact. */
+  chunkCorruption?: { readonly share: number; readonly where: CorruptionSite } | null;
   note(host: AnyHost | null, kind: string, a: number, b: number, more?: () => object): void;
 }

@@ -1,4 +1,6 @@
-/** 32 bits are enough, because only a few million histories are compared in a night, far fewer than 2^32. */
+/**
+ * 32-bit FNV-1a. 32 bits are enough, because a nightly run compares only a few million histories, far fewer than 2^32.
+ */
 
 const FNV_BASIS = 0x811c9dc5;
 const FNV_PRIME = 0x01000193;
@@ -9,11 +11,14 @@ export function hashText(text: string): number {
   return hash >>> 0;
 }
 
-const LOOKED_AT_MAX = 400;
+const HASHED_CHARS_MAX = 400;
 
-/** Of a long text, only the beginning and the length are used, because that is where the simulated entries differ. */
+/**
+ * Hashes entry data. For a long text, only a prefix and the length are hashed, because that is where simulated entries
+ * differ.
+ */
 export const hashEntryText = (text: string): number =>
-  text.length <= LOOKED_AT_MAX ? hashText(text) : mix(hashText(text.slice(0, LOOKED_AT_MAX)), text.length);
+  text.length <= HASHED_CHARS_MAX ? hashText(text) : mix(hashText(text.slice(0, HASHED_CHARS_MAX)), text.length);
 
 /** Combines two hashes. The order matters: mix(mix(h, a), b) differs from mix(mix(h, b), a). */
 export function mix(hash: number, value: number): number {

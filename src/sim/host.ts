@@ -6,8 +6,8 @@ import type { EventQueue } from './event-queue.ts';
 import type { HostedProcess, SimulatedProcess } from './process.ts';
 
 /**
- * The parts of a node that survive the end of its process: the disk, the clock, the place in the
- * network, and the identity on the disk.
+ * A simulated machine: the parts of a node that outlive its process, namely the disk, the clock, the network address
+ * and the stored identity.
  */
 export class Host<Disk extends FailingDisk = SimulatedDisk, Process extends HostedProcess = SimulatedProcess> {
   readonly number: number;
@@ -17,20 +17,20 @@ export class Host<Disk extends FailingDisk = SimulatedDisk, Process extends Host
   disk: Disk;
   readonly clock: SimulatedClock;
   process: Process | null = null;
-  /** The disk has lost something, and the node has not recovered yet. It counts as down. */
+  /** Whether the disk has lost data that the node has not recovered yet. Such a node counts as down. */
   impaired = false;
   /**
-   * The data directory is an older copy. The other nodes have already heard from a later start, so
-   * they ignore this node as outdated.
+   * Whether the data directory is an older copy. The other nodes have already seen a later incarnation, so they ignore
+   * this node.
    */
   isOutdated = false;
-  /** The node runs the released version. */
+  /** Whether the node runs the released version. */
   isReleased = false;
-  /** How often the process has continued after a pause. */
+  /** The number of times that the process has resumed after a pause. */
   resumeCount = 0;
   readonly #queue: EventQueue;
   #pauses = 0;
-  /** Timers that ran out while the process was paused, and everything else that it has to do. */
+  /** The timers that expired while the process was paused. Its other pending work is in `#postponed`. */
   #timers: (() => void)[] = [];
   #postponed: (() => void)[] = [];
 
@@ -52,31 +52,32 @@ export class Host<Disk extends FailingDisk = SimulatedDisk, Process extends Host
   }
 
   /**
-   * Plans something for the current process. It is forgotten when the process ends, and postponed while it is paused.
+   * Schedules a callback for the current process. It is discarded if the process exits, and postponed while the process
+   * is paused.
    */
-  later(delayMs: number, run: () => void): void {
-    this.#plan(delayMs, () => this.now(run));
+  schedule(delayMs: number, run: () => void): void {
+    this.#scheduleForIncarnation(delayMs, () => this.now(run));
   }
 
   /**
-   * Sets a timer. When a process wakes up, Node first runs all timers that are late, and only then reads what has arrived
-   * (the phases `timers` and `poll` of its event loop).
+   * Sets a timer. When a paused process resumes, Node.js runs all overdue timers before it reads incoming data (the
+   * `timers` and `poll` phases of its event loop).
    */
   timer(delayMs: number, run: () => void): void {
-    this.#plan(delayMs, () => {
+    this.#scheduleForIncarnation(delayMs, () => {
       if (this.#pauses > 0) this.#timers.push(run);
       else run();
     });
   }
 
-  #plan(delayMs: number, run: () => void): void {
+  #scheduleForIncarnation(delayMs: number, run: () => void): void {
     const incarnation = this.incarnation;
     this.#queue.after(delayMs, () => {
       if (incarnation === this.incarnation && this.process !== null) run();
     });
   }
 
-  /** Runs something at once, or later if the process is paused. */
+  /** Runs a callback immediately, or on resume if the process is paused. */
   now(run: () => void): void {
     if (this.process === null) return;
     if (this.#pauses > 0) this.#postponed.push(run);
@@ -96,7 +97,7 @@ export class Host<Disk extends FailingDisk = SimulatedDisk, Process extends Host
       if (incarnation === this.incarnation && this.process !== null) run();
   }
 
-  /** Ends the process and forgets everything that it had planned. */
+  /** Terminates the process and discards all of its scheduled work. */
   stop(): void {
     this.process = null;
     this.incarnation = (this.incarnation + 1) as Incarnation;

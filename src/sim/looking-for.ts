@@ -2,21 +2,24 @@ import type { MemberId } from '../raft/types.ts';
 import type { AnyHost, FaultyWorld } from './faulty-world.ts';
 import type { Random } from './random.ts';
 
-const TOLD_MS_MAX = 3;
+const REPLY_MS_MAX = 3;
 /**
- * The chance that a running peer is not found because its connection has just broken. This
- * does not happen in a healed world.
+ * The probability that a running peer is reported absent because its connection has just dropped. This never happens in
+ * a healed world.
  */
 const NOT_FOUND_CHANCE = 0.1;
 
-/** Simulates the NATS servers, which know whether anybody listens under a node's name, and report it if nobody does. */
-export function lookFor(
-  { hosts, isWell }: Pick<FaultyWorld, 'hosts' | 'isWell'>,
+/**
+ * Simulates a ping through NATS, whose servers report "no responders" if no process is subscribed under the peer's
+ * name.
+ */
+export function pingPeer(
+  { hosts, isHealed }: Pick<FaultyWorld, 'hosts' | 'isHealed'>,
   host: AnyHost,
   peer: MemberId,
   random: Random,
 ): void {
-  const isThere = hosts.some(({ nodeId, process }) => process !== null && peer.startsWith(`${nodeId}/`));
-  if (isThere && (!random.chance(NOT_FOUND_CHANCE) || isWell)) return;
-  host.later(random.between(0, TOLD_MS_MAX), () => host.process?.absent(peer));
+  const isRunning = hosts.some(({ nodeId, process }) => process !== null && peer.startsWith(`${nodeId}/`));
+  if (isRunning && (!random.chance(NOT_FOUND_CHANCE) || isHealed)) return;
+  host.schedule(random.between(0, REPLY_MS_MAX), () => host.process?.absent(peer));
 }

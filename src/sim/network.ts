@@ -2,51 +2,51 @@ import type { EventQueue } from './event-queue.ts';
 import type { Random } from './random.ts';
 
 /**
- * NATS as the members experience it (I2). Within one connection, messages between two nodes stay in order. But they may
- * be lost, duplicated, or held back and delivered in a burst, and a new connection may deliver them out of order.
- * Addresses are node numbers, because a NATS subject names a node and not an instance.
+ * Simulates NATS as the members see it (I2). Within one connection, messages between two nodes stay in order. They may
+ * be lost, duplicated, or delayed and delivered in a burst, and a reconnect may reorder them. Addresses are node
+ * numbers, because a NATS subject names a node, not an instance.
  */
-export interface Network<Message> extends Links {
+export interface Network<Message> extends NetworkFaults {
   send(from: number, to: number, incarnation: number, message: Message): void;
 }
 
-/** The faults that can happen to the network. They do not depend on the type of the messages. */
-export interface Links {
-  /** The delays and losses that apply from now on. */
-  weather: Weather;
-  /** Blocks this direction. It opens again after as many calls of `open` as there were calls of `block`. */
+/** The faults that can be injected into the network. They are independent of the message type. */
+export interface NetworkFaults {
+  /** The latency, loss and duplication that apply from now on. */
+  conditions: NetworkConditions;
+  /** Blocks one direction of a link. Calls nest: the link reopens after one `open` per `block`. */
   block(from: number, to: number): void;
   open(from: number, to: number): void;
-  /** Holds back the messages in this direction. They are delivered in one burst after `release`. */
+  /** Buffers the messages in one direction. `release` delivers them in one burst. */
   hold(from: number, to: number): void;
   release(from: number, to: number): void;
-  /** The node gets a new connection. Messages that are still on their way may arrive after later ones. */
+  /** Gives the node a new connection. Messages that are still in flight may arrive after later ones. */
   reconnect(node: number): void;
-  /** Opens all links and delivers what was held back. */
+  /** Opens all links and delivers the buffered messages. */
   heal(): void;
 }
 
-export interface Weather {
+export interface NetworkConditions {
   readonly delayMinMs: number;
   readonly delayMaxMs: number;
-  /** Probabilities for each message. */
+  /** The probabilities of loss and duplication per message. */
   readonly loss: number;
   readonly duplication: number;
 }
 
-const FAIR_WEATHER: Weather = { delayMinMs: 0.2, delayMaxMs: 1.5, loss: 0, duplication: 0 };
+const HEALTHY_CONDITIONS: NetworkConditions = { delayMinMs: 0.2, delayMaxMs: 1.5, loss: 0, duplication: 0 };
 
 interface Link {
   blocked: number;
   held: number;
-  readonly waiting: (() => void)[];
+  readonly buffered: (() => void)[];
   lastArrivalMs: number;
 }
 
-/** A duplicate arrives up to this much later. */
-const DUPLICATE_LATER_MS = 40;
-/** When more messages than this are held back, further ones are lost, as with a broken connection. */
-const WAITING_MAX = 2_000;
+/** The maximum delay of a duplicate. */
+const DUPLICATE_DELAY_MS_MAX = 40;
+/** Messages beyond this buffer limit are lost, as on a broken connection. */
+const BUFFERED_MAX = 2_000;
 
 export function createNetwork<Message>(
   nodes: number,
@@ -57,7 +57,7 @@ export function createNetwork<Message>(
   const links: Link[] = Array.from({ length: nodes * nodes }, () => ({
     blocked: 0,
     held: 0,
-    waiting: [],
+    buffered: [],
     lastArrivalMs: 0,
   }));
   const link = (from: number, to: number): Link => {
@@ -67,37 +67,37 @@ export function createNetwork<Message>(
   };
 
   const network: Network<Message> = {
-    weather: FAIR_WEATHER,
+    conditions: HEALTHY_CONDITIONS,
     send(from, to, incarnation, message) {
-      const over = link(from, to);
-      const { delayMinMs, delayMaxMs, loss, duplication } = network.weather;
-      if (over.blocked > 0 || random.chance(loss)) return;
+      const channel = link(from, to);
+      const { delayMinMs, delayMaxMs, loss, duplication } = network.conditions;
+      if (channel.blocked > 0 || random.chance(loss)) return;
       const arrive = (): void => {
-        if (over.blocked === 0) deliver(to, incarnation, message);
+        if (channel.blocked === 0) deliver(to, incarnation, message);
       };
-      const travel = (): void => {
-        const atMs = Math.max(over.lastArrivalMs, queue.nowMs + random.between(delayMinMs, delayMaxMs));
-        over.lastArrivalMs = atMs;
+      const transmit = (): void => {
+        const atMs = Math.max(channel.lastArrivalMs, queue.nowMs + random.between(delayMinMs, delayMaxMs));
+        channel.lastArrivalMs = atMs;
         queue.after(atMs - queue.nowMs, arrive);
       };
-      if (random.chance(duplication)) queue.after(random.next() * DUPLICATE_LATER_MS, arrive);
-      if (over.held === 0) travel();
-      else if (over.waiting.length < WAITING_MAX) over.waiting.push(travel);
+      if (random.chance(duplication)) queue.after(random.next() * DUPLICATE_DELAY_MS_MAX, arrive);
+      if (channel.held === 0) transmit();
+      else if (channel.buffered.length < BUFFERED_MAX) channel.buffered.push(transmit);
     },
     block(from, to) {
       link(from, to).blocked += 1;
     },
     open(from, to) {
-      const over = link(from, to);
-      over.blocked = Math.max(0, over.blocked - 1);
+      const channel = link(from, to);
+      channel.blocked = Math.max(0, channel.blocked - 1);
     },
     hold(from, to) {
       link(from, to).held += 1;
     },
     release(from, to) {
-      const over = link(from, to);
-      over.held = Math.max(0, over.held - 1);
-      if (over.held === 0) for (const travel of over.waiting.splice(0)) travel();
+      const channel = link(from, to);
+      channel.held = Math.max(0, channel.held - 1);
+      if (channel.held === 0) for (const transmit of channel.buffered.splice(0)) transmit();
     },
     reconnect(node) {
       for (let other = 0; other < nodes; other += 1) {
@@ -106,11 +106,11 @@ export function createNetwork<Message>(
       }
     },
     heal() {
-      network.weather = FAIR_WEATHER;
-      for (const over of links) {
-        over.blocked = 0;
-        over.held = 0;
-        for (const travel of over.waiting.splice(0)) travel();
+      network.conditions = HEALTHY_CONDITIONS;
+      for (const channel of links) {
+        channel.blocked = 0;
+        channel.held = 0;
+        for (const transmit of channel.buffered.splice(0)) transmit();
       }
     },
   };

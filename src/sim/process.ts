@@ -5,24 +5,23 @@ import type { RaftRole } from '../raft/role.ts';
 import type { LogIndex, MemberId, NodeId } from '../raft/types.ts';
 
 /**
- * A program on a simulated host. It starts with what is on the disk, and receives messages, timers and
- * requests of clients. It may crash at any moment. It plans everything through its host, which forgets
- * those plans when the process ends.
+ * A process on a simulated host. It starts from the disk's content, receives messages, timers and client requests, and
+ * may crash at any time. It schedules all work through its host, which discards that work when the process exits.
  */
 export interface HostedProcess {
   readonly role: RaftRole;
   unreachable(peer: MemberId): void;
-  /** The answer to a search for this peer: nobody listens there. */
+  /** Reports the result of a ping: no process is subscribed under this peer's name. */
   absent(peer: MemberId): void;
 }
 
 /** A process that runs only the consensus core. */
 export interface SimulatedProcess extends HostedProcess {
   readonly core: RaftCore;
-  /** A transfer of leadership was requested, and the core has not handled the request yet. */
-  readonly isToTransfer: boolean;
+  /** Whether a leadership transfer was requested and the core has not handled the request yet. */
+  readonly hasPendingTransfer: boolean;
   receive(message: Message): void;
-  /** `settle` is called once, or never if the process dies. */
+  /** Proposes an entry. `settle` is called once, or never if the process dies. */
   propose(data: string, settle: (outcome: ProposeOutcome) => void): void;
   read(settle: (outcome: ReadOutcome) => void): void;
   changeMembers(change: MembershipChange, settle: (outcome: ChangeOutcome) => void): void;
@@ -33,7 +32,7 @@ export interface SimulatedProcess extends HostedProcess {
 
 export type ProposeOutcome =
   | { readonly kind: 'committed'; readonly index: LogIndex; readonly data: string }
-  /** It was certainly not carried out. */
+  /** The proposal was definitely not committed. */
   | { readonly kind: 'refused' };
 
 export type ReadOutcome =

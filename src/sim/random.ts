@@ -1,22 +1,22 @@
 import { hashText } from './hash.ts';
 
 /**
- * Random numbers that depend only on the seed. Each part of the simulator has its own stream, so that one more number
- * in one part changes nothing in the others.
+ * A seeded pseudo-random number generator. Each part of the simulator has its own stream, so that an extra draw in one
+ * part does not affect the others.
  */
 export interface Random {
-  /** A number from 0 up to, but not including, 1. */
+  /** Returns a number in [0, 1). */
   next(): number;
-  /** A whole number from 0 up to, but not including, `bound`. */
+  /** Returns an integer in [0, `bound`). */
   below(bound: number): number;
-  /** A number from `min` up to, but not including, `max`. */
+  /** Returns a number in [`min`, `max`). */
   between(min: number, max: number): number;
   chance(probability: number): boolean;
   pick<T>(from: readonly T[]): T;
 }
 
 const TWO_TO_32 = 4_294_967_296;
-/** sfc32 needs some rounds until its state no longer resembles the seed. */
+/** sfc32 needs several rounds before its state no longer resembles the seed. */
 const WARM_UP_ROUNDS = 12;
 
 /** Uses sfc32 (from Doty-Humphrey's PractRand), seeded by splitmix32. */

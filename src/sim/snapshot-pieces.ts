@@ -3,37 +3,37 @@ import type { SnapshotChunk } from '../raft/messages.ts';
 import { hashText, mix } from './hash.ts';
 
 /**
- * Simulates snapshots with several pieces without using much memory. All pieces share the same zeros, and the
- * checksum of a piece identifies it.
+ * Simulates multi-chunk snapshots with little memory. All chunks share one buffer of zeros, and a chunk is identified
+ * by its checksum.
  */
 
 const ZEROS = new Uint8Array(SNAPSHOT_CHUNK_BYTES);
-/** The content of a damaged piece. */
+/** The content of a corrupted chunk. */
 const ONES = new Uint8Array(SNAPSHOT_CHUNK_BYTES).fill(1);
-const PIECES_MAX = 4;
+const CHUNKS_MAX = 4;
 
-export interface Receiving {
+export interface IncomingSnapshot {
   readonly snapshotId: string;
   /** Everything before this offset has been received. */
   readonly offset: number;
-  /** A number added to the hash of the state. It is 0 if all pieces are undamaged. */
-  readonly spoiled: number;
+  /** A value that is added to the state hash. It is 0 if all chunks are intact. */
+  readonly corruption: number;
 }
 
 /**
- * `wire`: a piece changes on its way, and its checksum shows that. `disk`: it changes on the receiver's disk after that
- * check, and only the check of the whole snapshot shows it.
+ * Where a chunk is corrupted. `wire`: in transit, which its checksum detects. `disk`: on the receiver's disk after that
+ * check, which only the hash of the whole snapshot detects.
  */
-export type GarbledWhere = 'wire' | 'disk';
+export type CorruptionSite = 'wire' | 'disk';
 
-type Piece = Pick<SnapshotChunk, 'head' | 'offset' | 'data' | 'checksum'>;
+type Chunk = Pick<SnapshotChunk, 'head' | 'offset' | 'data' | 'checksum'>;
 
 export const snapshotBytes = (snapshotId: string): number => {
   const hash = hashText(snapshotId);
-  return (hash % PIECES_MAX) * SNAPSHOT_CHUNK_BYTES + 1 + ((hash >>> 8) % SNAPSHOT_CHUNK_BYTES);
+  return (hash % CHUNKS_MAX) * SNAPSHOT_CHUNK_BYTES + 1 + ((hash >>> 8) % SNAPSHOT_CHUNK_BYTES);
 };
 
-export function pieceOf(
+export function readSnapshotChunk(
   snapshotId: string,
   offset: number,
   maxBytes: number,
@@ -47,21 +47,21 @@ const checksumOf = (snapshotId: string, offset: number, data: Uint8Array): numbe
   mix(mix(mix(hashText(snapshotId), offset), data.length), data[0] ?? 0);
 
 /**
- * With `wire`, the checksum no longer fits. With `disk`, the damage happens after the checksum was
- * compared, so the checksum is adjusted.
+ * Corrupts a chunk. With `wire`, the checksum no longer matches. With `disk`, the corruption happens after the checksum
+ * check, so the checksum is recomputed.
  */
-export function garbled<P extends Piece>(piece: P, where: GarbledWhere): P {
+export function corruptChunk<P extends Chunk>(piece: P, where: CorruptionSite): P {
   const data = ONES.subarray(0, piece.data.length);
   if (where === 'wire') return { ...piece, data };
   return { ...piece, data, checksum: checksumOf(piece.head.snapshotId, piece.offset, data) };
 }
 
-/** Keeps a piece if it begins where the last one ended and its checksum is right. */
-export function receivePiece(before: Receiving | null, piece: Piece): Receiving {
+/** Accepts a chunk if it starts where the previous one ended and its checksum matches. */
+export function receiveChunk(before: IncomingSnapshot | null, piece: Chunk): IncomingSnapshot {
   const { snapshotId } = piece.head;
-  const kept = before?.snapshotId === snapshotId ? before : { snapshotId, offset: 0, spoiled: 0 };
+  const kept = before?.snapshotId === snapshotId ? before : { snapshotId, offset: 0, corruption: 0 };
   const isWhole = piece.checksum === checksumOf(snapshotId, piece.offset, piece.data);
   if (piece.offset !== kept.offset || !isWhole) return kept;
-  const spoiled = kept.spoiled + (piece.data[0] ?? 0);
-  return { snapshotId, offset: piece.offset + piece.data.length, spoiled };
+  const corruption = kept.corruption + (piece.data[0] ?? 0);
+  return { snapshotId, offset: piece.offset + piece.data.length, corruption };
 }

@@ -14,49 +14,48 @@ import {
 import { publicLine, withoutData } from '../trace/public-line.ts';
 import { type StepSeen, saysNothing, stepLine } from '../trace/step-line.ts';
 
-/** Something that makes trace lines, such as the tracing of a whole node. */
-export interface Traced {
+/** A source of trace lines, such as the tracer of a full node. */
+export interface TraceLineSource {
   onLine: ((line: StepLine | MoveLine) => void) | null;
   keep(on: boolean): void;
 }
 
-/** Steps a core and traces it. */
-export interface StepTracing {
+/** Steps a Raft core and traces each step. */
+export interface StepTracer {
   step(core: RaftCore, applied: LogIndex, inputs: readonly Input[]): readonly Effect[];
 }
 
 /**
- * Writes a run as a trace file. It has one line for each step of a node's consensus, and notes about
- * what happened around the nodes.
+ * Writes a simulation as a trace file, with one line per Raft step and notes for the events in the nodes' environment.
  */
 export interface TraceFile {
-  begin(clusterId: string, nodes: readonly string[], made: string): void;
+  writeHeader(clusterId: string, nodes: readonly string[], made: string): void;
   note(atMs: number, node: string | null, kind: string, says: Readonly<Record<string, unknown>> | undefined): void;
-  /** Writes all lines of this node from now on. It uses the time of the world, because the nodes' clocks differ. */
-  follow(traced: Traced, worldMs: () => number): void;
+  /** Writes all further lines of a node. They get the simulator's global time, because the nodes' clocks differ. */
+  attach(source: TraceLineSource, worldMs: () => number): void;
   end(): void;
 }
 
 export function createTraceFile(write: (line: object) => void): TraceFile {
   let lines = 0;
   const written = new Set<string>();
-  const say = (line: NoteLine | StepLine | MoveLine): void => {
+  const writeLine = (line: NoteLine | StepLine | MoveLine): void => {
     lines += 1;
     write({ ...line, line: lines });
   };
-  /** The data of an entry is the same on all nodes, so it is written only once. */
-  const onlyNew = (line: StepLine | MoveLine): StepLine | MoveLine => {
+  /** Entry data is the same on all nodes, so it is written only once. */
+  const stripRepeatedData = (line: StepLine | MoveLine): StepLine | MoveLine => {
     if (line.what !== 'step' || line.wrote === undefined) return line;
     const wrote = line.wrote.map((entry) => {
-      const place = `${entry.index}/${entry.term}`;
-      if (written.has(place)) return withoutData(entry);
-      written.add(place);
+      const key = `${entry.index}/${entry.term}`;
+      if (written.has(key)) return withoutData(entry);
+      written.add(key);
       return entry;
     });
     return { ...line, wrote };
   };
   return {
-    begin(clusterId, nodes, made) {
+    writeHeader(clusterId, nodes, made) {
       write({
         format: TRACE_FORMAT,
         version: TRACE_VERSION,
@@ -67,19 +66,20 @@ export function createTraceFile(write: (line: object) => void): TraceFile {
       } satisfies TraceHeader);
     },
     note(atMs, node, kind, says) {
-      if (SAID_BY_STEPS.has(kind)) return;
-      say({
+      if (COVERED_BY_STEP_LINES.has(kind)) return;
+      writeLine({
         what: 'note',
         line: 0,
-        atMs: inMicroseconds(atMs),
+        atMs: roundToMicroseconds(atMs),
         ...(node === null ? {} : { node }),
         kind,
         ...(says === undefined ? {} : { says }),
       });
     },
-    follow(traced, worldMs) {
-      traced.onLine = (line) => say({ ...publicLine(onlyNew(line)), atMs: inMicroseconds(worldMs()) });
-      traced.keep(true);
+    attach(source, worldMs) {
+      source.onLine = (line) =>
+        writeLine({ ...publicLine(stripRepeatedData(line)), atMs: roundToMicroseconds(worldMs()) });
+      source.keep(true);
     },
     end() {
       write({ what: 'end', lines });
@@ -87,34 +87,34 @@ export function createTraceFile(write: (line: object) => void): TraceFile {
   };
 }
 
-/** Traces a process that runs only the consensus core. */
-export function followProcess(file: TraceFile, node: string, worldMs: () => number): StepTracing {
+/** Creates a tracer for a process that runs only the consensus core. */
+export function createStepTracer(file: TraceFile, node: string, worldMs: () => number): StepTracer {
   let line = 1;
-  const traced: Traced = { onLine: null, keep() {} };
-  file.follow(traced, worldMs);
+  const source: TraceLineSource = { onLine: null, keep() {} };
+  file.attach(source, worldMs);
   return {
     step(core, applied, inputs) {
       const before = core.role;
       const moves: RaftRoleEvent[] = [];
-      core.watched = moves;
+      core.tracedEvents = moves;
       const effects = step(core, inputs);
-      core.watched = null;
+      core.tracedEvents = null;
       const atMs = worldMs();
-      const seen: StepSeen = { line, atMs, node, core, applied, before, moves, inputs, effects, refused: [] };
-      // The first line is always written, because it tells the state at the beginning.
-      if (line === 1 || !saysNothing(seen)) {
+      const observed: StepSeen = { line, atMs, node, core, applied, before, moves, inputs, effects, refused: [] };
+      // The first line is always written, because it records the initial state.
+      if (line === 1 || !saysNothing(observed)) {
         line += 1;
-        traced.onLine?.(stepLine(seen));
+        source.onLine?.(stepLine(observed));
       }
       return effects;
     },
   };
 }
 
-const inMicroseconds = (ms: number): number => Math.round(ms * 1_000) / 1_000;
+const roundToMicroseconds = (ms: number): number => Math.round(ms * 1_000) / 1_000;
 
-/** Notes that repeat what the lines about steps already contain: messages, roles, writes and applied entries. */
-const SAID_BY_STEPS: ReadonlySet<string> = new Set([
+/** The note kinds that step lines already cover: messages, roles, writes and applied entries. */
+const COVERED_BY_STEP_LINES: ReadonlySet<string> = new Set([
   'pre-vote',
   'pre-vote-answer',
   'vote',

@@ -1,17 +1,19 @@
 import { hashText, mix } from './hash.ts';
 import type { TraceFile } from './trace-file.ts';
 
-/** A hash of everything that happens in a run. Two runs of the same seed are identical if their hashes are equal. */
-export interface Trace {
+/**
+ * A rolling hash of all events in a simulation. It verifies determinism: two runs of one seed must have the same hash.
+ */
+export interface SimulationTrace {
   readonly hash: number;
   /**
-   * `node` is the number of a node, or -1 for the world. `a` and `b` describe the event. `more` is only
-   * called when a trace file is written.
+   * Records an event. `node` is a node number, or -1 for the world. `a` and `b` are the event's hashed values. `more`
+   * is called only if a trace file is written.
    */
   note(atMs: number, node: number, kind: string, a: number, b: number, more?: () => object): void;
 }
 
-export function createTrace(file: TraceFile | null): Trace {
+export function createSimulationTrace(file: TraceFile | null): SimulationTrace {
   let hash = 0;
   const kinds = new Map<string, number>();
   const codeOf = (kind: string): number => {

@@ -1,7 +1,7 @@
 import type { RaftCore } from '../raft/core.ts';
 import type { Message } from '../raft/messages.ts';
-import type { Effect, RaftStart } from '../raft/ports.ts';
-import { areAllNeeded } from '../raft/quorum.ts';
+import type { Effect, RaftInitialState } from '../raft/ports.ts';
+import { quorumNeedsAllVoters } from '../raft/quorum.ts';
 import { roleOf } from '../raft/role.ts';
 import type { Configuration, Incarnation, InstanceId, LogIndex, MemberId, NodeId } from '../raft/types.ts';
 import { createSimulatedClock } from './clock.ts';
@@ -10,49 +10,55 @@ import { createEventQueue, type EventQueue } from './event-queue.ts';
 import type { AnyHost, FaultyWorld } from './faulty-world.ts';
 import { hashText } from './hash.ts';
 import { Host } from './host.ts';
-import { lookFor } from './looking-for.ts';
+import { pingPeer } from './looking-for.ts';
 import { createNetwork, type Network } from './network.ts';
-import { RaftProcess, type Surroundings } from './raft-process.ts';
+import { type ProcessDeps, RaftProcess } from './raft-process.ts';
 import { createRandom, type Random } from './random.ts';
-import { asReleased } from './released.ts';
-import { garbled } from './snapshot-pieces.ts';
-import { createTrace, type Trace } from './trace.ts';
-import { followProcess, type TraceFile } from './trace-file.ts';
+import { toReleasedMessage } from './released.ts';
+import { corruptChunk } from './snapshot-pieces.ts';
+import { createSimulationTrace, type SimulationTrace } from './trace.ts';
+import { createStepTracer, type TraceFile } from './trace-file.ts';
 
-/** The simulated world: hosts, and the network between them. */
+/**
+ * The deterministic simulation of a Raft cluster: the hosts, the network between them, and the event queue that drives
+ * both.
+ */
 
 export interface WorldOptions {
   readonly seed: number;
   readonly file: TraceFile | null;
-  /** Without one nothing is checked, and no fault may take data from a host: only the judge knows who needs it. */
-  readonly judge: Judge | null;
-  /** By default, the seed chooses it. */
-  readonly shape?: Shape;
+  /**
+   * The invariant checker. Without one, no fault may destroy a host's data, because only the checker knows which
+   * members need it.
+   */
+  readonly checker: InvariantChecker | null;
+  /** The cluster's size and timing. By default they are drawn from the seed. */
+  readonly shape?: ClusterShape;
 }
 
-/** Learns what each member does, in the order in which it happens. It throws if a rule is broken. */
-export interface Judge {
-  started(id: MemberId, start: Omit<RaftStart, 'self' | 'featureLevel'>): void;
-  /** Called after a step, before its effects are carried out. */
-  looksAtRole(id: MemberId, core: RaftCore): void;
+/** Observes what each member does, in order, and throws if an invariant is violated. */
+export interface InvariantChecker {
+  started(id: MemberId, start: Omit<RaftInitialState, 'self' | 'featureLevel'>): void;
+  /** Called after a step, before its effects are executed. */
+  checkRole(id: MemberId, core: RaftCore): void;
   /** Called after a turn. */
-  looksAtProgress(id: MemberId, core: RaftCore): void;
+  checkProgress(id: MemberId, core: RaftCore): void;
   sent(message: Message): void;
   writes(id: MemberId, write: DiskWrite): void;
   becameDurable(id: MemberId, write: DiskWrite): void;
   /** The disk has lost everything after this index. */
   lost(id: MemberId, lastIndex: LogIndex): void;
-  /** The disk has returned to an earlier state, including the vote. */
-  wentBack(id: MemberId, disk: SimulatedDisk): void;
+  /** The disk has been rolled back to an earlier state, including the vote. */
+  onRollback(id: MemberId, disk: SimulatedDisk): void;
   applied(id: MemberId, index: LogIndex, hash: number): void;
   /** A member is about to install a snapshot of this state. */
   installs(id: MemberId, state: StoredState): void;
-  /** All configurations that are in force on some member, or may come into force again. */
+  /** Returns all configurations that are active on some member or may become active again. */
   configurations(): Iterable<Configuration>;
 }
 
-/** The properties of the cluster in one run. */
-interface Shape {
+/** The parameters of the cluster in one simulation. */
+interface ClusterShape {
   readonly nodes: number;
   readonly voters: number;
   readonly tickMs: number;
@@ -62,85 +68,86 @@ interface Shape {
 const HEARTBEAT_MS = 20;
 const ELECTION_TIMEOUT_MIN_MS = 100;
 const ELECTION_TIMEOUT_MAX_MS = 200;
-/** A process that ended because of its disk is restarted after this time. */
+/** A process that exited on a disk failure is restarted after this delay. */
 const RESTART_MS = 150;
 
 export class World {
   readonly queue: EventQueue = createEventQueue();
   readonly network: Network<Message>;
   readonly hosts: readonly Host[];
-  readonly trace: Trace;
-  readonly shape: Shape;
-  /** A removal that was requested and has not ended. No host may lose data until then. */
+  readonly trace: SimulationTrace;
+  readonly shape: ClusterShape;
+  /** The member removal that is in progress. No host may lose data until it finishes. */
   removing: { readonly host: Host; readonly incarnation: Incarnation } | null = null;
-  restsUntilMs = 0;
-  isWell = false;
+  clientsIdleUntilMs = 0;
+  isHealed = false;
   /** A host that stays down while the others recover. */
   keptDown: Host | null = null;
-  garbling: NonNullable<FaultyWorld['garbling']> | null = null;
+  chunkCorruption: NonNullable<FaultyWorld['chunkCorruption']> | null = null;
   onChange: ((leader: AnyHost) => void) | null = null;
   onCandidate: ((candidate: AnyHost) => void) | null = null;
   onApplied: (index: LogIndex, data: string) => void = () => {};
   readonly counts = { elections: 0, messages: 0, snapshotsInstalled: 0, piecesGarbled: 0 };
   readonly #seed: number;
-  readonly #judge: Judge | null;
+  readonly #checker: InvariantChecker | null;
   readonly #diskRandom: Random;
-  readonly #garbleRandom: Random;
+  readonly #corruptionRandom: Random;
   readonly #snapshots = new Map<string, StoredState>();
   readonly #cutOff = new Set<Host>();
   /**
-   * The newest incarnation that each receiver has heard of each sender. The transport drops messages from older ones.
+   * The latest incarnation of each sender that each receiver has seen. The transport drops messages from older
+   * incarnations.
    */
-  readonly #heard = new Map<string, Incarnation>();
-  readonly #surroundings: Surroundings;
+  readonly #seenIncarnations = new Map<string, Incarnation>();
+  readonly #processDeps: ProcessDeps;
 
-  constructor({ seed, file, judge, shape }: WorldOptions) {
+  constructor({ seed, file, checker, shape }: WorldOptions) {
     this.#seed = seed;
-    this.#judge = judge;
-    this.trace = createTrace(file);
+    this.#checker = checker;
+    this.trace = createSimulationTrace(file);
     this.#diskRandom = createRandom(seed, 'disk');
-    this.#garbleRandom = createRandom(seed, 'garbling');
+    this.#corruptionRandom = createRandom(seed, 'garbling');
     this.shape = shape ?? shapeOf(createRandom(seed, 'shape'));
     const { nodes, voters } = this.shape;
     this.network = createNetwork(nodes, this.queue, createRandom(seed, 'network'), (to, incarnation, message) =>
       this.#deliver(to, incarnation, message),
     );
-    this.hosts = Array.from({ length: nodes }, (_, number) => this.#host(number));
-    this.#surroundings = this.#surround(file);
+    this.hosts = Array.from({ length: nodes }, (_, number) => this.#createHost(number));
+    this.#processDeps = this.#createProcessDeps(file);
     const first: Configuration = {
       members: this.hosts.slice(0, voters).map(({ nodeId, instance }) => ({ nodeId, instance, kind: 'voter' })),
     };
-    for (const host of this.hosts.slice(0, voters)) this.#form(host, first);
+    for (const host of this.hosts.slice(0, voters)) this.#bootstrap(host, first);
   }
 
-  begin(): void {
+  startAll(): void {
     for (const host of this.hosts) this.start(host);
   }
 
-  #host(number: number): Host {
+  #createHost(number: number): Host {
     const clock = createSimulatedClock(this.queue);
     const host: Host = new Host(
       number,
       this.queue,
       clock,
-      this.#emptyDisk(() => host),
+      this.#createEmptyDisk(() => host),
     );
     return host;
   }
 
-  #emptyDisk(host: () => Host): SimulatedDisk {
-    return new SimulatedDisk(this.queue, this.#diskRandom, (write) => this.#durable(host(), write));
+  #createEmptyDisk(host: () => Host): SimulatedDisk {
+    return new SimulatedDisk(this.queue, this.#diskRandom, (write) => this.#onDurable(host(), write));
   }
 
-  #form(host: Host, first: Configuration): void {
+  #bootstrap(host: Host, first: Configuration): void {
     const entry = { index: 1, term: 0, kind: 'configuration', data: JSON.stringify(first) } as const;
-    this.#judge?.writes(host.member, { kind: 'log', entries: [entry] });
-    host.disk.form(entry);
+    this.#checker?.writes(host.member, { kind: 'log', entries: [entry] });
+    host.disk.bootstrap(entry);
   }
 
-  #surround(file: TraceFile | null): Surroundings {
+  #createProcessDeps(file: TraceFile | null): ProcessDeps {
     const { tickMs, compactAfterEntries } = this.shape;
-    const lookingRandom = createRandom(this.#seed, 'looking');
+    const pingRandom = createRandom(this.#seed, 'looking');
     return {
       timings: {
         heartbeatMs: HEARTBEAT_MS,
@@ -150,25 +157,25 @@ export class World {
       tickMs,
       compactAfterEntries,
       random: createRandom(this.#seed, 'process'),
-      tracing: ({ nodeId }) => (file === null ? null : followProcess(file, nodeId, () => this.queue.nowMs)),
+      createTracer: ({ nodeId }) => (file === null ? null : createStepTracer(file, nodeId, () => this.queue.nowMs)),
       send: (host, message) => this.#send(host, message),
-      lookFor: (host, peer) => {
-        if (!this.#cutOff.has(host)) lookFor(this, host, peer, lookingRandom);
+      pingPeer: (host, peer) => {
+        if (!this.#cutOff.has(host)) pingPeer(this, host, peer, pingRandom);
       },
       failed: (host) => {
         this.stop(host);
         this.queue.after(RESTART_MS, () => this.start(host));
       },
       snapshot: (id) => this.#snapshots.get(id),
-      keepSnapshot: (id, state) => this.#snapshots.set(id, state),
-      watch: {
-        stepped: (host, core) => this.#judge?.looksAtRole(host.member, core),
-        turned: (host, core) => this.#judge?.looksAtProgress(host.member, core),
-        writes: (host, write) => this.#judge?.writes(host.member, write),
+      storeSnapshot: (id, state) => this.#snapshots.set(id, state),
+      observer: {
+        afterStep: (host, core) => this.#checker?.checkRole(host.member, core),
+        afterTurn: (host, core) => this.#checker?.checkProgress(host.member, core),
+        onWrite: (host, write) => this.#checker?.writes(host.member, write),
         applied: (host, index, hash, data) => this.#applied(host, index, hash, data),
-        installs: (host, state) => {
+        onInstall: (host, state) => {
           this.counts.snapshotsInstalled += 1;
-          this.#judge?.installs(host.member, state);
+          this.#checker?.installs(host.member, state);
         },
         effect: (host, effect) => this.#effect(host, effect),
       },
@@ -182,17 +189,17 @@ export class World {
 
   start(host: Host): void {
     if (host.process !== null || host === this.keptDown) return;
-    const reaches = host.disk.giveUpDamaged();
-    if (reaches !== null) this.#judge?.lost(host.member, reaches);
+    const lastIndex = host.disk.dropCorruptRows();
+    if (lastIndex !== null) this.#checker?.lost(host.member, lastIndex);
     const stored = host.disk.read();
-    this.#judge?.started(host.member, stored);
-    const started = new RaftProcess(host, this.#surroundings);
+    this.#checker?.started(host.member, stored);
+    const started = new RaftProcess(host, this.#processDeps);
     host.process = started;
     this.note(host, 'started', host.incarnation, started.core.log.lastIndex);
     started.start();
   }
 
-  /** `surviving` is the number of unfinished writes that reached the disk anyway. */
+  /** Crashes a host's process. `surviving` is the number of pending writes that still reach the disk. */
   stop(host: Host, surviving = 0): void {
     if (host.process === null) return;
     host.stop();
@@ -200,7 +207,7 @@ export class World {
     this.note(host, 'stopped', surviving, host.disk.lastIndex);
   }
 
-  /** Nothing gets to this host any more and nothing from it, and nobody can tell it who is still there. */
+  /** Partitions a host: it can neither send nor receive messages, and its pings get no reply. */
   cutOff(host: Host): void {
     if (this.#cutOff.has(host)) return;
     this.#cutOff.add(host);
@@ -223,39 +230,39 @@ export class World {
     return this.#cutOff.has(host);
   }
 
-  /** Replaces the disk by an empty one, which also has a new instance id. */
+  /** Replaces the disk with an empty one, which has a new instance ID. */
   wipe(host: Host): void {
     this.stop(host);
     host.instance = nextInstance(host.instance);
     host.isOutdated = false;
-    host.disk = this.#emptyDisk(() => host);
+    host.disk = this.#createEmptyDisk(() => host);
     this.note(host, 'wiped', 0, 0);
   }
 
-  keepPart(host: Host, part: DiskPart): () => boolean {
+  capturePart(host: Host, part: DiskPart): () => boolean {
     const { disk } = host;
-    const giveBack = disk.keepPart(part);
+    const restore = disk.capturePart(part);
     return () => {
-      if (host.disk !== disk || !giveBack()) return false;
+      if (host.disk !== disk || !restore()) return false;
       disk.read();
-      if (part !== 'state') this.#judge?.wentBack(host.member, disk);
+      if (part !== 'state') this.#checker?.onRollback(host.member, disk);
       return true;
     };
   }
 
   loseTail(host: Host, count: number): void {
-    const reaches = host.disk.loseTail(count);
-    this.#judge?.lost(host.member, reaches);
+    const lastIndex = host.disk.loseTail(count);
+    this.#checker?.lost(host.member, lastIndex);
     this.note(host, 'lost-tail', count, host.disk.lastIndex);
   }
 
-  /** The shell does here what `Node` does. */
-  outrun(host: Host): void {
+  /** Restarts a node with an outdated data directory, as `Node` does when it is fenced. */
+  fence(host: Host): void {
     if (!host.isOutdated || host.process === null) return;
     const { voters } = host.process.core;
     this.stop(host);
     host.isOutdated = false;
-    if (!areAllNeeded(voters)) host.disk.recovering(true);
+    if (!quorumNeedsAllVoters(voters)) host.disk.recovering(true);
     this.start(host);
   }
 
@@ -263,19 +270,19 @@ export class World {
     return host.disk.lastIndex;
   }
 
-  damageRow(host: Host, back: number): boolean {
-    return host.disk.damage(back);
+  corruptRow(host: Host, back: number): boolean {
+    return host.disk.corruptRow(back);
   }
 
   configurations(): Iterable<Configuration> {
-    return this.#judge?.configurations() ?? [];
+    return this.#checker?.configurations() ?? [];
   }
 
   hostOf(nodeId: NodeId): Host | undefined {
     return this.hosts[Number(nodeId.slice(1)) - 1];
   }
 
-  /** If several nodes believe that they lead, this is the one with the latest term. */
+  /** The current leader. If several nodes claim leadership, the one with the highest term. */
   get leader(): Host | null {
     let latest: Host | null = null;
     for (const host of this.hosts) {
@@ -291,16 +298,16 @@ export class World {
     this.trace.note(this.queue.nowMs, host?.number ?? -1, kind, a, b, more);
   }
 
-  #send(host: Host, said: Message): void {
+  #send(host: Host, original: Message): void {
     if (host.isOutdated) return;
-    const message = host.isReleased ? asReleased(said) : said;
-    this.#judge?.sent(message);
+    const message = host.isReleased ? toReleasedMessage(original) : original;
+    this.#checker?.sent(message);
     this.counts.messages += 1;
     this.note(host, message.type, message.term, hashText(message.to), () => ({ to: message.to, term: message.term }));
     const to = Number(message.to.slice(1, message.to.indexOf('/'))) - 1;
     this.network.send(host.number, to, host.incarnation, message);
     if (message.type === 'vote' && this.onCandidate !== null) {
-      // Waits until the candidate has sent all its requests, and then pauses it.
+      // The hook pauses the candidate, so it runs only after all vote requests have been sent.
       const { onCandidate } = this;
       this.onCandidate = null;
       this.queue.after(0, () => onCandidate(host));
@@ -311,30 +318,34 @@ export class World {
     const host = this.hosts[to];
     if (host === undefined || host.process === null) return;
     const key = `${host.member} ${message.from}`;
-    const newest = this.#heard.get(key) ?? 0;
+    const newest = this.#seenIncarnations.get(key) ?? 0;
     if (incarnation < newest) return;
-    this.#heard.set(key, incarnation as Incarnation);
+    this.#seenIncarnations.set(key, incarnation as Incarnation);
     const receiver = host.process;
-    const arrived = this.#asItArrives(message);
+    const arrived = this.#maybeCorrupt(message);
     host.now(() => receiver.receive(arrived));
   }
 
-  #asItArrives(message: Message): Message {
-    const { garbling } = this;
-    if (garbling === null || message.type !== 'snapshot-chunk' || !this.#garbleRandom.chance(garbling.share))
+  #maybeCorrupt(message: Message): Message {
+    const { chunkCorruption } = this;
+    if (
+      chunkCorruption === null ||
+      message.type !== 'snapshot-chunk' ||
+      !this.#corruptionRandom.chance(chunkCorruption.share)
+    )
       return message;
     this.counts.piecesGarbled += 1;
-    return garbled(message, garbling.where);
+    return corruptChunk(message, chunkCorruption.where);
   }
 
-  #durable(host: Host, write: DiskWrite): void {
+  #onDurable(host: Host, write: DiskWrite): void {
     this.note(host, 'durable', host.disk.lastIndex, host.disk.hardState.term);
-    this.#judge?.becameDurable(host.member, write);
+    this.#checker?.becameDurable(host.member, write);
   }
 
   #applied(host: Host, index: LogIndex, hash: number, data: string): void {
     this.note(host, 'applied', index, hash);
-    this.#judge?.applied(host.member, index, hash);
+    this.#checker?.applied(host.member, index, hash);
     this.onApplied(index, data);
   }
 
@@ -362,7 +373,7 @@ export class World {
 
 const nextInstance = (instance: InstanceId): InstanceId => `i${Number(instance.slice(1)) + 1}` as InstanceId;
 
-function shapeOf(random: Random): Shape {
+function shapeOf(random: Random): ClusterShape {
   const voters = random.pick([1, 2, 3, 3, 3, 3, 4, 5, 5]);
   return {
     voters,

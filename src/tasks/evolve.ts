@@ -1,5 +1,5 @@
 import { produce } from 'immer';
-import type { TaskLifeEvent } from '../../machines/task.ts';
+import type { TaskLifecycleEvent } from '../../machines/task.ts';
 import { invariant, unreachable } from '../invariant.ts';
 import type { Schedule } from '../schedule/types.ts';
 import { withBackfill, withBackfilled, withoutBackfill } from './backfill.ts';
@@ -431,7 +431,7 @@ export function recordsOf({ state, finishedAtMs, records }: Task): readonly Task
 /** Applies a command of the owner: the transition, a new version, and a line in the history of the task. */
 export function commandTask(
   task: Task,
-  move: TaskLifeEvent['type'],
+  move: TaskLifecycleEvent['type'],
   change: {
     type: string;
     by: string;

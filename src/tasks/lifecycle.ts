@@ -1,8 +1,8 @@
-import type { ExecutionLifeEvent } from '../../machines/execution.ts';
+import type { ExecutionLifecycleEvent } from '../../machines/execution.ts';
 import { executionMachine } from '../../machines/execution.ts';
-import type { TargetLifeEvent } from '../../machines/target.ts';
+import type { TargetLifecycleEvent } from '../../machines/target.ts';
 import { targetMachine } from '../../machines/target.ts';
-import type { TaskLifeEvent } from '../../machines/task.ts';
+import type { TaskLifecycleEvent } from '../../machines/task.ts';
 import { taskMachine } from '../../machines/task.ts';
 import { invariant } from '../invariant.ts';
 import type { ExecutionState } from './execution.ts';
@@ -37,16 +37,16 @@ const taskMoves = transitionTable(taskMachine.root.states as never);
 const executionMoves = transitionTable(executionMachine.root.states as never);
 const targetMoves = transitionTable(targetMachine.root.states as never);
 
-export const mayMoveTask = (from: TaskState, event: TaskLifeEvent['type']): boolean =>
+export const mayMoveTask = (from: TaskState, event: TaskLifecycleEvent['type']): boolean =>
   taskMoves[from]?.[event] !== undefined;
 
-export function moveTask(from: TaskState, event: TaskLifeEvent['type']): TaskState {
+export function moveTask(from: TaskState, event: TaskLifecycleEvent['type']): TaskState {
   const to = taskMoves[from]?.[event];
   invariant(to !== undefined, 'I7', `a ${from} task cannot ${event}`);
   return to as TaskState;
 }
 
-export function moveExecution(from: ExecutionState | 'due', event: ExecutionLifeEvent['type']): ExecutionState {
+export function moveExecution(from: ExecutionState | 'due', event: ExecutionLifecycleEvent['type']): ExecutionState {
   const to = executionMoves[from]?.[event];
   invariant(to !== undefined, 'I7', `an execution that is ${from} cannot ${event}`);
   return to as ExecutionState;
@@ -54,7 +54,7 @@ export function moveExecution(from: ExecutionState | 'due', event: ExecutionLife
 
 export type TargetState = 'up' | 'down' | 'returning';
 
-export function moveTarget(from: TargetState, event: TargetLifeEvent['type']): TargetState {
+export function moveTarget(from: TargetState, event: TargetLifecycleEvent['type']): TargetState {
   const to = targetMoves[from]?.[event];
   invariant(to !== undefined, 'I7', `a target that is ${from} cannot ${event}`);
   return to as TargetState;

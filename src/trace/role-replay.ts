@@ -1,5 +1,5 @@
 import { type RaftRoleContext, type RaftRoleEvent, raftRoleMachine } from '../../machines/raft-role.ts';
-import { moveRole, roleAt } from '../raft/role.ts';
+import { createRoleSnapshot, transitionRole } from '../raft/role.ts';
 import type { RoleSeen, StepLine } from './format.ts';
 import { roleSeen } from './step-line.ts';
 
@@ -20,10 +20,10 @@ export interface RoleStep {
 export function replayRole(line: Pick<StepLine, 'before' | 'moves'>): readonly RoleStep[] {
   const { before, moves = [] } = line;
   if (before === undefined) return [];
-  let at = roleAt(before.role, contextOf(before));
+  let at = createRoleSnapshot(before.role, contextOf(before));
   return moves.map((event) => {
     const from = roleSeen(at);
-    const { snapshot, actions } = moveRole(at, event);
+    const { snapshot, actions } = transitionRole(at, event);
     const refused = whyNotTaken(from, event);
     at = snapshot;
     return { event, from, to: roleSeen(at), actions: actions.map(({ type }) => type), refused };

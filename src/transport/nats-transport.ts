@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { Clock } from '../clock.ts';
-import type { Hail } from '../raft/forming.ts';
+import type { DiscoveryMessage } from '../raft/forming.ts';
 import type { ClusterId, Incarnation, InstanceId, MemberId } from '../raft/types.ts';
 import { EntryBytes, type Origin, type Packed, packBatch, packHail } from './batch-codec.ts';
 import { type DropCause, noCounts, type TransportCounts, tooNarrow } from './counts.ts';
@@ -113,7 +113,7 @@ class NatsTransport implements Transport {
     this.#sendBatch('raft', peer, batch, this.#lookingFor?.token);
   }
 
-  hail(hail: Hail): void {
+  hail(hail: DiscoveryMessage): void {
     this.#publish('raft', EVERYONE, (origin) => packHail(origin, hail));
   }
 

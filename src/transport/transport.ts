@@ -1,4 +1,4 @@
-import type { Hail } from '../raft/forming.ts';
+import type { DiscoveryMessage } from '../raft/forming.ts';
 import type { Message } from '../raft/messages.ts';
 import type { MemberId } from '../raft/types.ts';
 import { noCounts, type TransportCounts } from './counts.ts';
@@ -18,7 +18,7 @@ export interface Transport {
    */
   lookFor(peer: MemberId, batch: PeerBatch): void;
   /** Sends a hail to every node that uses this cluster's name, member or not. */
-  hail(hail: Hail): void;
+  hail(hail: DiscoveryMessage): void;
   /** Sets the listener. A later call replaces it. */
   listen(listener: TransportListener): void;
   /**

@@ -1,5 +1,5 @@
 import type { PeerNote } from '../../src/node/log/peer-notes.ts';
-import type { Hail } from '../../src/raft/forming.ts';
+import type { DiscoveryMessage } from '../../src/raft/forming.ts';
 import type { Message } from '../../src/raft/messages.ts';
 import type { Configuration } from '../../src/raft/types.ts';
 import type { IdentityRecord } from '../../src/store/data-directory.ts';
@@ -36,6 +36,11 @@ export interface SerializedTypes {
     readonly snapshot: SnapshotHead;
     readonly backup: BackupRecord;
   };
-  readonly peer: { readonly frame: Origin; readonly raft: Message; readonly discovery: Hail; readonly rpc: PeerNote };
+  readonly peer: {
+    readonly frame: Origin;
+    readonly raft: Message;
+    readonly discovery: DiscoveryMessage;
+    readonly rpc: PeerNote;
+  };
   readonly trace: { readonly header: TraceHeader; readonly record: TraceLine };
 }

@@ -9,7 +9,7 @@ import type {
   TaskFilter,
 } from '../../src/store/state/projection.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
-import { createMemoryReads } from '../sim/memory/memory-projection-reads.ts';
+import { createMemoryQueries } from '../sim/memory/memory-projection-reads.ts';
 import type { EntitiesInMaps } from '../tasks/entities-in-maps.ts';
 import { START_MS } from '../tasks/scenario.ts';
 
@@ -36,7 +36,7 @@ export type Reads = Pick<
 
 /** The simplest possible answers, computed from plain maps. */
 export function oracle(state: EntitiesInMaps): Reads {
-  const reads = createMemoryReads({
+  const reads = createMemoryQueries({
     tasks: state.tasks,
     executions: state.executions,
     keys: state.keys,

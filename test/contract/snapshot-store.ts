@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import fc from 'fast-check';
 import { InvariantBroken } from '../../src/invariant.ts';
-import type { SnapshotHead } from '../../src/raft/messages.ts';
+import type { SnapshotMetadata } from '../../src/raft/messages.ts';
 import type { Configuration, InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
 import type { LogStore } from '../../src/store/log/log-store.ts';
 import {
@@ -69,7 +69,7 @@ async function allOf({ snapshots }: SnapshotNode, { snapshotId, bytes }: Snapsho
   return Buffer.concat(pieces);
 }
 
-const headOf = ({ snapshotId, index, term, bytes }: SnapshotCopy): SnapshotHead => ({
+const headOf = ({ snapshotId, index, term, bytes }: SnapshotCopy): SnapshotMetadata => ({
   snapshotId,
   index,
   term,
@@ -79,7 +79,7 @@ const headOf = ({ snapshotId, index, term, bytes }: SnapshotCopy): SnapshotHead 
 
 async function send(
   to: SnapshotNode,
-  head: SnapshotHead,
+  head: SnapshotMetadata,
   content: Uint8Array,
   from = 0,
   piece = 4_096,

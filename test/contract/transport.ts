@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, test } from 'node:test';
-import type { Hail } from '../../src/raft/forming.ts';
+import type { DiscoveryMessage } from '../../src/raft/forming.ts';
 import type { Message, MessageBody } from '../../src/raft/messages.ts';
 import type { Configuration, Entry, InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
 import { memberId } from '../../src/raft/types.ts';
@@ -188,7 +188,7 @@ export function transportContract(name: string, open: () => Promise<NetworkUnder
     });
 
     test('who calls out is heard by everyone but itself', async () => {
-      const hail: Hail = {
+      const hail: DiscoveryMessage = {
         state: 'empty',
         nodeId: 'n1' as NodeId,
         instance: 'i-n1' as InstanceId,

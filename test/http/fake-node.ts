@@ -38,7 +38,7 @@ import { isLaterTaskId, nextTaskId, parseTaskId, type Task, type TaskId } from '
 import { rowOfTaskKey } from '../../src/tasks/task-key.ts';
 import { keyWithin, wholeKeyOf } from '../../src/tasks/whole-key.ts';
 import { noCounts } from '../../src/transport/counts.ts';
-import { createMemoryReads } from '../sim/memory/memory-projection-reads.ts';
+import { createMemoryQueries } from '../sim/memory/memory-projection-reads.ts';
 import { EntitiesInMaps } from '../tasks/entities-in-maps.ts';
 import { reportsOver } from './fake-reports.ts';
 import { manualClock } from './manual-clock.ts';
@@ -155,7 +155,7 @@ export function createFakeNode(clock = manualClock()): FakeNode {
   const executionsOf = (taskId: TaskId) =>
     [...state.executions.values()].filter((one) => one.taskId === taskId).sort((a, b) => b.run - a.run);
 
-  const reads = createMemoryReads({ tasks: state.tasks, executions: state.executions, keys: new Map() });
+  const reads = createMemoryQueries({ tasks: state.tasks, executions: state.executions, keys: new Map() });
   // Only the functions that the overview calls.
   const projection = {
     ...Object.fromEntries(

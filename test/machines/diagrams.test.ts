@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { machines } from '../../machines/all.ts';
 import { toMermaid } from '../../machines/mermaid.ts';
 
-test('every state is in its diagram, reachable, and described', () => {
+test('every state of every machine appears in its diagram and has a description', () => {
   for (const [name, machine] of Object.entries(machines)) {
     const drawn = toMermaid(machine);
     for (const state of Object.values(machine.root.states)) {

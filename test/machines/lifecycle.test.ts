@@ -8,7 +8,7 @@ import type { ExecutionState } from '../../src/tasks/execution.ts';
 import { mayMoveTask, moveExecution, moveTask } from '../../src/tasks/lifecycle.ts';
 import type { TaskState } from '../../src/tasks/task.ts';
 
-test('every path of the task machine is a path of the table that evolve uses', () => {
+test('the task transition table agrees with every path of the task machine', () => {
   const paths = getSimplePaths(taskMachine);
   assert.ok(paths.length >= 4);
   for (const path of paths) {
@@ -21,7 +21,7 @@ test('every path of the task machine is a path of the table that evolve uses', (
   }
 });
 
-test('every path of the execution machine is a path of the table that evolve uses', () => {
+test('the execution transition table agrees with every path of the execution machine', () => {
   const paths = getSimplePaths(executionMachine);
   assert.ok(paths.length >= 8);
   for (const path of paths) {
@@ -34,7 +34,7 @@ test('every path of the execution machine is a path of the table that evolve use
   }
 });
 
-test('a move that the machine does not know breaks I7', () => {
+test('a task or execution transition that the machine does not define violates I7', () => {
   assert.throws(() => moveTask('cancelled', 'RESUME'), InvariantBroken);
   assert.throws(() => moveExecution('succeeded', 'CLAIM'), InvariantBroken);
   assert.equal(mayMoveTask('cancelled', 'UPDATE'), false);

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { Senders } from '../../src/node/due/senders.ts';
 import { ELECTION_TIMEOUT_MIN_MS, HEARTBEAT_MS } from '../../src/node/limits.ts';
 import { Replica } from '../../src/node/log/replica.ts';
-import { REST_AFTER_HEARTBEATS, REST_STRETCH } from '../../src/raft/limits.ts';
+import { IDLE_AFTER_HEARTBEATS, IDLE_HEARTBEAT_FACTOR } from '../../src/raft/limits.ts';
 import { steppedCluster } from './stepped-cluster.ts';
 
 const RESTED_MS = 3_000;
@@ -12,13 +12,13 @@ test('nodes with nothing to do tick, and hear of their leader; they write nothin
   const { cluster, pass, allReady, timersFired, stop } = steppedCluster();
   await allReady();
   // Lets the nodes finish what follows a start, until the leader is at rest.
-  await pass(1_000 + REST_AFTER_HEARTBEATS * HEARTBEAT_MS);
+  await pass(1_000 + IDLE_AFTER_HEARTBEATS * HEARTBEAT_MS);
   const before = cluster.nodes().map(({ node }) => node.metrics());
   const firedBefore = timersFired();
   const chosen = t.mock.method(Senders.prototype, 'next');
   const asked = t.mock.method(Replica.prototype, 'readBarrier');
   await pass(RESTED_MS);
-  const heartbeats = RESTED_MS / (REST_STRETCH * HEARTBEAT_MS);
+  const heartbeats = RESTED_MS / (IDLE_HEARTBEAT_FACTOR * HEARTBEAT_MS);
   // The leader gets a tick for each heartbeat. A follower gets one when it might have to campaign.
   const ticksOf = (nodeId: string): number =>
     nodeId === cluster.leader()?.nodeId ? heartbeats : RESTED_MS / ELECTION_TIMEOUT_MIN_MS;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readHail } from '../../src/raft/forming.ts';
+import { parseDiscoveryMessage } from '../../src/raft/forming.ts';
 import type { InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { draft } from '../tasks/scenario.ts';
@@ -228,7 +228,7 @@ async function greetedStranger(cluster: MemoryCluster) {
     unreachable() {},
     absent() {},
     hailed(said) {
-      const hail = readHail(said);
+      const hail = parseDiscoveryMessage(said);
       if (hail?.state === 'member' && hail.greeting !== undefined) answers[hail.nodeId] = hail.greeting;
     },
   });

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { LOOK_AHEAD_MS } from '../../src/node/limits.ts';
 import type { TaskDraft } from '../../src/tasks/command.ts';
 import { ENTRY_VERSION, HELD_LEVEL } from '../../src/tasks/entry-version.ts';
-import { leapingClock } from '../sim/year/leaping-clock.ts';
+import { createManualClock } from '../sim/year/leaping-clock.ts';
 import { draft } from '../tasks/scenario.ts';
 import { by, taskIdOf } from './cluster-steps.ts';
 import { startMemoryCluster } from './memory-cluster.ts';
@@ -15,7 +15,7 @@ const DUE_MS = Date.UTC(2027, 0, 1, 10);
 
 /** A task is due each minute from DUE_MS on. The first request of its first run never gets an answer. */
 async function withTask(names: readonly string[], changes: Partial<TaskDraft>, level = ENTRY_VERSION) {
-  const clock = leapingClock(DUE_MS - 15_000);
+  const clock = createManualClock(DUE_MS - 15_000);
   const cluster = startMemoryCluster(
     names,
     clock,
@@ -25,29 +25,29 @@ async function withTask(names: readonly string[], changes: Partial<TaskDraft>, l
     undefined,
     ({ scheduledAtMs, attempt }) => (scheduledAtMs === DUE_MS && attempt === 1 ? 60 * MINUTE_MS : 0),
   );
-  await clock.pass(5_000);
+  await clock.advance(5_000);
   const command = {
     type: 'CreateTask',
     draft: draft({ schedule: '* * * * *', ...changes }),
     idempotency: null,
   } as const;
   const created = cluster.leader()?.node.submit(command, by);
-  await clock.pass(1_000);
+  await clock.advance(1_000);
   taskIdOf((await created) ?? assert.fail('nobody leads'));
   const kill = (): void => {
     for (const node of cluster.nodes()) node.kill();
   };
   return {
     clock,
-    until: (atMs: number) => clock.pass(atMs - clock.nowMs()),
+    until: (atMs: number) => clock.advance(atMs - clock.nowMs()),
     async outageUntil(atMs: number) {
       kill();
-      await clock.leap(atMs - clock.nowMs());
+      await clock.jump(atMs - clock.nowMs());
       for (const name of names) cluster.restart(name);
     },
     /** The minute of each request, in the order in which they were sent. */
     async sent() {
-      await clock.pass(5_000);
+      await clock.advance(5_000);
       kill();
       assert.deepEqual(cluster.failures, []);
       return cluster.sent.map(({ request }) => (request.scheduledAtMs - DUE_MS) / MINUTE_MS);
@@ -78,7 +78,7 @@ for (const [policy, madeUp] of POLICIES) {
   test(`so does one whose machine sleeps through its time: ${name}`, async () => {
     const { clock, until, sent } = await withTask(['n1'], policy);
     await until(DUE_MS - 100);
-    await clock.leap(BACK_MS - clock.nowMs());
+    await clock.jump(BACK_MS - clock.nowMs());
     assert.deepEqual((await sent()).toSorted(), madeUp);
   });
 

@@ -21,7 +21,7 @@ import type { SchedulePlanner } from '../../src/tasks/due-times.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import type { Transport } from '../../src/transport/transport.ts';
 import { createMemoryLogDisk, type MemoryLogDisk, openMemoryLogStore } from '../sim/memory/memory-log-store.ts';
-import { createMemoryDisk, type MemoryDisk, openMemoryProjection } from '../sim/memory/memory-projection.ts';
+import { createMemoryStateDisk, type MemoryStateDisk, openMemoryProjection } from '../sim/memory/memory-projection.ts';
 import {
   createMemorySnapshotDisk,
   createMemorySnapshotStore,
@@ -119,7 +119,7 @@ export function startMemoryCluster(
   };
   const disks = new Map<
     string,
-    { log: MemoryLogDisk; state: MemoryDisk; snapshots: MemorySnapshotDisk; starts: number }
+    { log: MemoryLogDisk; state: MemoryStateDisk; snapshots: MemorySnapshotDisk; starts: number }
   >();
   const running = new Map<string, ClusterNode>();
 
@@ -139,7 +139,7 @@ export function startMemoryCluster(
     if (disk === undefined) {
       disk = {
         log: createMemoryLogDisk(),
-        state: createMemoryDisk(),
+        state: createMemoryStateDisk(),
         snapshots: createMemorySnapshotDisk(),
         starts: 0,
       };

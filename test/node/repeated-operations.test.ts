@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Clock } from '../../src/clock.ts';
 import { Operating, type OperatingOptions } from '../../src/node/operations/operating.ts';
-import { idOf } from '../../src/raft/quorum.ts';
+import { memberIdOf } from '../../src/raft/quorum.ts';
 import type { Member } from '../../src/raft/types.ts';
 import type { CommandId } from '../../src/tasks/command.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
@@ -35,16 +35,16 @@ function leader(shape: Shape) {
       queueMicrotask(run);
     },
   } as unknown as Clock;
-  const progress = { heardAtMs: isThere ? NOW_MS : 0, hasAnswered: true, matchIndex: 9, featureLevel: levels };
+  const progress = { lastContactAtMs: isThere ? NOW_MS : 0, hasResponded: true, matchIndex: 9, featureLevel: levels };
   let leads = deposed !== 'before';
   return new Operating({
     replica: {
       core: {
-        self: idOf(n1),
+        self: memberIdOf(n1),
         monotonicMs: NOW_MS,
         configuration: { members: [n1, n2, n3], featureLevel },
         get leading() {
-          return leads ? { peers: new Map([n2, n3].map((one) => [idOf(one), progress])) } : null;
+          return leads ? { peers: new Map([n2, n3].map((one) => [memberIdOf(one), progress])) } : null;
         },
       },
       // A follower can confirm the read as well. By then, the new leader has to answer.

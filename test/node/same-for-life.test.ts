@@ -71,7 +71,7 @@ const ROWS: Readonly<Record<string, (at: ServedCluster) => Promise<void>>> = {
     const body = 'corrected';
     assert.equal((await at.ask('PATCH', PATH, { json: { callback: { body } } })).status, 200);
     assert.equal((await at.ask('POST', '/v1/dead-letters/retry', { json: { filter: { all: true } } })).status, 200);
-    await at.clock.pass(1_000);
+    await at.clock.advance(1_000);
     assert.deepEqual(sentBy(at).slice(1), [[0, url, body]]);
     assert.deepEqual(await runsOf(at), ['succeeded']);
   },

@@ -1,11 +1,11 @@
 import { type Ask, type Serving, serving, type Told } from '../http/serving.ts';
-import { type LeapingClock, leapingClock } from '../sim/year/leaping-clock.ts';
+import { createManualClock, type ManualClock } from '../sim/year/leaping-clock.ts';
 import { type ClusterNode, type MemoryCluster, startMemoryCluster } from './memory-cluster.ts';
 
 /** A cluster in memory with the HTTP API in front of each node. Its clock leaps, so that weeks take no time. */
 export interface ServedCluster {
   readonly cluster: MemoryCluster;
-  readonly clock: LeapingClock;
+  readonly clock: ManualClock;
   /** Asks the leader, and after `loseLeader` one that did not lead before. */
   ask(method: Parameters<Serving['ask']>[0], path: string, options?: Ask): Promise<Told>;
   /** Kills the leader. Resolves when there is another one, and the killed node runs again. */
@@ -16,14 +16,14 @@ export interface ServedCluster {
 }
 
 export async function serveCluster(names: readonly string[], fromMs: number, token?: string): Promise<ServedCluster> {
-  const clock = leapingClock(fromMs);
+  const clock = createManualClock(fromMs);
   const cluster = startMemoryCluster(names, clock);
   const servers = new WeakMap<ClusterNode, Serving>();
   const leader = async (): Promise<ClusterNode> => {
     for (;;) {
       const found = cluster.leader();
       if (found !== undefined) return found;
-      await clock.pass(10);
+      await clock.advance(10);
     }
   };
   let asked = await leader();
@@ -37,7 +37,7 @@ export async function serveCluster(names: readonly string[], fromMs: number, tok
       const answer = served.ask(method, path, options).finally(() => {
         isThere = true;
       });
-      while (!isThere) await clock.pass(1);
+      while (!isThere) await clock.advance(1);
       return answer;
     },
     async loseLeader() {
@@ -49,13 +49,13 @@ export async function serveCluster(names: readonly string[], fromMs: number, tok
       asked = cluster.nodes().find((node) => node.nodeId !== lost.nodeId && node !== next) ?? next;
     },
     async until(atMs) {
-      await clock.leap(Math.max(0, atMs - clock.nowMs()));
+      await clock.jump(Math.max(0, atMs - clock.nowMs()));
       await leader();
-      await clock.pass(5_000);
+      await clock.advance(5_000);
     },
     async stop() {
       for (const node of cluster.nodes()) node.kill();
-      await clock.pass(0);
+      await clock.advance(0);
     },
   };
 }

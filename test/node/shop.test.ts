@@ -162,10 +162,10 @@ test('every customer of a shop gets each reminder once, at the last time and wit
     if (step < backAt) away.add(step);
     // What has waited is sent soon after the target is back.
     if (!plans.has(step) && !due.has(step) && step > backAt + 1) continue;
-    await at.clock.leap(timeOf(step) - BEFORE_MS - at.clock.nowMs());
+    await at.clock.jump(timeOf(step) - BEFORE_MS - at.clock.nowMs());
     for (const act of plans.get(step) ?? []) await act();
     plans.delete(step);
-    await at.clock.pass(timeOf(step) + AFTER_MS - at.clock.nowMs());
+    await at.clock.advance(timeOf(step) + AFTER_MS - at.clock.nowMs());
   }
   t.diagnostic(JSON.stringify(counts));
   assert.equal(wrong.length, 0, `${wrong.length} are wrong, such as\n${wrong.slice(0, 10).join('\n')}`);

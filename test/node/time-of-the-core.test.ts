@@ -4,7 +4,7 @@ import { HEARTBEAT_MS, TICK_LATE_MS } from '../../src/node/limits.ts';
 import { RAFT_TIMINGS } from '../../src/node/log/raft-start.ts';
 import { Tracing } from '../../src/node/log/tracing.ts';
 import { createRaftCore, type RaftCore } from '../../src/raft/core.ts';
-import { REST_AFTER_HEARTBEATS } from '../../src/raft/limits.ts';
+import { IDLE_AFTER_HEARTBEATS } from '../../src/raft/limits.ts';
 import type { Message } from '../../src/raft/messages.ts';
 import { nextTickAtMs } from '../../src/raft/next-tick.ts';
 import type { Input } from '../../src/raft/ports.ts';
@@ -57,7 +57,7 @@ const answer = (round: number) =>
   ({ type: 'heartbeat-answer', round, durableIndex: 2, appliedIndex: 1, recovering: false, featureLevel: 1 }) as const;
 
 /** How long a leader counts as busy after an entry. After that it is at rest, and its heartbeats are further apart. */
-const BUSY_MS = REST_AFTER_HEARTBEATS * HEARTBEAT_MS;
+const BUSY_MS = IDLE_AFTER_HEARTBEATS * HEARTBEAT_MS;
 
 test('heartbeats leave as often as the design says, whether timers come a little early or late', () => {
   for (const offMs of [-1, 0, 1]) {

@@ -83,7 +83,7 @@ async function readAll(at: ServedCluster, team: Team, path: string): Promise<num
 async function readEvents(at: ServedCluster, { name, told }: Team): Promise<void> {
   const headers = await tokenFor(at, `${name}-events`, name);
   const events = at.ask('GET', '/v1/events?after=oldest', { headers });
-  await at.clock.pass(1_000);
+  await at.clock.advance(1_000);
   await at.ask('DELETE', `/v1/tokens/${name}-events`, { headers: ADMIN });
   const { text } = await events;
   assert.equal(text.match(/event: TaskCreated/g)?.length, KEYS.length, text);
@@ -153,7 +153,7 @@ async function live(names: readonly string[], teamNames: readonly string[]): Pro
   at.cluster.targetsAnswer(404);
   await at.until(TEN_MS);
   // With a leap, several runs would be due at once, and end in any order.
-  await at.clock.pass(10_000);
+  await at.clock.advance(10_000);
   await at.loseLeader();
   // Nothing is sent for an hour and a half, and the tasks that repeat miss their runs.
   await at.until(TEN_MS + 1.5 * HOUR_MS);

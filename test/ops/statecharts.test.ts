@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { machines } from '../../machines/all.ts';
-import { chartOf, printMove } from '../../machines/chart.ts';
+import { chartOf, formatTransition } from '../../machines/chart.ts';
 import { drawAll } from '../../ops/statecharts/all.ts';
 import { CHAR_WIDTH, LINE_HEIGHT } from '../../ops/statecharts/layout.ts';
 import type { DrawnChart } from '../../src/ui/debug/drawn-chart.ts';
@@ -39,7 +39,7 @@ for (const [name, machine] of Object.entries(machines)) {
           const names = actions.map((action) =>
             typeof action === 'string' ? action : (action as { type: string }).type,
           );
-          const lines = printMove({ event, guard: (guard as string | undefined) ?? null, actions: names });
+          const lines = formatTransition({ event, guard: (guard as string | undefined) ?? null, actions: names });
           for (const line of lines) assert.ok(texts(state.key, to).includes(line), `${state.key} → ${to}: ${line}`);
           moves += 1;
         }

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { RaftCore } from '../../src/raft/core.ts';
-import { mayWait } from '../../src/raft/deferrable-input.ts';
+import { canDeferInput } from '../../src/raft/deferrable-input.ts';
 import type { Message } from '../../src/raft/messages.ts';
 import type { Input } from '../../src/raft/ports.ts';
 
-const ANSWER = {
+const RESPONSE = {
   type: 'heartbeat-answer',
   from: 'n2',
   term: 3,
@@ -14,55 +14,55 @@ const ANSWER = {
   featureLevel: 6,
   recovering: false,
 };
-const KNOWN = { appliedIndex: 9, featureLevel: 6, wholeFromIndex: null };
+const PROGRESS = { appliedIndex: 9, featureLevel: 6, recoveryIndex: null };
 
 /**
- * Whether the input may wait for a leader of term 3 whose nine entries are on all members. The other arguments change
- * this state.
+ * Whether a leader of term 3, whose nine entries are on all members, can defer a heartbeat response. The arguments
+ * override parts of the response and of that state.
  */
-const waits = (answer: object, core: object = {}, reads: object = {}, known: object = {}): boolean => {
+const canDefer = (response: object, core: object = {}, reads: object = {}, progress: object = {}): boolean => {
   const idle = { confirming: null, waiting: [], ...reads };
   const leader = {
-    leading: { reads: idle, peers: new Map([['n2', { ...KNOWN, ...known }]]) },
+    leading: { reads: idle, peers: new Map([['n2', { ...PROGRESS, ...progress }]]) },
     commitIndex: 9,
     log: { lastIndex: 9 },
     transfer: null,
   };
-  return mayWait({ ...leader, role: { context: { term: 3 } }, ...core } as unknown as RaftCore, {
+  return canDeferInput({ ...leader, role: { context: { term: 3 } }, ...core } as unknown as RaftCore, {
     type: 'receive',
-    messages: [{ ...ANSWER, ...answer } as unknown as Message],
+    messages: [{ ...RESPONSE, ...response } as unknown as Message],
   });
 };
 
-test('an answer to a heartbeat waits for the next tick where it says nothing new and nobody waits for it', () => {
-  assert.ok(waits({}));
-  const news = {
+test('a heartbeat response is deferred only if it has no new information and nothing is waiting for it', () => {
+  assert.ok(canDefer({}));
+  const changes = {
     'a later term': { term: 4 },
-    'a log that lost its end': { durableIndex: 8 },
-    'a recovery': { recovering: true },
+    'a lost log tail': { durableIndex: 8 },
+    'a recovering peer': { recovering: true },
   };
-  for (const [what, said] of Object.entries({ ...news, 'how far it is behind': { appliedIndex: 7 } }))
-    assert.ok(!waits(said), what);
-  const unheard = {
-    'what it has applied': { appliedIndex: 8 },
-    'its level': { featureLevel: null },
-    'that it is whole': { wholeFromIndex: 5 },
+  for (const [label, overrides] of Object.entries({ ...changes, 'a lagging applied index': { appliedIndex: 7 } }))
+    assert.ok(!canDefer(overrides), label);
+  const outdatedProgress = {
+    'a new applied index': { appliedIndex: 8 },
+    'a new feature level': { featureLevel: null },
+    'a finished recovery': { recoveryIndex: 5 },
   };
-  for (const [what, known] of Object.entries(unheard)) assert.ok(!waits({}, {}, {}, known), what);
-  assert.ok(!waits({ from: 'n9' }), 'who is no peer');
-  assert.ok(!waits({ type: 'pre-vote' }), 'another message');
-  assert.ok(!waits({}, { commitIndex: 8 }), 'there is something to commit');
-  assert.ok(!waits({}, { transfer: {} }), 'leadership is handed over');
-  assert.ok(!waits({}, { leading: null }), 'who does not lead any more');
-  assert.ok(!waits({}, {}, { waiting: [{}] }) && !waits({}, {}, { confirming: {} }), 'a read waits for it');
+  for (const [label, progress] of Object.entries(outdatedProgress)) assert.ok(!canDefer({}, {}, {}, progress), label);
+  assert.ok(!canDefer({ from: 'n9' }), 'the sender is not a peer');
+  assert.ok(!canDefer({ type: 'pre-vote' }), 'another message');
+  assert.ok(!canDefer({}, { commitIndex: 8 }), 'there is something to commit');
+  assert.ok(!canDefer({}, { transfer: {} }), 'a leadership transfer is in progress');
+  assert.ok(!canDefer({}, { leading: null }), 'the node is no longer the leader');
+  assert.ok(!canDefer({}, {}, { waiting: [{}] }) && !canDefer({}, {}, { confirming: {} }), 'a read waits for it');
 });
 
 /** A leader of three voters. Its newest entry is 10, and the first nine are committed. */
-function leaderOfThree(durableIndex: number, matchIndex: number, more: object = {}): RaftCore {
-  const peer = { state: 'replicate', inFlight: [], inFlightBytes: 0, wholeFromIndex: null };
+function leaderOfThree(durableIndex: number, matchIndex: number, overrides: object = {}): RaftCore {
+  const peer = { state: 'replicate', inFlight: [], inFlightBytes: 0, recoveryIndex: null };
   const peers = new Map([
     ['n2', { ...peer, matchIndex }],
-    ['n3', { ...peer, matchIndex: 9, ...more }],
+    ['n3', { ...peer, matchIndex: 9, ...overrides }],
   ]);
   return {
     self: 'n1',
@@ -71,7 +71,7 @@ function leaderOfThree(durableIndex: number, matchIndex: number, more: object = 
     commitIndex: 9,
     durableIndex,
     log: { lastIndex: 10 },
-    held: [],
+    heldMessages: [],
     transfer: null,
     role: { context: { term: 3 } },
   } as unknown as RaftCore;
@@ -83,19 +83,19 @@ const appended = (matchIndex: number) =>
     messages: [{ type: 'appended', from: 'n3', to: 'n1', term: 3, matchIndex }],
   }) as unknown as Input;
 
-test('that an entry is on the own disk waits for the word of the peer that commits it', () => {
-  assert.ok(mayWait(leaderOfThree(9, 9), persisted));
-  assert.ok(!mayWait(leaderOfThree(9, 10), persisted), 'a peer has it already');
-  assert.ok(!mayWait({ ...leaderOfThree(8, 9) }, persisted), 'what is committed can be applied now');
+test('the leader’s own write completion is deferred until a peer’s acknowledgement can commit the entry', () => {
+  assert.ok(canDeferInput(leaderOfThree(9, 9), persisted));
+  assert.ok(!canDeferInput(leaderOfThree(9, 10), persisted), 'a peer has it already');
+  assert.ok(!canDeferInput({ ...leaderOfThree(8, 9) }, persisted), 'committed entries can be applied now');
   assert.ok(
-    !mayWait({ ...leaderOfThree(9, 9), held: [{}] } as unknown as RaftCore, persisted),
-    'a promise waits for it',
+    !canDeferInput({ ...leaderOfThree(9, 9), heldMessages: [{}] } as unknown as RaftCore, persisted),
+    'a held message waits for the write',
   );
 });
 
-test('that an entry is on a disk which its commit did not need waits, unless the peer has too much in flight', () => {
-  assert.ok(mayWait(leaderOfThree(10, 9), appended(9)));
-  assert.ok(!mayWait(leaderOfThree(10, 9), appended(10)), 'it commits something');
-  assert.ok(!mayWait(leaderOfThree(10, 9, { inFlight: Array(64).fill({}) }), appended(9)));
-  assert.ok(!mayWait(leaderOfThree(10, 9, { state: 'probe' }), appended(9)), 'the logs were not compared yet');
+test('an acknowledgement of committed entries is deferred unless the peer’s in-flight window is full', () => {
+  assert.ok(canDeferInput(leaderOfThree(10, 9), appended(9)));
+  assert.ok(!canDeferInput(leaderOfThree(10, 9), appended(10)), 'it commits something');
+  assert.ok(!canDeferInput(leaderOfThree(10, 9, { inFlight: Array(64).fill({}) }), appended(9)));
+  assert.ok(!canDeferInput(leaderOfThree(10, 9, { state: 'probe' }), appended(9)), 'the logs were not compared yet');
 });

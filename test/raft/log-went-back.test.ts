@@ -2,122 +2,122 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Message } from '../../src/raft/messages.ts';
 import type { Entry } from '../../src/raft/types.ts';
-import { asReleased } from '../../src/sim/released.ts';
+import { toReleasedMessage } from '../../src/sim/released.ts';
 import {
-  type Cluster,
   createCluster,
+  currentRole,
   deliver,
-  diskWrites,
   elect,
-  feed,
-  nodeNamed,
-  pass,
-  roleNow,
-  settle,
+  flushDisk,
+  getNode,
+  runUntilIdle,
+  stepNode,
+  type TestCluster,
+  tickAll,
   votersNamed,
 } from './cluster/cluster.ts';
 import { effectsOf } from './cluster/effects.ts';
-import { crash, running, start, type TestNode } from './cluster/node.ts';
-import { heartbeat, ofType, proposals, tell } from './cluster/say.ts';
+import { coreOf, crashNode, startNode, type TestNode } from './cluster/node.ts';
+import { heartbeat, inject, ofType, proposals } from './cluster/say.ts';
 
 /**
- * A disk may return an older log, as SQLite does when its WAL is gone. That log may end with entries that another
- * leader has since replaced. The checks of this cluster make sure that nobody commits them.
+ * A disk may roll back to an older log, as SQLite does when its WAL is lost. That log may end with entries that another
+ * leader has since overwritten. The test cluster's safety checks verify that those entries are never committed.
  */
 
 const COMMITTED_THROUGH = 6;
 
 /**
- * n1 leads term 2, and everything is committed on all nodes. n3 is down, and its log is the one it had in term 1, up to
- * `end`.
+ * Returns a cluster in which n1 leads term 2 and all entries are committed. n3 is down, and its log is rolled back to
+ * term 1 entries through index `end`.
  */
-function afterGoingBack(end: number): { readonly cluster: Cluster; readonly loser: TestNode } {
+function clusterAfterRollback(end: number): { readonly cluster: TestCluster; readonly damaged: TestNode } {
   const cluster = createCluster(votersNamed('n1', 'n2', 'n3'));
   for (const node of cluster.nodes.values()) {
     node.disk.hardState = { term: 1, votedFor: null };
-    start(node);
+    startNode(node);
   }
   elect(cluster, 'n1');
-  feed(cluster, nodeNamed(cluster, 'n1'), proposals('a', 'b', 'c', 'd', 'e'));
-  settle(cluster);
-  const loser = nodeNamed(cluster, 'n3');
-  crash(loser);
-  loser.disk.entries = Array.from({ length: end }, (_, at): Entry => {
+  stepNode(cluster, getNode(cluster, 'n1'), proposals('a', 'b', 'c', 'd', 'e'));
+  runUntilIdle(cluster);
+  const damaged = getNode(cluster, 'n3');
+  crashNode(damaged);
+  damaged.disk.entries = Array.from({ length: end }, (_, at): Entry => {
     return { index: at + 1, term: 1, kind: 'events', data: `replaced ${at + 1}` };
   });
-  loser.disk.appliedIndex = 0;
-  return { cluster, loser };
+  damaged.disk.appliedIndex = 0;
+  return { cluster, damaged };
 }
 
-/** Lets some heartbeats pass in which nobody writes anything. */
-function rests(cluster: Cluster, asSent: (message: Message) => Message = (message) => message): void {
+/** Runs several heartbeat intervals without any writes. */
+function runIdle(cluster: TestCluster, transform: (message: Message) => Message = (message) => message): void {
   for (let heartbeats = 0; heartbeats < 12; heartbeats += 1) {
-    pass(cluster, 80);
+    tickAll(cluster, 80);
     for (let round = 0; round < 10; round += 1) {
-      cluster.inFlight = cluster.inFlight.map(asSent);
+      cluster.inFlight = cluster.inFlight.map(transform);
       deliver(cluster);
-      for (const node of cluster.nodes.values()) diskWrites(cluster, node);
+      for (const node of cluster.nodes.values()) flushDisk(cluster, node);
     }
   }
 }
 
-const entriesOf = (cluster: Cluster, name: string) => nodeNamed(cluster, name).disk.entries;
+const entriesOf = (cluster: TestCluster, name: string) => getNode(cluster, name).disk.entries;
 
-describe('a log that went back to what another leader has replaced', () => {
+describe('a log that rolled back to entries that another leader has overwritten', () => {
   for (const end of [3, COMMITTED_THROUGH, 9]) {
-    for (const guardKnows of [true, false]) {
-      const seen = guardKnows ? 'noticed at the start' : 'noticed by nobody at the start';
-      test(`ends at ${end} of ${COMMITTED_THROUGH}, ${seen}: it becomes its leader's again without a write`, () => {
-        const { cluster, loser } = afterGoingBack(end);
-        start(loser, guardKnows);
-        rests(cluster);
+    for (const isDetectedByGuard of [true, false]) {
+      const detection = isDetectedByGuard ? 'detected at startup' : 'undetected at startup';
+      test(`a log rolled back to ${end} entries of ${COMMITTED_THROUGH}, ${detection}, is repaired without a new write`, () => {
+        const { cluster, damaged } = clusterAfterRollback(end);
+        startNode(damaged, isDetectedByGuard);
+        runIdle(cluster);
         assert.deepEqual(entriesOf(cluster, 'n3'), entriesOf(cluster, 'n1'));
-        assert.equal(running(loser).commitIndex, COMMITTED_THROUGH);
-        assert.equal(roleNow(cluster, 'n3'), 'follower');
+        assert.equal(coreOf(damaged).commitIndex, COMMITTED_THROUGH);
+        assert.equal(currentRole(cluster, 'n3'), 'follower');
         const roles = effectsOf(cluster, 'n3', 'role-changed').map(({ role }) => role);
-        assert.ok(guardKnows || roles.includes('recovering'), 'it had no vote meanwhile');
+        assert.ok(isDetectedByGuard || roles.includes('recovering'), 'n3 must have been recovering in the meantime');
       });
     }
 
-    test(`ends at ${end} of ${COMMITTED_THROUGH}, and the leader is of the released version: the same, once noticed`, () => {
-      const { cluster, loser } = afterGoingBack(end);
-      start(loser, true);
-      rests(cluster, asReleased);
+    test(`a leader of the released version repairs a detected rollback to ${end} entries of ${COMMITTED_THROUGH}`, () => {
+      const { cluster, damaged } = clusterAfterRollback(end);
+      startNode(damaged, true);
+      runIdle(cluster, toReleasedMessage);
       assert.deepEqual(entriesOf(cluster, 'n3'), entriesOf(cluster, 'n1'));
-      assert.equal(roleNow(cluster, 'n3'), 'follower');
+      assert.equal(currentRole(cluster, 'n3'), 'follower');
     });
   }
 });
 
-describe('a member that starts again commits what it holds without waiting for a write', () => {
-  for (const [leader, asSent] of [
+describe('commit index after a restart', () => {
+  for (const [leader, transform] of [
     ['of this version', (message: Message) => message],
-    ['of the released version', asReleased],
+    ['of the released version', toReleasedMessage],
   ] as const) {
-    test(`where the leader is ${leader}`, () => {
+    test(`a restarted member commits its entries without a new write, under a leader ${leader}`, () => {
       const cluster = createCluster(votersNamed('n1', 'n2', 'n3'));
       elect(cluster, 'n1');
-      feed(cluster, nodeNamed(cluster, 'n1'), proposals('a', 'b'));
-      settle(cluster);
-      const node = nodeNamed(cluster, 'n3');
-      crash(node);
+      stepNode(cluster, getNode(cluster, 'n1'), proposals('a', 'b'));
+      runUntilIdle(cluster);
+      const node = getNode(cluster, 'n3');
+      crashNode(node);
       node.disk.appliedIndex = 0;
-      start(node);
-      assert.equal(running(node).commitIndex, 0);
-      rests(cluster, asSent);
-      assert.equal(running(node).commitIndex, 3);
+      startNode(node);
+      assert.equal(coreOf(node).commitIndex, 0);
+      runIdle(cluster, transform);
+      assert.equal(coreOf(node).commitIndex, 3);
       assert.ok(effectsOf(cluster, 'n3', 'role-changed').every(({ role }) => role !== 'recovering'));
     });
   }
 
-  test('a heartbeat alone commits nothing that it does not name', () => {
+  test('a heartbeat without a match index commits nothing and triggers a log probe', () => {
     const cluster = createCluster(votersNamed('n1', 'n2', 'n3'));
-    const node = nodeNamed(cluster, 'n3');
+    const node = getNode(cluster, 'n3');
     node.disk.entries = [{ index: 1, term: 1, kind: 'events', data: 'replaced' }];
     node.disk.hardState = { term: 1, votedFor: null };
-    start(node);
-    const said = tell(cluster, 'n3', 'n1', 2, heartbeat(1, 1));
-    assert.equal(running(node).commitIndex, 0);
-    assert.equal(ofType(said, 'append-refused')[0]?.prevIndex, 2, 'it asks for an entry to compare');
+    startNode(node);
+    const responses = inject(cluster, 'n3', 'n1', 2, heartbeat(1, 1));
+    assert.equal(coreOf(node).commitIndex, 0);
+    assert.equal(ofType(responses, 'append-refused')[0]?.prevIndex, 2, 'the follower must request a probe');
   });
 });

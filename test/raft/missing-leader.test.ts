@@ -2,134 +2,137 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { MemberId } from '../../src/raft/types.ts';
 import {
-  type Cluster,
   createCluster,
+  currentRole,
   elect,
-  feed,
-  nodeNamed,
-  pass,
-  passSettling,
-  roleNow,
-  settle,
+  getNode,
+  runFor,
+  runUntilIdle,
+  stepNode,
+  type TestCluster,
+  tickAll,
   votersNamed,
 } from './cluster/cluster.ts';
 import { effectsOf } from './cluster/effects.ts';
 import { memberOf, TIMINGS } from './cluster/node.ts';
 
-/** The process of the leader has ended. A follower that is told so does not have to wait for its timeout. */
+/**
+ * Tests fast failover: a follower that learns that the leader's process has exited does not wait for its election
+ * timeout.
+ */
 
 const { heartbeatMs } = TIMINGS;
 
-function ledByN1(): Cluster {
+function clusterLedByN1(): TestCluster {
   const cluster = createCluster(votersNamed('n1', 'n2', 'n3'));
   elect(cluster, 'n1');
-  passSettling(cluster, 1_000);
-  cluster.happened = [];
+  runFor(cluster, 1_000);
+  cluster.events = [];
   return cluster;
 }
 
-const lookedForBy = (cluster: Cluster, name: string): readonly MemberId[] =>
+const peersProbedBy = (cluster: TestCluster, name: string): readonly MemberId[] =>
   effectsOf(cluster, name, 'look-for').map(({ peer }) => peer);
 
-const tellAbsent = (cluster: Cluster, name: string, peer = memberOf('n1')): void =>
-  void feed(cluster, nodeNamed(cluster, name), { type: 'absent', peer });
+const reportAbsent = (cluster: TestCluster, name: string, peer = memberOf('n1')): void =>
+  void stepNode(cluster, getNode(cluster, name), { type: 'absent', peer });
 
-test('a leader that speaks is not looked for, at rest neither', () => {
-  const cluster = ledByN1();
-  passSettling(cluster, 10_000);
+test('followers do not probe a live leader, even an idle one', () => {
+  const cluster = clusterLedByN1();
+  runFor(cluster, 10_000);
   assert.deepEqual(
-    ['n2', 'n3'].map((name) => lookedForBy(cluster, name).length),
+    ['n2', 'n3'].map((name) => peersProbedBy(cluster, name).length),
     [0, 0],
   );
 });
 
-test('one that is silent for two heartbeats is looked for, and again every two until somebody stands', () => {
-  const cluster = ledByN1();
-  nodeNamed(cluster, 'n1').core = null;
-  passSettling(cluster, heartbeatMs);
-  assert.deepEqual(lookedForBy(cluster, 'n2'), []);
-  passSettling(cluster, heartbeatMs);
-  assert.deepEqual(lookedForBy(cluster, 'n2'), [memberOf('n1')]);
-  passSettling(cluster, 2 * heartbeatMs);
-  assert.deepEqual(lookedForBy(cluster, 'n2'), [memberOf('n1'), memberOf('n1')]);
+test('a follower probes an unresponsive leader every two heartbeat intervals', () => {
+  const cluster = clusterLedByN1();
+  getNode(cluster, 'n1').core = null;
+  runFor(cluster, heartbeatMs);
+  assert.deepEqual(peersProbedBy(cluster, 'n2'), []);
+  runFor(cluster, heartbeatMs);
+  assert.deepEqual(peersProbedBy(cluster, 'n2'), [memberOf('n1')]);
+  runFor(cluster, 2 * heartbeatMs);
+  assert.deepEqual(peersProbedBy(cluster, 'n2'), [memberOf('n1'), memberOf('n1')]);
 });
 
-test('where nobody is in its place, another one leads within a heartbeat', () => {
-  const cluster = ledByN1();
-  nodeNamed(cluster, 'n1').core = null;
-  passSettling(cluster, 2 * heartbeatMs);
-  for (const name of ['n2', 'n3']) tellAbsent(cluster, name);
-  passSettling(cluster, heartbeatMs);
-  assert.deepEqual(['n2', 'n3'].map((name) => roleNow(cluster, name)).sort(), ['follower', 'leader']);
+test('a new leader is elected within one heartbeat interval after the leader is reported absent', () => {
+  const cluster = clusterLedByN1();
+  getNode(cluster, 'n1').core = null;
+  runFor(cluster, 2 * heartbeatMs);
+  for (const name of ['n2', 'n3']) reportAbsent(cluster, name);
+  runFor(cluster, heartbeatMs);
+  assert.deepEqual(['n2', 'n3'].map((name) => currentRole(cluster, name)).sort(), ['follower', 'leader']);
 });
 
-test('who still hears the leader refuses its vote, and the leader leads on', () => {
-  const cluster = ledByN1();
-  cluster.cut.add('n1>n2');
-  passSettling(cluster, 2 * heartbeatMs);
-  tellAbsent(cluster, 'n2');
-  passSettling(cluster, heartbeatMs);
-  assert.equal(roleNow(cluster, 'n2'), 'preCandidate');
-  cluster.cut.clear();
-  passSettling(cluster, 2 * heartbeatMs);
+test('a false absent report does not depose a leader that other voters still hear from', () => {
+  const cluster = clusterLedByN1();
+  cluster.blockedLinks.add('n1>n2');
+  runFor(cluster, 2 * heartbeatMs);
+  reportAbsent(cluster, 'n2');
+  runFor(cluster, heartbeatMs);
+  assert.equal(currentRole(cluster, 'n2'), 'preCandidate');
+  cluster.blockedLinks.clear();
+  runFor(cluster, 2 * heartbeatMs);
   assert.deepEqual(
-    ['n1', 'n2', 'n3'].map((name) => roleNow(cluster, name)),
+    ['n1', 'n2', 'n3'].map((name) => currentRole(cluster, name)),
     ['leader', 'follower', 'follower'],
   );
 });
 
-test('who was refused by one that is told a moment later asks again soon: its log may be the only one that is complete', () => {
-  const cluster = ledByN1();
-  cluster.cut.add('n1>n3');
-  feed(cluster, nodeNamed(cluster, 'n1'), {
+test('the only up-to-date follower retries its pre-vote quickly if its peer learns of the exit later', () => {
+  const cluster = clusterLedByN1();
+  cluster.blockedLinks.add('n1>n3');
+  stepNode(cluster, getNode(cluster, 'n1'), {
     type: 'propose',
     proposals: [{ proposalId: 1, kind: 'events', data: 'a' }],
   });
-  settle(cluster);
-  nodeNamed(cluster, 'n1').core = null;
-  cluster.cut.clear();
-  passSettling(cluster, 2 * heartbeatMs);
-  tellAbsent(cluster, 'n2');
-  passSettling(cluster, heartbeatMs);
+  runUntilIdle(cluster);
+  getNode(cluster, 'n1').core = null;
+  cluster.blockedLinks.clear();
+  runFor(cluster, 2 * heartbeatMs);
+  reportAbsent(cluster, 'n2');
+  runFor(cluster, heartbeatMs);
   assert.deepEqual(
-    ['n2', 'n3'].map((name) => roleNow(cluster, name)),
+    ['n2', 'n3'].map((name) => currentRole(cluster, name)),
     ['preCandidate', 'follower'],
   );
-  tellAbsent(cluster, 'n3');
-  passSettling(cluster, 2 * heartbeatMs);
-  assert.equal(roleNow(cluster, 'n2'), 'leader');
+  reportAbsent(cluster, 'n3');
+  runFor(cluster, 2 * heartbeatMs);
+  assert.equal(currentRole(cluster, 'n2'), 'leader');
 });
 
-test('one that was heard after it was looked for has come back', () => {
-  const cluster = ledByN1();
-  cluster.cut.add('n1>n2');
-  passSettling(cluster, 2 * heartbeatMs);
-  cluster.cut.clear();
-  passSettling(cluster, heartbeatMs);
-  tellAbsent(cluster, 'n2');
-  pass(cluster, heartbeatMs - 1);
-  assert.equal(roleNow(cluster, 'n2'), 'follower');
+test('a follower ignores an absent report if the leader sent a message after the probe', () => {
+  const cluster = clusterLedByN1();
+  cluster.blockedLinks.add('n1>n2');
+  runFor(cluster, 2 * heartbeatMs);
+  cluster.blockedLinks.clear();
+  runFor(cluster, heartbeatMs);
+  reportAbsent(cluster, 'n2');
+  tickAll(cluster, heartbeatMs - 1);
+  assert.equal(currentRole(cluster, 'n2'), 'follower');
 });
 
-test('the absence of another member than the leader is no reason to stand', () => {
-  const cluster = ledByN1();
-  nodeNamed(cluster, 'n1').core = null;
-  passSettling(cluster, 2 * heartbeatMs);
-  tellAbsent(cluster, 'n2', memberOf('n3'));
-  passSettling(cluster, heartbeatMs);
-  assert.equal(roleNow(cluster, 'n2'), 'follower');
+test('a follower does not campaign when a peer other than the leader is reported absent', () => {
+  const cluster = clusterLedByN1();
+  getNode(cluster, 'n1').core = null;
+  runFor(cluster, 2 * heartbeatMs);
+  reportAbsent(cluster, 'n2', memberOf('n3'));
+  runFor(cluster, heartbeatMs);
+  assert.equal(currentRole(cluster, 'n2'), 'follower');
 });
 
-test('a member that is about to end does not stand, and votes for who does', () => {
-  const cluster = ledByN1();
-  feed(cluster, nodeNamed(cluster, 'n2'), { type: 'retire' });
-  nodeNamed(cluster, 'n1').core = null;
-  passSettling(cluster, 2 * heartbeatMs);
-  for (const name of ['n2', 'n3']) tellAbsent(cluster, name);
-  passSettling(cluster, heartbeatMs);
-  settle(cluster);
+test('a draining member does not campaign after the leader exits, but votes for another candidate', () => {
+  const cluster = clusterLedByN1();
+  stepNode(cluster, getNode(cluster, 'n2'), { type: 'retire' });
+  getNode(cluster, 'n1').core = null;
+  runFor(cluster, 2 * heartbeatMs);
+  for (const name of ['n2', 'n3']) reportAbsent(cluster, name);
+  runFor(cluster, heartbeatMs);
+  runUntilIdle(cluster);
   assert.deepEqual(
-    ['n2', 'n3'].map((name) => roleNow(cluster, name)),
+    ['n2', 'n3'].map((name) => currentRole(cluster, name)),
     ['follower', 'leader'],
   );
 });

@@ -5,10 +5,12 @@ import { nextTickAtMs } from '../../src/raft/next-tick.ts';
 
 const NOW_MS = 10_000;
 const TIMINGS = { heartbeatMs: 80, electionTimeoutMinMs: 400, electionTimeoutMaxMs: 800 };
-const LEADING = (heartbeatDueAtMs: number) => ({ heartbeatDueAtMs }) as RaftCore['leading'];
+const leaderState = (heartbeatDueAtMs: number) => ({ heartbeatDueAtMs }) as RaftCore['leading'];
 
-/** The next tick of a follower that has just heard its leader. `differs` changes its state. */
-const at = (differs: Partial<RaftCore>, leader: string | null = 'n2/i'): number =>
+/**
+ * The delay until the next tick, for a follower that has just heard from its leader. `overrides` changes that state.
+ */
+const nextTickDelayMs = (overrides: Partial<RaftCore>, leader: string | null = 'n2/i'): number =>
   nextTickAtMs({
     timings: TIMINGS,
     monotonicMs: NOW_MS,
@@ -17,20 +19,24 @@ const at = (differs: Partial<RaftCore>, leader: string | null = 'n2/i'): number 
     transfer: null,
     forwardedReads: new Map(),
     role: { context: { leader } },
-    ...differs,
+    ...overrides,
   } as unknown as RaftCore) - NOW_MS;
 
-test('a tick comes when there is something to find, and never at once', () => {
-  assert.equal(at({}), 600, 'a follower, when it would have to campaign');
-  assert.equal(at({}, null), 40, 'nobody leads');
-  assert.equal(at({ electionDueAtMs: null }), 40, 'before its first timeout');
-  assert.equal(at({ forwardedReads: new Map([[1, NOW_MS]]) }), 40, 'a read waits for the leader');
-  assert.equal(at({ leading: LEADING(NOW_MS + 80) }), 80, 'a leader, when heartbeats are due');
+test('the next tick is scheduled for the next deadline, and never immediately', () => {
+  assert.equal(nextTickDelayMs({}), 600, 'a follower, when it would have to campaign');
+  assert.equal(nextTickDelayMs({}, null), 40, 'no leader is known');
+  assert.equal(nextTickDelayMs({ electionDueAtMs: null }), 40, 'before its first timeout');
+  assert.equal(nextTickDelayMs({ forwardedReads: new Map([[1, NOW_MS]]) }), 40, 'a read waits for the leader');
+  assert.equal(nextTickDelayMs({ leading: leaderState(NOW_MS + 80) }), 80, 'a leader, when heartbeats are due');
   assert.equal(
-    at({ leading: LEADING(NOW_MS) }),
+    nextTickDelayMs({ leading: leaderState(NOW_MS) }),
     40,
-    'a leader whose disk stalls says nothing, and its heartbeats stay due',
+    'a leader with a stalled disk has overdue heartbeats',
   );
   const transfer = { transferId: 1 } as RaftCore['transfer'];
-  assert.equal(at({ leading: LEADING(NOW_MS + 80), transfer }), 40, 'leadership is being handed over');
+  assert.equal(
+    nextTickDelayMs({ leading: leaderState(NOW_MS + 80), transfer }),
+    40,
+    'a leadership transfer is in progress',
+  );
 });

@@ -1,110 +1,110 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import {
-  type Cluster,
   createCluster,
+  currentRole,
   elect,
-  nodeNamed,
-  pass,
-  roleNow,
+  expireElectionTimer,
+  getNode,
+  type TestCluster,
   tick,
-  timeOut,
+  tickAll,
   votersNamed,
 } from './cluster/cluster.ts';
-import { memberOf, running, start, TIMINGS } from './cluster/node.ts';
-import { append, ofType, preVote, requestVote, restartWith, take, tell } from './cluster/say.ts';
+import { coreOf, memberOf, startNode, TIMINGS } from './cluster/node.ts';
+import { append, inject, ofType, preVote, requestVote, restartWithLog, takeSent } from './cluster/say.ts';
 
-/** Paper §5.2: elections. Before a candidate raises its term, it asks whether it would win (thesis §9.6). */
+/** Paper §5.2: leader election. A candidate runs a pre-vote before it raises its term (thesis §9.6). */
 
-const cluster = (voters: number): Cluster =>
+const clusterOf = (voters: number): TestCluster =>
   createCluster(votersNamed(...Array.from({ length: voters }, (_, at) => `n${at + 1}`)));
-const contextOf = (world: Cluster) => running(nodeNamed(world, 'n1')).role.context;
+const contextOf = (fixture: TestCluster) => coreOf(getNode(fixture, 'n1')).role.context;
 
-/** n1 becomes a candidate in term 1, after a majority said that it would vote for it. Returns its requests. */
-function stand(world: Cluster) {
-  timeOut(world, nodeNamed(world, 'n1'));
-  take(world, 'n1');
-  return [...world.nodes.keys()]
+/** Makes n1 a candidate in term 1 by granting its pre-votes. Returns the messages that n1 sent. */
+function campaign(fixture: TestCluster) {
+  expireElectionTimer(fixture, getNode(fixture, 'n1'));
+  takeSent(fixture, 'n1');
+  return [...fixture.nodes.keys()]
     .filter((name) => name !== 'n1')
-    .flatMap((name) => tell(world, 'n1', name, 0, { type: 'pre-vote-answer', forTerm: 1, granted: true }));
+    .flatMap((name) => inject(fixture, 'n1', name, 0, { type: 'pre-vote-answer', forTerm: 1, granted: true }));
 }
 
 test('§5.2: when servers start up, they begin as followers', () => {
-  const world = cluster(3);
-  for (const name of world.nodes.keys()) assert.equal(roleNow(world, name), 'follower');
-  elect(world, 'n1');
-  start(nodeNamed(world, 'n1'));
-  assert.equal(roleNow(world, 'n1'), 'follower', 'a leader that starts again as well');
+  const fixture = clusterOf(3);
+  for (const name of fixture.nodes.keys()) assert.equal(currentRole(fixture, name), 'follower');
+  elect(fixture, 'n1');
+  startNode(getNode(fixture, 'n1'));
+  assert.equal(currentRole(fixture, 'n1'), 'follower', 'a restarted leader must be a follower too');
 });
 
 test('§5.2: leaders send periodic heartbeats to all followers', () => {
-  const world = cluster(3);
-  elect(world, 'n1');
-  take(world, 'n1');
-  const leader = nodeNamed(world, 'n1');
-  tick(world, leader, TIMINGS.heartbeatMs);
-  const beats = () => ofType(take(world, 'n1'), 'heartbeat').map(({ to, term }) => `${to} in term ${term}`);
-  assert.deepEqual(beats(), ['n2/i1 in term 1', 'n3/i1 in term 1']);
-  tick(world, leader, TIMINGS.heartbeatMs - 1);
-  assert.deepEqual(beats(), [], 'no sooner than that');
-  tick(world, leader, 1);
-  assert.equal(beats().length, 2);
+  const fixture = clusterOf(3);
+  elect(fixture, 'n1');
+  takeSent(fixture, 'n1');
+  const leader = getNode(fixture, 'n1');
+  tick(fixture, leader, TIMINGS.heartbeatMs);
+  const heartbeats = () => ofType(takeSent(fixture, 'n1'), 'heartbeat').map(({ to, term }) => `${to} in term ${term}`);
+  assert.deepEqual(heartbeats(), ['n2/i1 in term 1', 'n3/i1 in term 1']);
+  tick(fixture, leader, TIMINGS.heartbeatMs - 1);
+  assert.deepEqual(heartbeats(), [], 'no heartbeat before the interval has elapsed');
+  tick(fixture, leader, 1);
+  assert.equal(heartbeats().length, 2);
 });
 
-test('§5.2: a follower that hears from nobody over the election timeout begins an election', () => {
-  const world = cluster(3);
-  const node = nodeNamed(world, 'n1');
-  tick(world, node, 0);
-  tick(world, node, 599);
-  assert.equal(roleNow(world, 'n1'), 'follower');
-  tick(world, node, 1);
-  assert.equal(roleNow(world, 'n1'), 'preCandidate');
-  assert.equal(ofType(take(world, 'n1'), 'pre-vote').length, 2);
+test('§5.2: a follower starts an election after an election timeout without messages', () => {
+  const fixture = clusterOf(3);
+  const node = getNode(fixture, 'n1');
+  tick(fixture, node, 0);
+  tick(fixture, node, 599);
+  assert.equal(currentRole(fixture, 'n1'), 'follower');
+  tick(fixture, node, 1);
+  assert.equal(currentRole(fixture, 'n1'), 'preCandidate');
+  assert.equal(ofType(takeSent(fixture, 'n1'), 'pre-vote').length, 2);
 });
 
-test('§5.2: word of the leader before the first tick of the clock counts from there', () => {
-  const world = cluster(3);
-  tell(world, 'n1', 'n2', 1, append(0, 0, []));
-  const node = nodeNamed(world, 'n1');
-  tick(world, node, 1_000_000);
-  assert.equal(roleNow(world, 'n1'), 'follower');
-  tick(world, node, 599);
-  assert.equal(roleNow(world, 'n1'), 'follower');
-  tick(world, node, 1);
-  assert.equal(roleNow(world, 'n1'), 'preCandidate');
+test('§5.2: a leader’s message before the first tick counts as received at that tick', () => {
+  const fixture = clusterOf(3);
+  inject(fixture, 'n1', 'n2', 1, append(0, 0, []));
+  const node = getNode(fixture, 'n1');
+  tick(fixture, node, 1_000_000);
+  assert.equal(currentRole(fixture, 'n1'), 'follower');
+  tick(fixture, node, 599);
+  assert.equal(currentRole(fixture, 'n1'), 'follower');
+  tick(fixture, node, 1);
+  assert.equal(currentRole(fixture, 'n1'), 'preCandidate');
 });
 
-test('§5.2: word of the leader puts the election off', () => {
-  const world = cluster(3);
-  const node = nodeNamed(world, 'n1');
-  tick(world, node, 0);
+test('§5.2: a message from the leader resets the election timer', () => {
+  const fixture = clusterOf(3);
+  const node = getNode(fixture, 'n1');
+  tick(fixture, node, 0);
   for (let heard = 0; heard < 5; heard += 1) {
-    tick(world, node, 500);
-    tell(world, 'n1', 'n2', 1, append(0, 0, []));
+    tick(fixture, node, 500);
+    inject(fixture, 'n1', 'n2', 1, append(0, 0, []));
   }
-  assert.equal(roleNow(world, 'n1'), 'follower');
+  assert.equal(currentRole(fixture, 'n1'), 'follower');
 });
 
-test('§5.2: to begin an election it raises its term, votes for itself, and asks all others in parallel', () => {
-  const world = cluster(5);
-  const asked = ofType(stand(world), 'vote');
-  assert.equal(roleNow(world, 'n1'), 'candidate');
-  assert.deepEqual({ ...contextOf(world) }, { self: 'n1/i1', term: 1, votedFor: 'n1/i1', leader: null });
+test('§5.2: a candidate raises its term, votes for itself and requests votes from all peers', () => {
+  const fixture = clusterOf(5);
+  const requests = ofType(campaign(fixture), 'vote');
+  assert.equal(currentRole(fixture, 'n1'), 'candidate');
+  assert.deepEqual({ ...contextOf(fixture) }, { self: 'n1/i1', term: 1, votedFor: 'n1/i1', leader: null });
   assert.deepEqual(
-    asked.map(({ to, term }) => [to, term]),
+    requests.map(({ to, term }) => [to, term]),
     ['n2', 'n3', 'n4', 'n5'].map((name) => [`${name}/i1`, 1]),
   );
 });
 
-test('§5.2: a candidate whose election has no outcome times out and begins a new one, in a later term', () => {
-  const world = cluster(3);
-  stand(world);
-  assert.equal(roleNow(world, 'n1'), 'candidate');
-  timeOut(world, nodeNamed(world, 'n1'));
-  assert.equal(roleNow(world, 'n1'), 'preCandidate');
-  tell(world, 'n1', 'n2', 0, { type: 'pre-vote-answer', forTerm: 2, granted: true });
-  assert.equal(roleNow(world, 'n1'), 'candidate');
-  assert.equal(contextOf(world).term, 2);
+test('§5.2: a candidate whose election times out starts a new one in a higher term', () => {
+  const fixture = clusterOf(3);
+  campaign(fixture);
+  assert.equal(currentRole(fixture, 'n1'), 'candidate');
+  expireElectionTimer(fixture, getNode(fixture, 'n1'));
+  assert.equal(currentRole(fixture, 'n1'), 'preCandidate');
+  inject(fixture, 'n1', 'n2', 0, { type: 'pre-vote-answer', forTerm: 2, granted: true });
+  assert.equal(currentRole(fixture, 'n1'), 'candidate');
+  assert.equal(contextOf(fixture).term, 2);
 });
 
 describe('§5.2: a candidate wins with votes from a majority of the full cluster in the same term', () => {
@@ -120,33 +120,33 @@ describe('§5.2: a candidate wins with votes from a majority of the full cluster
     [5, 0, 0, 'candidate'],
   ];
   for (const [voters, granted, refused, role] of cases) {
-    test(`${voters} voters, ${granted} others for it and ${refused} against: ${role}`, () => {
-      const world = cluster(voters);
+    test(`with ${voters} voters, ${granted} votes granted and ${refused} denied, the candidate ends as ${role}`, () => {
+      const fixture = clusterOf(voters);
       if (voters === 1) {
-        elect(world, 'n1');
+        elect(fixture, 'n1');
         return;
       }
-      stand(world);
+      campaign(fixture);
       for (let at = 0; at < granted + refused; at += 1) {
-        tell(world, 'n1', `n${at + 2}`, 1, { type: 'vote-answer', granted: at < granted });
+        inject(fixture, 'n1', `n${at + 2}`, 1, { type: 'vote-answer', granted: at < granted });
       }
-      assert.equal(roleNow(world, 'n1'), role);
+      assert.equal(currentRole(fixture, 'n1'), role);
     });
   }
 
-  test('the same voter twice is one vote', () => {
-    const world = cluster(5);
-    stand(world);
-    for (const name of ['n2', 'n2', 'n2']) tell(world, 'n1', name, 1, { type: 'vote-answer', granted: true });
-    assert.equal(roleNow(world, 'n1'), 'candidate');
+  test('a candidate counts duplicate votes from one voter once', () => {
+    const fixture = clusterOf(5);
+    campaign(fixture);
+    for (const name of ['n2', 'n2', 'n2']) inject(fixture, 'n1', name, 1, { type: 'vote-answer', granted: true });
+    assert.equal(currentRole(fixture, 'n1'), 'candidate');
   });
 
-  test('and it says so to all others, which keeps them from standing', () => {
-    const world = cluster(3);
-    stand(world);
-    const said = tell(world, 'n1', 'n2', 1, { type: 'vote-answer', granted: true });
+  test('a new leader immediately sends appends to all peers', () => {
+    const fixture = clusterOf(3);
+    campaign(fixture);
+    const sent = inject(fixture, 'n1', 'n2', 1, { type: 'vote-answer', granted: true });
     assert.deepEqual(
-      ofType(said, 'append').map(({ to }) => to),
+      ofType(sent, 'append').map(({ to }) => to),
       ['n2/i1', 'n3/i1'],
     );
   });
@@ -162,141 +162,144 @@ describe('§5.2: a server votes for at most one candidate in a term, first come,
     ['n3', 'n2', false],
   ];
   for (const [votedFor, candidate, granted] of votes) {
-    test(`voted for ${votedFor ?? 'nobody'}, asked by ${candidate}: ${granted ? 'granted' : 'refused'}`, () => {
-      const world = cluster(3);
-      restartWith(world, 'n1', [], 1, votedFor === null ? null : memberOf(votedFor));
-      const [answer] = ofType(tell(world, 'n1', candidate, 1, requestVote()), 'vote-answer');
-      assert.equal(answer?.granted, granted);
-      assert.equal(contextOf(world).votedFor, granted ? `${candidate}/i1` : `${votedFor}/i1`);
+    test(`a voter that voted for ${votedFor ?? 'nobody'} has ${granted ? 'granted' : 'refused'} a request from ${candidate}`, () => {
+      const fixture = clusterOf(3);
+      restartWithLog(fixture, 'n1', [], 1, votedFor === null ? null : memberOf(votedFor));
+      const [response] = ofType(inject(fixture, 'n1', candidate, 1, requestVote()), 'vote-answer');
+      assert.equal(response?.granted, granted);
+      assert.equal(contextOf(fixture).votedFor, granted ? `${candidate}/i1` : `${votedFor}/i1`);
     });
   }
 
-  test('one that only asks whether it would win has its vote still to give', () => {
-    const world = cluster(3);
-    restartWith(world, 'n1', [], 1);
-    timeOut(world, nodeNamed(world, 'n1'));
-    assert.equal(roleNow(world, 'n1'), 'preCandidate');
-    take(world, 'n1');
-    assert.equal(ofType(tell(world, 'n1', 'n2', 1, requestVote()), 'vote-answer')[0]?.granted, true);
-    assert.equal(roleNow(world, 'n1'), 'follower');
+  test('a pre-candidate can still grant its vote, and becomes a follower', () => {
+    const fixture = clusterOf(3);
+    restartWithLog(fixture, 'n1', [], 1);
+    expireElectionTimer(fixture, getNode(fixture, 'n1'));
+    assert.equal(currentRole(fixture, 'n1'), 'preCandidate');
+    takeSent(fixture, 'n1');
+    assert.equal(ofType(inject(fixture, 'n1', 'n2', 1, requestVote()), 'vote-answer')[0]?.granted, true);
+    assert.equal(currentRole(fixture, 'n1'), 'follower');
   });
 
-  test('a vote given puts the own election off', () => {
-    const world = cluster(3);
-    const node = nodeNamed(world, 'n1');
-    tick(world, node, 0);
-    tick(world, node, 599);
-    tell(world, 'n1', 'n2', 1, requestVote());
-    tick(world, node, 1);
-    assert.equal(roleNow(world, 'n1'), 'follower');
+  test('granting a vote resets the election timer', () => {
+    const fixture = clusterOf(3);
+    const node = getNode(fixture, 'n1');
+    tick(fixture, node, 0);
+    tick(fixture, node, 599);
+    inject(fixture, 'n1', 'n2', 1, requestVote());
+    tick(fixture, node, 1);
+    assert.equal(currentRole(fixture, 'n1'), 'follower');
   });
 });
 
-describe('§5.2: a candidate that hears from a leader of its term or a later one is a follower again', () => {
+describe('§5.2: a candidate that hears from a leader of its term or a later one becomes a follower', () => {
   for (const term of [1, 2]) {
-    test(`its own term is 1, the leader's is ${term}`, () => {
-      const world = cluster(3);
-      stand(world);
-      tell(world, 'n1', 'n2', term, append(0, 0, []));
-      assert.equal(roleNow(world, 'n1'), 'follower');
-      assert.equal(contextOf(world).leader, 'n2/i1');
-      assert.equal(contextOf(world).term, term);
+    test(`a candidate in term 1 becomes a follower after an append from a leader of term ${term}`, () => {
+      const fixture = clusterOf(3);
+      campaign(fixture);
+      inject(fixture, 'n1', 'n2', term, append(0, 0, []));
+      assert.equal(currentRole(fixture, 'n1'), 'follower');
+      assert.equal(contextOf(fixture).leader, 'n2/i1');
+      assert.equal(contextOf(fixture).term, term);
     });
   }
 
-  test('a leader of an earlier term changes nothing: it stays a candidate', () => {
-    const world = cluster(3);
-    stand(world);
-    tell(world, 'n1', 'n2', 0, append(0, 0, []));
-    assert.equal(roleNow(world, 'n1'), 'candidate');
+  test('a candidate ignores an append from a leader of an earlier term', () => {
+    const fixture = clusterOf(3);
+    campaign(fixture);
+    inject(fixture, 'n1', 'n2', 0, append(0, 0, []));
+    assert.equal(currentRole(fixture, 'n1'), 'candidate');
   });
 });
 
-describe('§5.2: election timeouts are chosen anew each time from a fixed interval', () => {
+describe('§5.2: election timeouts are chosen randomly from a fixed interval', () => {
   const { electionTimeoutMinMs: min, electionTimeoutMaxMs: max } = TIMINGS;
 
-  /** How long n1 waits before it campaigns, if this is its random number. */
-  function waits(random: number, before: (world: Cluster) => void): number {
-    const world = cluster(3);
-    const node = nodeNamed(world, 'n1');
+  /** How long n1 waits before it campaigns, given its random number. */
+  function measureTimeoutMs(random: number, before: (fixture: TestCluster) => void): number {
+    const fixture = clusterOf(3);
+    const node = getNode(fixture, 'n1');
     node.random = random;
-    tick(world, node, 0);
-    before(world);
-    const began = node.monotonicMs;
-    take(world, 'n1');
-    while (ofType(take(world, 'n1'), 'pre-vote').length === 0) tick(world, node, 1);
-    return node.monotonicMs - began;
+    tick(fixture, node, 0);
+    before(fixture);
+    const startedAtMs = node.monotonicMs;
+    takeSent(fixture, 'n1');
+    while (ofType(takeSent(fixture, 'n1'), 'pre-vote').length === 0) tick(fixture, node, 1);
+    return node.monotonicMs - startedAtMs;
   }
 
-  const roles = { follower: (_: Cluster): void => {}, candidate: (world: Cluster): void => void stand(world) };
+  const roles = {
+    follower: (_: TestCluster): void => {},
+    candidate: (fixture: TestCluster): void => void campaign(fixture),
+  };
   for (const [role, before] of Object.entries(roles)) {
-    test(`by a ${role}: as random as what comes in`, () => {
+    test(`a ${role}’s election timeout scales with the random input`, () => {
       for (const random of [0, 0.25, 0.5, 0.999]) {
-        const waited = waits(random, before);
+        const waited = measureTimeoutMs(random, before);
         assert.ok(Math.abs(waited - (min + random * (max - min))) <= 1, `${random}: ${waited} ms`);
       }
     });
   }
 
-  test('so that split votes are rare: of five, one is mostly alone with the first round', () => {
+  test('randomized timeouts make split votes among five voters rare', () => {
     const ROUNDS = 1_000;
     let collisions = 0;
-    // Evenly spread numbers instead of random ones: multiples of the golden ratio.
+    // Multiples of the golden ratio give evenly spread numbers deterministically.
     let drawn = 0;
     for (let round = 0; round < ROUNDS; round += 1) {
-      const world = cluster(5);
-      const due = [...world.nodes.values()].map((node) => {
+      const fixture = clusterOf(5);
+      const due = [...fixture.nodes.values()].map((node) => {
         drawn = (drawn + 0.618_033_988_7) % 1;
         node.random = drawn;
-        tick(world, node, 0);
-        return running(node).electionDueAtMs ?? 0;
+        tick(fixture, node, 0);
+        return coreOf(node).electionDueAtMs ?? 0;
       });
       due.sort((a, b) => a - b);
-      // Both begin within a millisecond, which is one round trip.
+      // A collision: two nodes start within one millisecond, which is one round trip.
       if ((due[1] ?? 0) - (due[0] ?? 0) < 1) collisions += 1;
     }
     assert.ok(collisions < ROUNDS / 10, `${collisions} of ${ROUNDS}`);
   });
 
-  test('and the timeouts of followers that heard the same heartbeat differ', () => {
-    const world = cluster(3);
-    [...world.nodes.values()].forEach((node, at) => {
+  test('followers that received the same message have different election deadlines', () => {
+    const fixture = clusterOf(3);
+    [...fixture.nodes.values()].forEach((node, at) => {
       node.random = at / 3;
     });
-    pass(world, 0);
-    for (const name of ['n2', 'n3']) tell(world, name, 'n1', 1, append(0, 0, []));
-    const due = ['n2', 'n3'].map((name) => running(nodeNamed(world, name)).electionDueAtMs);
+    tickAll(fixture, 0);
+    for (const name of ['n2', 'n3']) inject(fixture, name, 'n1', 1, append(0, 0, []));
+    const due = ['n2', 'n3'].map((name) => coreOf(getNode(fixture, name)).electionDueAtMs);
     assert.notEqual(due[0], due[1]);
   });
 });
 
-describe('of two that ask at once one stands aside', () => {
+describe('tie-break between simultaneous pre-candidates', () => {
   const granted = { type: 'pre-vote-answer', forTerm: 1, granted: true } as const;
 
-  test('the one that goes on is the same whoever asked first; the other does not stand, whatever it is answered', () => {
-    for (const [asker, other, stands] of [
+  test('of two pre-candidates with equal logs, only the one with the higher id becomes a candidate', () => {
+    for (const [sender, other, expectedRole] of [
       ['n1', 'n3', 'preCandidate'],
       ['n3', 'n1', 'candidate'],
     ] as const) {
-      const world = cluster(3);
-      timeOut(world, nodeNamed(world, asker));
-      assert.equal(ofType(tell(world, asker, other, 0, preVote(1)), 'pre-vote-answer')[0]?.granted, true);
-      for (const voter of ['n2', other]) tell(world, asker, voter, 0, granted);
-      assert.equal(roleNow(world, asker), stands);
+      const fixture = clusterOf(3);
+      expireElectionTimer(fixture, getNode(fixture, sender));
+      assert.equal(ofType(inject(fixture, sender, other, 0, preVote(1)), 'pre-vote-answer')[0]?.granted, true);
+      for (const voter of ['n2', other]) inject(fixture, sender, voter, 0, granted);
+      assert.equal(currentRole(fixture, sender), expectedRole);
     }
   });
 
-  test('for one that asks again and again, and comes to nothing, nobody stands aside twice', () => {
-    const world = cluster(3);
-    const node = nodeNamed(world, 'n1');
-    timeOut(world, node);
-    tell(world, 'n1', 'n3', 0, preVote(1));
-    const dueAtMs = running(node).electionDueAtMs;
-    tick(world, node, TIMINGS.electionTimeoutMinMs / 2);
-    tell(world, 'n1', 'n3', 0, preVote(1));
-    assert.equal(running(node).electionDueAtMs, dueAtMs);
-    timeOut(world, node);
-    tell(world, 'n1', 'n2', 0, granted);
-    assert.equal(roleNow(world, 'n1'), 'candidate');
+  test('a pre-candidate yields only once to a peer that keeps sending pre-votes', () => {
+    const fixture = clusterOf(3);
+    const node = getNode(fixture, 'n1');
+    expireElectionTimer(fixture, node);
+    inject(fixture, 'n1', 'n3', 0, preVote(1));
+    const dueAtMs = coreOf(node).electionDueAtMs;
+    tick(fixture, node, TIMINGS.electionTimeoutMinMs / 2);
+    inject(fixture, 'n1', 'n3', 0, preVote(1));
+    assert.equal(coreOf(node).electionDueAtMs, dueAtMs);
+    expireElectionTimer(fixture, node);
+    inject(fixture, 'n1', 'n2', 0, granted);
+    assert.equal(currentRole(fixture, 'n1'), 'candidate');
   });
 });

@@ -1,34 +1,34 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import {
-  type Cluster,
   createCluster,
   deliver,
-  diskWrites,
   elect,
-  feed,
-  nodeNamed,
-  passSettling,
-  settle,
-  timeOut,
+  expireElectionTimer,
+  flushDisk,
+  getNode,
+  runFor,
+  runUntilIdle,
+  stepNode,
+  type TestCluster,
   votersNamed,
 } from './cluster/cluster.ts';
 import { effectsOf } from './cluster/effects.ts';
-import { running } from './cluster/node.ts';
-import { append, ofType, proposals, restartWith, take, tell, termsOf } from './cluster/say.ts';
+import { coreOf } from './cluster/node.ts';
+import { append, inject, ofType, proposals, restartWithLog, takeSent, termsOf } from './cluster/say.ts';
 
 /** Paper §5.3: log replication. */
 
-const cluster = (voters: number): Cluster =>
+const clusterOf = (voters: number): TestCluster =>
   createCluster(votersNamed(...Array.from({ length: voters }, (_, at) => `n${at + 1}`)));
-const three = () => cluster(3);
+const createThreeVoters = () => clusterOf(3);
 
 test('§5.3: the leader appends a command to its log, and sends AppendEntries in parallel to each other server', () => {
-  const world = three();
-  elect(world, 'n1');
-  take(world, 'n1');
-  feed(world, nodeNamed(world, 'n1'), proposals('a', 'b'));
-  const sent = ofType(take(world, 'n1'), 'append');
+  const fixture = createThreeVoters();
+  elect(fixture, 'n1');
+  takeSent(fixture, 'n1');
+  stepNode(fixture, getNode(fixture, 'n1'), proposals('a', 'b'));
+  const sent = ofType(takeSent(fixture, 'n1'), 'append');
   assert.deepEqual(
     sent.map(({ to }) => to),
     ['n2/i1', 'n3/i1'],
@@ -43,8 +43,8 @@ test('§5.3: the leader appends a command to its log, and sends AppendEntries in
       ],
     );
   }
-  assert.equal(running(nodeNamed(world, 'n1')).log.lastIndex, 3);
-  assert.equal(running(nodeNamed(world, 'n1')).commitIndex, 1, 'and commits nothing yet');
+  assert.equal(coreOf(getNode(fixture, 'n1')).log.lastIndex, 3);
+  assert.equal(coreOf(getNode(fixture, 'n1')).commitIndex, 1, 'the new entries must not be committed yet');
 });
 
 describe('§5.3: a log entry is committed once the leader has replicated it on a majority', () => {
@@ -59,52 +59,52 @@ describe('§5.3: a log entry is committed once the leader has replicated it on a
     [5, 4, true],
   ];
   for (const [voters, acknowledged, committed] of cases) {
-    test(`${voters} voters, on the leader's disk and ${acknowledged} others': ${committed ? '' : 'not '}committed`, () => {
-      const world = cluster(voters);
-      elect(world, 'n1');
-      const leader = nodeNamed(world, 'n1');
-      feed(world, leader, proposals('a'));
-      take(world, 'n1');
-      diskWrites(world, leader);
+    test(`with ${voters} voters, an entry on the leader and ${acknowledged} peers is ${committed ? '' : 'not '}committed`, () => {
+      const fixture = clusterOf(voters);
+      elect(fixture, 'n1');
+      const leader = getNode(fixture, 'n1');
+      stepNode(fixture, leader, proposals('a'));
+      takeSent(fixture, 'n1');
+      flushDisk(fixture, leader);
       for (let at = 0; at < acknowledged; at += 1)
-        tell(world, 'n1', `n${at + 2}`, 1, { type: 'appended', matchIndex: 2 });
-      assert.equal(running(leader).commitIndex, committed ? 2 : 1);
+        inject(fixture, 'n1', `n${at + 2}`, 1, { type: 'appended', matchIndex: 2 });
+      assert.equal(coreOf(leader).commitIndex, committed ? 2 : 1);
     });
   }
 
-  test('the leader’s own disk is one of them, no more', () => {
-    const world = three();
-    elect(world, 'n1');
-    const leader = nodeNamed(world, 'n1');
-    leader.diskStalls = true;
-    feed(world, leader, proposals('a'));
-    tell(world, 'n1', 'n2', 1, { type: 'appended', matchIndex: 2 });
-    assert.equal(running(leader).commitIndex, 1);
-    tell(world, 'n1', 'n3', 1, { type: 'appended', matchIndex: 2 });
-    assert.equal(running(leader).commitIndex, 2);
+  test('the leader’s own log counts toward the majority only once it is durable', () => {
+    const fixture = createThreeVoters();
+    elect(fixture, 'n1');
+    const leader = getNode(fixture, 'n1');
+    leader.isDiskStalled = true;
+    stepNode(fixture, leader, proposals('a'));
+    inject(fixture, 'n1', 'n2', 1, { type: 'appended', matchIndex: 2 });
+    assert.equal(coreOf(leader).commitIndex, 1);
+    inject(fixture, 'n1', 'n3', 1, { type: 'appended', matchIndex: 2 });
+    assert.equal(coreOf(leader).commitIndex, 2);
   });
 });
 
-test('§5.3: a follower acknowledges what it has appended, once that is on its disk', () => {
-  const world = three();
-  const follower = nodeNamed(world, 'n1');
-  follower.diskStalls = true;
-  assert.deepEqual(tell(world, 'n1', 'n2', 1, append(0, 0, [1, 1])), []);
-  diskWrites(world, follower);
-  const [answer] = ofType(take(world, 'n1'), 'appended');
-  assert.deepEqual([answer?.to, answer?.term, answer?.matchIndex], ['n2/i1', 1, 2]);
+test('§5.3: a follower acknowledges entries only once they are durable', () => {
+  const fixture = createThreeVoters();
+  const follower = getNode(fixture, 'n1');
+  follower.isDiskStalled = true;
+  assert.deepEqual(inject(fixture, 'n1', 'n2', 1, append(0, 0, [1, 1])), []);
+  flushDisk(fixture, follower);
+  const [response] = ofType(takeSent(fixture, 'n1'), 'appended');
+  assert.deepEqual([response?.to, response?.term, response?.matchIndex], ['n2/i1', 1, 2]);
 });
 
-describe('§5.3: with an entry of its term, the leader commits all preceding ones, also those of earlier leaders', () => {
+describe('§5.3: committing an entry of the leader’s term also commits all preceding entries', () => {
   for (const before of [[], [2], [1, 2], [1, 1]] as const) {
-    test(`the log was [${before}]`, () => {
-      const world = three();
-      for (const name of ['n1', 'n2', 'n3']) restartWith(world, name, before, 2);
-      elect(world, 'n1');
+    test(`a new leader’s first entry also commits the existing log [${before}]`, () => {
+      const fixture = createThreeVoters();
+      for (const name of ['n1', 'n2', 'n3']) restartWithLog(fixture, name, before, 2);
+      elect(fixture, 'n1');
       const end = before.length + 1;
       for (const name of ['n1', 'n2', 'n3']) {
-        assert.equal(running(nodeNamed(world, name)).commitIndex, end, name);
-        assert.deepEqual(effectsOf(world, name, 'committed').at(-1), { type: 'committed', index: end });
+        assert.equal(coreOf(getNode(fixture, name)).commitIndex, end, name);
+        assert.deepEqual(effectsOf(fixture, name, 'committed').at(-1), { type: 'committed', index: end });
       }
     });
   }
@@ -118,46 +118,57 @@ describe('§5.3: once a follower learns that an entry is committed, it applies i
     [[1, 1, 1], 3],
   ];
   for (const [terms, commit] of cases) {
-    test(`it gets ${terms.length} entries, and that ${commit} are committed`, () => {
-      const world = three();
-      tell(world, 'n1', 'n2', 1, append(0, 0, terms, commit));
-      assert.deepEqual(effectsOf(world, 'n1', 'committed'), [{ type: 'committed', index: commit }]);
+    test(`a follower that receives ${terms.length} entries with commit index ${commit} commits through that index`, () => {
+      const fixture = createThreeVoters();
+      inject(fixture, 'n1', 'n2', 1, append(0, 0, terms, commit));
+      assert.deepEqual(effectsOf(fixture, 'n1', 'committed'), [{ type: 'committed', index: commit }]);
     });
   }
 
-  test('that is told alone and asks for no answer: it says something only where its log is another', () => {
-    const world = three();
-    tell(world, 'n1', 'n2', 1, append(0, 0, [1, 1]));
-    assert.deepEqual(tell(world, 'n1', 'n2', 1, { ...append(2, 1, [], 2), quiet: true }), []);
-    assert.deepEqual(effectsOf(world, 'n1', 'committed'), [{ type: 'committed', index: 2 }]);
-    const [refusal] = ofType(tell(world, 'n1', 'n2', 1, { ...append(3, 1, [], 3), quiet: true }), 'append-refused');
-    assert.deepEqual([refusal?.to, refusal?.lastIndex], ['n2/i1', 2]);
+  test('a follower responds to a quiet append only if its log does not match', () => {
+    const fixture = createThreeVoters();
+    inject(fixture, 'n1', 'n2', 1, append(0, 0, [1, 1]));
+    assert.deepEqual(inject(fixture, 'n1', 'n2', 1, { ...append(2, 1, [], 2), quiet: true }), []);
+    assert.deepEqual(effectsOf(fixture, 'n1', 'committed'), [{ type: 'committed', index: 2 }]);
+    const [rejection] = ofType(
+      inject(fixture, 'n1', 'n2', 1, { ...append(3, 1, [], 3), quiet: true }),
+      'append-refused',
+    );
+    assert.deepEqual([rejection?.to, rejection?.lastIndex], ['n2/i1', 2]);
   });
 
-  test('the leader asks for none where it has nothing else to say', () => {
-    const world = three();
-    elect(world, 'n1');
-    take(world, 'n1');
-    feed(world, nodeNamed(world, 'n1'), proposals('a'));
-    diskWrites(world, nodeNamed(world, 'n1'));
-    const appends = ofType(take(world, 'n1'), 'append');
+  test('the leader marks an append as quiet only when it carries just the commit index', () => {
+    const fixture = createThreeVoters();
+    elect(fixture, 'n1');
+    takeSent(fixture, 'n1');
+    stepNode(fixture, getNode(fixture, 'n1'), proposals('a'));
+    flushDisk(fixture, getNode(fixture, 'n1'));
+    const appends = ofType(takeSent(fixture, 'n1'), 'append');
     assert.deepEqual(
       appends.map(({ quiet }) => quiet),
       [undefined, undefined],
     );
-    const [news] = ofType(tell(world, 'n1', 'n2', 1, { type: 'appended', matchIndex: 2 }), 'append');
-    assert.deepEqual([news?.to, news?.entries.length, news?.commitIndex, news?.quiet], ['n2/i1', 0, 2, true]);
+    const [commitNotification] = ofType(inject(fixture, 'n1', 'n2', 1, { type: 'appended', matchIndex: 2 }), 'append');
+    assert.deepEqual(
+      [
+        commitNotification?.to,
+        commitNotification?.entries.length,
+        commitNotification?.commitIndex,
+        commitNotification?.quiet,
+      ],
+      ['n2/i1', 0, 2, true],
+    );
   });
 
-  test('from a heartbeat as well', () => {
-    const world = three();
-    tell(world, 'n1', 'n2', 1, append(0, 0, [1, 1]));
-    tell(world, 'n1', 'n2', 1, { type: 'heartbeat', round: 1, commitIndex: 2, lastIndex: 2, logLost: false });
-    assert.equal(running(nodeNamed(world, 'n1')).commitIndex, 2);
+  test('a follower also advances its commit index from a heartbeat', () => {
+    const fixture = createThreeVoters();
+    inject(fixture, 'n1', 'n2', 1, append(0, 0, [1, 1]));
+    inject(fixture, 'n1', 'n2', 1, { type: 'heartbeat', round: 1, commitIndex: 2, lastIndex: 2, logLost: false });
+    assert.equal(coreOf(getNode(fixture, 'n1')).commitIndex, 2);
   });
 });
 
-describe('§5.3: a follower refuses entries that do not follow on an entry of the same index and term', () => {
+describe('§5.3: a follower rejects an append whose previous index and term do not match its log', () => {
   const log = [1, 2, 2];
   const cases: readonly (readonly [prevIndex: number, prevTerm: number, fits: boolean])[] = [
     [0, 0, true],
@@ -170,18 +181,18 @@ describe('§5.3: a follower refuses entries that do not follow on an entry of th
     [4, 2, false],
   ];
   for (const [prevIndex, prevTerm, fits] of cases) {
-    test(`its log is [${log}], the entries follow ${prevIndex} of term ${prevTerm}`, () => {
-      const world = three();
-      const node = restartWith(world, 'n1', log);
-      const [answer] = tell(world, 'n1', 'n2', 3, append(prevIndex, prevTerm, []));
-      assert.equal(answer?.type, fits ? 'appended' : 'append-refused');
-      if (answer?.type === 'append-refused') assert.equal(answer.prevIndex, prevIndex);
+    test(`a follower with log [${log}] checks previous index ${prevIndex} and term ${prevTerm} against it`, () => {
+      const fixture = createThreeVoters();
+      const node = restartWithLog(fixture, 'n1', log);
+      const [response] = inject(fixture, 'n1', 'n2', 3, append(prevIndex, prevTerm, []));
+      assert.equal(response?.type, fits ? 'appended' : 'append-refused');
+      if (response?.type === 'append-refused') assert.equal(response.prevIndex, prevIndex);
       assert.deepEqual(termsOf(node), log);
     });
   }
 });
 
-describe('§5.3: a conflicting entry and all that follow it go; what is the same stays; what is new is appended', () => {
+describe('§5.3: a follower truncates conflicting entries, keeps matching ones and appends new ones', () => {
   const cases: readonly (readonly [prevIndex: number, prevTerm: number, sent: readonly number[], log: number[]])[] = [
     [2, 2, [3], [1, 2, 3]],
     [1, 1, [3, 4], [1, 3, 4]],
@@ -191,30 +202,30 @@ describe('§5.3: a conflicting entry and all that follow it go; what is the same
     [1, 1, [2, 4], [1, 2, 4]],
   ];
   for (const [prevIndex, prevTerm, sent, log] of cases) {
-    test(`its log is [1,2]; after ${prevIndex} of term ${prevTerm} come [${sent}]: [${log}]`, () => {
-      const world = three();
-      const node = restartWith(world, 'n1', [1, 2]);
-      tell(world, 'n1', 'n2', 4, append(prevIndex, prevTerm, sent));
+    test(`appending [${sent}] after index ${prevIndex}, term ${prevTerm} turns the log [1,2] into [${log}]`, () => {
+      const fixture = createThreeVoters();
+      const node = restartWithLog(fixture, 'n1', [1, 2]);
+      inject(fixture, 'n1', 'n2', 4, append(prevIndex, prevTerm, sent));
       assert.deepEqual(termsOf(node), log);
-      const written = effectsOf(world, 'n1', 'persist').flatMap(({ entries }) => entries);
+      const written = effectsOf(fixture, 'n1', 'persist').flatMap(({ entries }) => entries);
       const kept = [1, 2].findIndex((term, at) => log[at] !== term);
       assert.ok(
         written.every(({ index }) => index > (kept < 0 ? 2 : kept)),
-        'what is there is not written again',
+        'existing entries must not be rewritten',
       );
     });
   }
 
-  test('an answer late and repeated says the same', () => {
-    const world = three();
-    restartWith(world, 'n1', [1, 1, 1]);
-    const [answer] = ofType(tell(world, 'n1', 'n2', 1, append(0, 0, [1, 1])), 'appended');
-    assert.equal(answer?.matchIndex, 2);
-    assert.deepEqual(termsOf(nodeNamed(world, 'n1')), [1, 1, 1], 'a shorter message removes nothing');
+  test('a follower acknowledges a duplicate append without truncating its log', () => {
+    const fixture = createThreeVoters();
+    restartWithLog(fixture, 'n1', [1, 1, 1]);
+    const [response] = ofType(inject(fixture, 'n1', 'n2', 1, append(0, 0, [1, 1])), 'appended');
+    assert.equal(response?.matchIndex, 2);
+    assert.deepEqual(termsOf(getNode(fixture, 'n1')), [1, 1, 1], 'a shorter message removes nothing');
   });
 });
 
-describe('§5.3, Figure 7: the leader brings every follower’s log into line with its own', () => {
+describe('§5.3, Figure 7: the leader makes every follower’s log match its own', () => {
   const leaderLog = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6];
   const followers = {
     a: [1, 1, 1, 4, 4, 5, 5, 6, 6],
@@ -225,52 +236,52 @@ describe('§5.3, Figure 7: the leader brings every follower’s log into line wi
     f: [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3],
   };
   for (const [name, log] of Object.entries(followers)) {
-    test(`(${name})`, () => {
-      const world = three();
-      restartWith(world, 'n1', leaderLog, 7);
-      restartWith(world, 'n2', log, 7);
-      restartWith(world, 'n3', [1, 1, 1, 4], 7);
-      // n3 is sure to vote for it, but n2 might not.
-      timeOut(world, nodeNamed(world, 'n1'));
-      settle(world);
-      passSettling(world, 200);
-      assert.deepEqual(termsOf(nodeNamed(world, 'n2')), [...leaderLog, 8]);
-      assert.deepEqual(nodeNamed(world, 'n2').disk.entries, nodeNamed(world, 'n1').disk.entries);
+    test(`the leader repairs the log of follower (${name}) in Figure 7`, () => {
+      const fixture = createThreeVoters();
+      restartWithLog(fixture, 'n1', leaderLog, 7);
+      restartWithLog(fixture, 'n2', log, 7);
+      restartWithLog(fixture, 'n3', [1, 1, 1, 4], 7);
+      // n3 is certain to vote for n1, but n2 might not.
+      expireElectionTimer(fixture, getNode(fixture, 'n1'));
+      runUntilIdle(fixture);
+      runFor(fixture, 200);
+      assert.deepEqual(termsOf(getNode(fixture, 'n2')), [...leaderLog, 8]);
+      assert.deepEqual(getNode(fixture, 'n2').disk.entries, getNode(fixture, 'n1').disk.entries);
     });
   }
 
-  test('skipping a term of conflicts with each refusal: (f) takes three probes, not eight', () => {
-    const world = three();
-    restartWith(world, 'n1', leaderLog, 7);
-    restartWith(world, 'n2', followers.f, 7);
-    timeOut(world, nodeNamed(world, 'n1'));
-    settle(world);
-    const refused = world.happened.filter((one) => one.kind === 'sent' && one.message.type === 'append-refused');
+  test('the leader skips a term per rejection, so Figure 7 (f) takes three probes instead of eight', () => {
+    const fixture = createThreeVoters();
+    restartWithLog(fixture, 'n1', leaderLog, 7);
+    restartWithLog(fixture, 'n2', followers.f, 7);
+    expireElectionTimer(fixture, getNode(fixture, 'n1'));
+    runUntilIdle(fixture);
+    const refused = fixture.events.filter((one) => one.kind === 'sent' && one.message.type === 'append-refused');
     assert.ok(refused.length >= 1 && refused.length <= 3, `${refused.length} refusals`);
   });
 });
 
-test('§5.3: and so does the follower that refuses: what is of later terms than the leader’s there cannot match', () => {
-  const world = three();
-  restartWith(world, 'n1', [1, 1, 1, 2, 2, 2, 2], 7);
-  restartWith(world, 'n2', [1, 1, 1, 7, 7, 7, 7], 7);
-  restartWith(world, 'n3', [1, 1, 1, 2, 2, 2, 2], 7);
-  timeOut(world, nodeNamed(world, 'n1'));
-  settle(world);
-  const refused = world.happened.filter((one) => one.kind === 'sent' && one.message.type === 'append-refused');
+test('§5.3: a follower’s rejection hint skips its entries from terms later than the leader’s', () => {
+  const fixture = createThreeVoters();
+  restartWithLog(fixture, 'n1', [1, 1, 1, 2, 2, 2, 2], 7);
+  restartWithLog(fixture, 'n2', [1, 1, 1, 7, 7, 7, 7], 7);
+  restartWithLog(fixture, 'n3', [1, 1, 1, 2, 2, 2, 2], 7);
+  expireElectionTimer(fixture, getNode(fixture, 'n1'));
+  runUntilIdle(fixture);
+  const refused = fixture.events.filter((one) => one.kind === 'sent' && one.message.type === 'append-refused');
   assert.equal(refused.length, 1);
-  assert.deepEqual(termsOf(nodeNamed(world, 'n2')), [1, 1, 1, 2, 2, 2, 2, 8]);
+  assert.deepEqual(termsOf(getNode(fixture, 'n2')), [1, 1, 1, 2, 2, 2, 2, 8]);
 });
 
-test('§5.3: followers that are slow are retried indefinitely', () => {
-  const world = three();
-  elect(world, 'n1');
-  world.cut.add('n1>n3');
-  feed(world, nodeNamed(world, 'n1'), proposals('a'));
-  passSettling(world, 1_000);
-  assert.equal(running(nodeNamed(world, 'n3')).log.lastIndex, 1);
-  world.cut.clear();
-  passSettling(world, 400);
-  assert.equal(running(nodeNamed(world, 'n3')).commitIndex, 2);
-  deliver(world);
+test('§5.3: the leader retries an unreachable follower indefinitely', () => {
+  const fixture = createThreeVoters();
+  elect(fixture, 'n1');
+  fixture.blockedLinks.add('n1>n3');
+  stepNode(fixture, getNode(fixture, 'n1'), proposals('a'));
+  runFor(fixture, 1_000);
+  assert.equal(coreOf(getNode(fixture, 'n3')).log.lastIndex, 1);
+  fixture.blockedLinks.clear();
+  runFor(fixture, 400);
+  assert.equal(coreOf(getNode(fixture, 'n3')).commitIndex, 2);
+  deliver(fixture);
 });

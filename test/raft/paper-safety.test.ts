@@ -1,29 +1,29 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { createCluster, nodeNamed, roleNow, timeOut, votersNamed } from './cluster/cluster.ts';
-import { running } from './cluster/node.ts';
-import { ofType, preVote, requestVote, restartWith, take, tell } from './cluster/say.ts';
+import { createCluster, currentRole, expireElectionTimer, getNode, votersNamed } from './cluster/cluster.ts';
+import { coreOf } from './cluster/node.ts';
+import { inject, ofType, preVote, requestVote, restartWithLog, takeSent } from './cluster/say.ts';
 
-/** Paper §5.4: why the log of a leader is complete. */
+/** Paper §5.4: safety, or why a leader's log contains every committed entry. */
 
-const three = () => createCluster(votersNamed('n1', 'n2', 'n3'));
+const createThreeVoters = () => createCluster(votersNamed('n1', 'n2', 'n3'));
 
 describe('§5.4.1: RequestVote includes information about the candidate’s log', () => {
   for (const log of [[1], [1, 2]] as const) {
-    test(`its log is [${log}]`, () => {
-      const cluster = three();
-      restartWith(cluster, 'n1', log, 2);
-      timeOut(cluster, nodeNamed(cluster, 'n1'));
+    test(`a candidate with log [${log}] sends its last index and term in pre-vote and vote requests`, () => {
+      const cluster = createThreeVoters();
+      restartWithLog(cluster, 'n1', log, 2);
+      expireElectionTimer(cluster, getNode(cluster, 'n1'));
       const end = { lastIndex: log.length, lastTerm: log.at(-1) };
-      for (const { lastIndex, lastTerm } of ofType(take(cluster, 'n1'), 'pre-vote')) {
+      for (const { lastIndex, lastTerm } of ofType(takeSent(cluster, 'n1'), 'pre-vote')) {
         assert.deepEqual({ lastIndex, lastTerm }, end);
       }
-      const asked = ofType(
-        tell(cluster, 'n1', 'n2', 2, { type: 'pre-vote-answer', forTerm: 3, granted: true }),
+      const requests = ofType(
+        inject(cluster, 'n1', 'n2', 2, { type: 'pre-vote-answer', forTerm: 3, granted: true }),
         'vote',
       );
-      assert.equal(asked.length, 2);
-      for (const { term, lastIndex, lastTerm } of asked) {
+      assert.equal(requests.length, 2);
+      for (const { term, lastIndex, lastTerm } of requests) {
         assert.equal(term, 3);
         assert.deepEqual({ lastIndex, lastTerm }, end);
       }
@@ -46,13 +46,13 @@ describe('§5.4.1: the voter denies its vote if its own log is more up-to-date t
     [[1, 2], 1, 9, false],
   ];
   for (const [log, lastTerm, lastIndex, granted] of cases) {
-    const words = `its log is [${log}], the candidate’s ends at ${lastIndex} of term ${lastTerm}`;
-    test(`${words}: ${granted ? 'granted' : 'denied'}`, () => {
-      const cluster = three();
-      restartWith(cluster, 'n1', log, 3);
-      const asked = tell(cluster, 'n1', 'n2', 3, preVote(4, lastIndex, lastTerm));
-      assert.equal(ofType(asked, 'pre-vote-answer')[0]?.granted, granted, 'PreVote');
-      const voted = tell(cluster, 'n1', 'n2', 4, requestVote(lastIndex, lastTerm));
+    const label = `its log is [${log}], the candidate’s ends at ${lastIndex} of term ${lastTerm}`;
+    test(`a voter’s response when ${label}: ${granted ? 'granted' : 'denied'}`, () => {
+      const cluster = createThreeVoters();
+      restartWithLog(cluster, 'n1', log, 3);
+      const preVoted = inject(cluster, 'n1', 'n2', 3, preVote(4, lastIndex, lastTerm));
+      assert.equal(ofType(preVoted, 'pre-vote-answer')[0]?.granted, granted, 'PreVote');
+      const voted = inject(cluster, 'n1', 'n2', 4, requestVote(lastIndex, lastTerm));
       assert.equal(ofType(voted, 'vote-answer')[0]?.granted, granted, 'RequestVote');
     });
   }
@@ -60,22 +60,22 @@ describe('§5.4.1: the voter denies its vote if its own log is more up-to-date t
 
 describe('§5.4.2: only log entries from the leader’s current term are committed by counting replicas', () => {
   const cases: readonly (readonly [matchIndex: number, commitIndex: number])[] = [
-    // Of earlier terms.
+    // Entries of earlier terms.
     [1, 0],
     [2, 0],
-    // The entry with which the leader's own term begins is committed, and all before it.
+    // The first entry of the leader's term commits, and so do all entries before it.
     [3, 3],
   ];
   for (const [matchIndex, commitIndex] of cases) {
-    test(`its log is [1,2,3], it leads term 3, and a majority holds ${matchIndex}: ${commitIndex} is committed`, () => {
-      const cluster = three();
-      const leader = restartWith(cluster, 'n1', [1, 2], 2);
-      timeOut(cluster, leader);
-      tell(cluster, 'n1', 'n2', 2, { type: 'pre-vote-answer', forTerm: 3, granted: true });
-      tell(cluster, 'n1', 'n2', 3, { type: 'vote-answer', granted: true });
-      assert.equal(roleNow(cluster, 'n1'), 'leader');
-      tell(cluster, 'n1', 'n2', 3, { type: 'appended', matchIndex });
-      assert.equal(running(leader).commitIndex, commitIndex);
+    test(`a term 3 leader with log [1,2,3] and a majority at index ${matchIndex} has commit index ${commitIndex}`, () => {
+      const cluster = createThreeVoters();
+      const leader = restartWithLog(cluster, 'n1', [1, 2], 2);
+      expireElectionTimer(cluster, leader);
+      inject(cluster, 'n1', 'n2', 2, { type: 'pre-vote-answer', forTerm: 3, granted: true });
+      inject(cluster, 'n1', 'n2', 3, { type: 'vote-answer', granted: true });
+      assert.equal(currentRole(cluster, 'n1'), 'leader');
+      inject(cluster, 'n1', 'n2', 3, { type: 'appended', matchIndex });
+      assert.equal(coreOf(leader).commitIndex, commitIndex);
     });
   }
 });

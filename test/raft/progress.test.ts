@@ -2,52 +2,56 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import {
-  acknowledged,
   becomeProbe,
   becomeSnapshot,
   createProgress,
-  lostLog,
   mayAppend,
   type Progress,
-  sent,
+  recordAck,
+  recordLogLoss,
+  recordSent,
 } from '../../src/raft/progress.ts';
 
-/** What a leader knows about a follower. The rules must hold for any order of events. */
+/** Property tests for a leader's replication progress. Its invariants must hold for any order of events. */
 
 const IN_FLIGHT_MESSAGES_MAX = 64;
 const IN_FLIGHT_BYTES_MAX = 4 * 2 ** 20;
 const MEGABYTE = 2 ** 20;
 
-interface World {
+interface Fixture {
   readonly progress: Progress;
   /** The last index of the leader's log. */
   lastIndex: number;
   /** The highest index that was ever sent to the follower. */
-  held: number;
+  highestSent: number;
   nowMs: number;
 }
 
-type Command = (world: World) => void;
+type Command = (fixture: Fixture) => void;
 
 const send = (count: number, bytes: number): Command => {
-  return (world) => {
-    const { progress } = world;
+  return (fixture) => {
+    const { progress } = fixture;
     if (!mayAppend(progress)) return;
     const lastIndex = progress.nextIndex - 1 + count;
-    world.lastIndex = Math.max(world.lastIndex, lastIndex);
-    world.held = Math.max(world.held, lastIndex);
-    sent(progress, lastIndex, bytes, world.nowMs);
+    fixture.lastIndex = Math.max(fixture.lastIndex, lastIndex);
+    fixture.highestSent = Math.max(fixture.highestSent, lastIndex);
+    recordSent(progress, lastIndex, bytes, fixture.nowMs);
   };
 };
-/** Any acknowledgement that the follower may once have sent. It can be late, repeated or overtaken. */
+/** Delivers any acknowledgement that the follower could have sent. It may be late, duplicated or reordered. */
 const acknowledge = (share: number): Command => {
-  return (world) => {
-    const { progress } = world;
-    const matchIndex = Math.floor(share * (world.held + 1));
+  return (fixture) => {
+    const { progress } = fixture;
+    const matchIndex = Math.floor(share * (fixture.highestSent + 1));
     const before = progress.matchIndex;
     const needed = progress.snapshot?.head.index ?? 0;
-    assert.equal(acknowledged(progress, matchIndex, 0, world.nowMs), matchIndex > before, 'says whether it is news');
-    assert.equal(progress.matchIndex, Math.max(before, matchIndex), 'an acknowledgement is never taken back');
+    assert.equal(
+      recordAck(progress, matchIndex, 0, fixture.nowMs),
+      matchIndex > before,
+      'must return whether matchIndex advanced',
+    );
+    assert.equal(progress.matchIndex, Math.max(before, matchIndex), 'matchIndex must never decrease');
     assert.equal(
       progress.state,
       matchIndex < needed ? 'snapshot' : 'replicate',
@@ -61,13 +65,13 @@ const probe = (share: number): Command => {
 const snapshot: Command = ({ progress, lastIndex }) =>
   becomeSnapshot(progress, {
     head: { snapshotId: 's', index: lastIndex, term: 1, bytes: 10, configuration: { members: [] } },
-    ...{ ackedOffset: 0, askedOffset: 0, chunksInFlight: 0 },
+    ...{ ackedOffset: 0, requestedOffset: 0, chunksInFlight: 0 },
   });
 const lose = (share: number): Command => {
-  return (world) => {
-    const endIndex = Math.floor(share * (world.progress.matchIndex + 1));
-    lostLog(world.progress, endIndex, world.lastIndex, 1);
-    assert.equal(world.progress.matchIndex, 0, 'holds nothing for certain');
+  return (fixture) => {
+    const endIndex = Math.floor(share * (fixture.progress.matchIndex + 1));
+    recordLogLoss(fixture.progress, endIndex, fixture.lastIndex, 1);
+    assert.equal(fixture.progress.matchIndex, 0, 'matchIndex must be reset');
   };
 };
 
@@ -80,9 +84,9 @@ const command: fc.Arbitrary<Command> = fc.oneof(
   { weight: 1, arbitrary: share.map(lose) },
 );
 
-function checkRules({ progress, lastIndex, held }: World): void {
+function checkInvariants({ progress, lastIndex, highestSent }: Fixture): void {
   const { inFlight, inFlightBytes, state, matchIndex, nextIndex } = progress;
-  assert.ok(matchIndex <= held && matchIndex < nextIndex && nextIndex <= Math.max(lastIndex, held) + 1);
+  assert.ok(matchIndex <= highestSent && matchIndex < nextIndex && nextIndex <= Math.max(lastIndex, highestSent) + 1);
   assert.equal(
     inFlightBytes,
     inFlight.reduce((sum, { bytes }) => sum + bytes, 0),
@@ -94,35 +98,35 @@ function checkRules({ progress, lastIndex, held }: World): void {
   if (state !== 'replicate') assert.equal(inFlight.length, 0);
   if (state !== 'probe') assert.equal(progress.probing, false);
   if (state === 'snapshot' || progress.probing) assert.equal(mayAppend(progress), false);
-  // Everything that waits for an answer is sent again at some time.
+  // Every in-flight message has a running resend timer.
   if (inFlight.length > 0 || progress.probing) assert.notEqual(progress.waitingSinceMs, null);
 }
 
-test('the window never runs away from what the peer acknowledged, in whatever order answers come', () => {
+test('replication progress keeps its invariants for any order of sends and acknowledgements', () => {
   fc.assert(
     fc.property(fc.array(command, { maxLength: 150, size: 'max' }), (commands) => {
-      const world: World = { progress: createProgress(5, 0), lastIndex: 4, held: 0, nowMs: 0 };
+      const fixture: Fixture = { progress: createProgress(5, 0), lastIndex: 4, highestSent: 0, nowMs: 0 };
       for (const run of commands) {
-        world.nowMs += 1;
-        run(world);
-        checkRules(world);
+        fixture.nowMs += 1;
+        run(fixture);
+        checkInvariants(fixture);
       }
     }),
   );
 });
 
-test('sending stops at so many messages and at so many bytes, and goes on when they are acknowledged', () => {
-  for (const [bytes, most] of [
+test('sending pauses at the in-flight message and byte limits, and resumes after an acknowledgement', () => {
+  for (const [bytes, limit] of [
     [10, IN_FLIGHT_MESSAGES_MAX],
     [MEGABYTE, 4],
   ] as const) {
     const progress = createProgress(1, 0);
-    acknowledged(progress, 0, 0, 0);
+    recordAck(progress, 0, 0, 0);
     let count = 0;
-    for (; mayAppend(progress); count += 1) sent(progress, count + 1, bytes, 0);
-    assert.equal(count, most);
-    acknowledged(progress, 1, 0, 1);
+    for (; mayAppend(progress); count += 1) recordSent(progress, count + 1, bytes, 0);
+    assert.equal(count, limit);
+    recordAck(progress, 1, 0, 1);
     assert.equal(mayAppend(progress), true);
-    assert.equal(progress.inFlight.length, most - 1);
+    assert.equal(progress.inFlight.length, limit - 1);
   }
 });

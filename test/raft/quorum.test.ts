@@ -5,16 +5,15 @@ import type { MemberId } from '../../src/raft/types.ts';
 import { memberOf } from './cluster/node.ts';
 
 /**
- * Compares majorities with a second implementation that is too simple to be wrong: it lists every majority of the
- * voters and checks whether one of them agrees. It tries all sets of up to seven members, single and joint (paper §5.3,
- * §6).
+ * Compares the quorum functions with a brute-force oracle that enumerates every majority and checks whether one of them
+ * agrees. Covers all simple and joint configurations of up to seven members (paper §5.3, §6).
  */
 const MEMBERS_MAX = 7;
 const names: readonly MemberId[] = Array.from({ length: MEMBERS_MAX }, (_, at) => memberOf(`n${at + 1}`));
 
 const sizeOf = (mask: number): number => mask.toString(2).replaceAll('0', '').length;
-const chosen = (mask: number): MemberId[] => names.filter((_, at) => (mask & (1 << at)) !== 0);
-const holds = (mask: number, member: MemberId): boolean => (mask & (1 << names.indexOf(member))) !== 0;
+const membersOf = (mask: number): MemberId[] => names.filter((_, at) => (mask & (1 << at)) !== 0);
+const contains = (mask: number, member: MemberId): boolean => (mask & (1 << names.indexOf(member))) !== 0;
 
 /** For each set of voters, every subset with more than half of them. */
 const majoritiesOf: readonly (readonly number[])[] = Array.from({ length: 1 << MEMBERS_MAX }, (_, voters) =>
@@ -27,33 +26,30 @@ const agrees = (voters: number, yes: number): boolean =>
   (majoritiesOf[voters] ?? []).some((majority) => (majority & yes) === majority);
 
 const setsOf = (incoming: number, outgoing: number | null): VoterSets => ({
-  incoming: chosen(incoming),
-  outgoing: outgoing === null ? null : chosen(outgoing),
+  incoming: membersOf(incoming),
+  outgoing: outgoing === null ? null : membersOf(outgoing),
 });
 
 const agreesJointly = (incoming: number, outgoing: number | null, yes: number): boolean =>
   agrees(incoming, yes) && (outgoing === null || agrees(outgoing, yes));
 
-test('isQuorum: every pair of voter sets, every set of those who agree', () => {
-  const everybody = (1 << MEMBERS_MAX) - 1;
-  for (let incoming = 0; incoming <= everybody; incoming += 1) {
-    for (let joint = -1; joint <= everybody; joint += 1) {
+test('isQuorum matches the oracle for every pair of voter sets and every subset of voters', () => {
+  const allMembers = (1 << MEMBERS_MAX) - 1;
+  for (let incoming = 0; incoming <= allMembers; incoming += 1) {
+    for (let joint = -1; joint <= allMembers; joint += 1) {
       const outgoing = joint < 0 ? null : joint;
       const sets = setsOf(incoming, outgoing);
       const counted = incoming | (outgoing ?? 0);
       for (let yes = counted; yes >= 0; yes = yes === 0 ? -1 : (yes - 1) & counted) {
         const expected = agreesJointly(incoming, outgoing, yes);
-        if (isQuorum(sets, (voter) => holds(yes, voter)) === expected) continue;
-        assert.fail(`{${sets.incoming}} leaving {${sets.outgoing}}: {${chosen(yes)}} agree, a quorum: ${expected}`);
+        if (isQuorum(sets, (voter) => contains(yes, voter)) === expected) continue;
+        assert.fail(`{${sets.incoming}} leaving {${sets.outgoing}}: {${membersOf(yes)}} agree, a quorum: ${expected}`);
       }
     }
   }
 });
 
-/**
- * It only matters to which of the two sets each member belongs. So these are all pairs of sets, apart from the names of
- * their members.
- */
+/** All pairs of voter sets, up to renaming of members. Only each member's membership in the two sets matters. */
 function* pairsOfSets(): Generator<readonly [incoming: number, outgoing: number | null]> {
   for (let only = 0; only <= MEMBERS_MAX; only += 1) {
     yield [(1 << only) - 1, null];
@@ -65,8 +61,8 @@ function* pairsOfSets(): Generator<readonly [incoming: number, outgoing: number 
   }
 }
 
-/** Calls `call` for every way to give each counted member one of these values. */
-function everyAssignment(counted: number, values: number, call: (assigned: readonly number[]) => void): void {
+/** Calls `call` for every assignment of one of `values` values to each counted member. */
+function forEachAssignment(counted: number, values: number, call: (assigned: readonly number[]) => void): void {
   const size = sizeOf(counted);
   const assigned = new Array<number>(MEMBERS_MAX).fill(0);
   for (let code = 0; code < values ** size; code += 1) {
@@ -78,12 +74,12 @@ function everyAssignment(counted: number, values: number, call: (assigned: reado
 const maskOf = (assigned: readonly number[], counted: number, passes: (value: number) => boolean): number =>
   assigned.reduce((mask, value, at) => (passes(value) ? mask | (1 << at) : mask), 0) & counted;
 
-test('quorumIndex: every pair of voter sets, every way to have reached one of three indices', () => {
+test('quorumIndex matches the oracle for every pair of voter sets and assignment of three indexes', () => {
   const INDICES = 3;
   for (const [incoming, outgoing] of pairsOfSets()) {
     const sets = setsOf(incoming, outgoing);
     const counted = incoming | (outgoing ?? 0);
-    everyAssignment(counted, INDICES, (reached) => {
+    forEachAssignment(counted, INDICES, (reached) => {
       let expected = INDICES - 1;
       while (expected > 0) {
         const least = expected;
@@ -105,14 +101,14 @@ test('quorumIndex: every pair of voter sets, every way to have reached one of th
   }
 });
 
-test('countVotes: every pair of voter sets, every way to have voted yes, no, or not yet', () => {
+test('countVotes matches the oracle for every pair of voter sets and combination of votes', () => {
   const [NOT_YET, YES, NO] = [0, 1, 2] as const;
   for (const [incoming, outgoing] of pairsOfSets()) {
     const sets = setsOf(incoming, outgoing);
     const counted = incoming | (outgoing ?? 0);
-    everyAssignment(counted, 3, (voted) => {
-      const answered = allVoters(sets).filter((voter) => voted[names.indexOf(voter)] !== NOT_YET);
-      const votes = new Map(answered.map((voter) => [voter, voted[names.indexOf(voter)] === YES]));
+    forEachAssignment(counted, 3, (voted) => {
+      const responders = allVoters(sets).filter((voter) => voted[names.indexOf(voter)] !== NOT_YET);
+      const votes = new Map(responders.map((voter) => [voter, voted[names.indexOf(voter)] === YES]));
       const won = agreesJointly(
         incoming,
         outgoing,

@@ -4,8 +4,8 @@ import fc from 'fast-check';
 import {
   appendEntry,
   createRaftLog,
+  discardThrough,
   entriesFrom,
-  forgetThrough,
   type RaftLog,
   recentEntry,
   resetTo,
@@ -16,8 +16,8 @@ import {
 import type { Entry } from '../../src/raft/types.ts';
 
 /**
- * Compares the log, of which only the end is in memory, with a plain array that has everything. Writes and truncations
- * reach the disk only with `persist`.
+ * Model-based test: compares the Raft log, which caches only its tail, with a plain array of all entries. Appends and
+ * truncations reach the disk only on `persist`.
  */
 interface Model {
   base: { index: number; term: number };
@@ -71,8 +71,8 @@ const compact = (share: number): Command => {
     if (term === undefined || index > model.durableIndex) return;
     model.base = { index, term };
     model.entries = model.entries.filter((entry) => entry.index > index);
-    // Compacted entries leave the disk at some later time.
-    forgetThrough(log, { index, term });
+    // Compacted entries are deleted from the disk later.
+    discardThrough(log, { index, term });
   };
 };
 
@@ -86,7 +86,7 @@ const install = (further: number): Command => {
   };
 };
 
-/** Nothing is in memory, so everything is read from the disk. */
+/** Empties the cache, so that every entry is read from the disk. */
 const restart: Command = (model, log) => {
   persist(model, log);
   const { base, reader } = log;
@@ -106,7 +106,7 @@ const command: fc.Arbitrary<Command> = fc.oneof(
   { weight: 1, arbitrary: fc.nat(3).map((further) => install(further + 1)) },
 );
 
-function createBoth(): { model: Model; log: RaftLog } {
+function createModelAndLog(): { model: Model; log: RaftLog } {
   const model: Model = { base: { index: 0, term: 0 }, entries: [], disk: [], durableIndex: 0 };
   const log = createRaftLog({
     base: model.base,
@@ -120,7 +120,7 @@ function createBoth(): { model: Model; log: RaftLog } {
   return { model, log };
 }
 
-function checkSame(model: Model, log: RaftLog): void {
+function assertMatchesModel(model: Model, log: RaftLog): void {
   assert.equal(log.lastIndex, lastOf(model));
   assert.equal(log.lastTerm, lastTermOf(model));
   assert.deepEqual(log.base, model.base);
@@ -146,21 +146,21 @@ function checkReads(model: Model, log: RaftLog, bytesMax: number, countMax: numb
   }
 }
 
-test('the log is what an array of all entries would be, whatever is in memory and whatever on disk', () => {
+test('the Raft log matches an array model, whichever entries are cached or on disk', () => {
   fc.assert(
     fc.property(fc.array(command, { maxLength: 40, size: 'max' }), fc.constantFrom(1, 3, 100), (commands, countMax) => {
-      const { model, log } = createBoth();
+      const { model, log } = createModelAndLog();
       for (const run of commands) {
         run(model, log);
-        checkSame(model, log);
+        assertMatchesModel(model, log);
         checkReads(model, log, 100, countMax);
       }
     }),
   );
 });
 
-test('the window stays within its bounds as long as the disk keeps up', () => {
-  const { model, log } = createBoth();
+test('the entry cache stays within its limits as long as the disk keeps up', () => {
+  const { model, log } = createModelAndLog();
   for (let turn = 0; turn < 40; turn += 1) {
     append(2, 2 ** 18, 0)(model, log);
     persist(model, log);
@@ -173,19 +173,19 @@ test('the window stays within its bounds as long as the disk keeps up', () => {
     trim(model, log);
     assert.ok(log.recent.length <= 8_192);
   }
-  checkSame(model, log);
+  assertMatchesModel(model, log);
 });
 
-test('a message holds no more bytes than it may, save for one entry that is longer by itself', () => {
-  const { model, log } = createBoth();
+test('entriesFrom respects the byte and count limits, but returns at least one entry', () => {
+  const { model, log } = createModelAndLog();
   append(10, 40, 1)(model, log);
   assert.equal(entriesFrom(log, 1, 100, 9).length, 2);
   assert.equal(entriesFrom(log, 1, 10, 9).length, 1);
   assert.equal(entriesFrom(log, 1, 1_000, 3).length, 3);
 });
 
-test('what the disk still holds of a tail that was replaced is not read', () => {
-  const { model, log } = createBoth();
+test('entriesFrom does not return truncated entries that are still on disk', () => {
+  const { model, log } = createModelAndLog();
   append(3, 1, 1)(model, log);
   restart(model, log);
   append(2, 1, 0)(model, log);

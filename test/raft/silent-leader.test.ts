@@ -2,75 +2,78 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { NodeId } from '../../src/raft/types.ts';
 import {
-  type Cluster,
   createCluster,
+  currentRole,
   elect,
-  feed,
-  nodeNamed,
-  passSettling,
-  roleNow,
+  getNode,
+  runFor,
+  stepNode,
+  type TestCluster,
   votersNamed,
 } from './cluster/cluster.ts';
-import { memberOf, running, TIMINGS } from './cluster/node.ts';
+import { coreOf, memberOf, TIMINGS } from './cluster/node.ts';
 
-/** When nobody hears a leader, either that leader was silent, or the node itself stood still and missed everything. */
+/**
+ * When a node receives nothing from its leader, either the leader was unresponsive or the node itself stalled and
+ * missed the messages.
+ */
 
-const knownBy = (cluster: Cluster, name: string, of: string) => {
-  const core = running(nodeNamed(cluster, name));
+const peerStatus = (cluster: TestCluster, name: string, of: string) => {
+  const core = coreOf(getNode(cluster, name));
   const progress = core.leading?.peers.get(memberOf(of));
   assert.ok(progress !== undefined, `${name} leads, and ${of} is a peer`);
-  return { silentMs: core.monotonicMs - progress.heardAtMs, hasAnswered: progress.hasAnswered };
+  return { silentMs: core.monotonicMs - progress.lastContactAtMs, hasResponded: progress.hasResponded };
 };
 
-test('a leader that died has been silent since its last word, and not only since the next one leads', () => {
+test('a new leader measures a dead predecessor’s silence from its last message, not from the election', () => {
   const cluster = createCluster(votersNamed('n1', 'n2', 'n3'));
   elect(cluster, 'n1');
-  passSettling(cluster, 1_000);
-  nodeNamed(cluster, 'n1').core = null;
-  passSettling(cluster, 2 * TIMINGS.electionTimeoutMaxMs);
-  const next = roleNow(cluster, 'n2') === 'leader' ? 'n2' : 'n3';
-  assert.equal(roleNow(cluster, next), 'leader');
-  const { silentMs, hasAnswered } = knownBy(cluster, next, 'n1');
+  runFor(cluster, 1_000);
+  getNode(cluster, 'n1').core = null;
+  runFor(cluster, 2 * TIMINGS.electionTimeoutMaxMs);
+  const next = currentRole(cluster, 'n2') === 'leader' ? 'n2' : 'n3';
+  assert.equal(currentRole(cluster, next), 'leader');
+  const { silentMs, hasResponded } = peerStatus(cluster, next, 'n1');
   assert.ok(silentMs >= 2 * TIMINGS.electionTimeoutMaxMs - TIMINGS.heartbeatMs, `silent for ${silentMs} ms`);
-  assert.equal(hasAnswered, false);
-  const other = knownBy(cluster, next, next === 'n2' ? 'n3' : 'n2');
+  assert.equal(hasResponded, false);
+  const other = peerStatus(cluster, next, next === 'n2' ? 'n3' : 'n2');
   assert.ok(other.silentMs <= 2 * TIMINGS.heartbeatMs, `silent for ${other.silentMs} ms`);
-  assert.equal(other.hasAnswered, true);
+  assert.equal(other.hasResponded, true);
 });
 
-test('a leader that handed over was heard a moment ago', () => {
+test('after a leadership transfer, the new leader sees its predecessor as recently active', () => {
   const cluster = createCluster(votersNamed('n1', 'n2', 'n3'));
   elect(cluster, 'n1');
-  passSettling(cluster, 5_000);
-  feed(cluster, nodeNamed(cluster, 'n1'), { type: 'transfer', transferId: 1, to: 'n2' as NodeId });
-  passSettling(cluster, TIMINGS.heartbeatMs);
-  assert.equal(roleNow(cluster, 'n2'), 'leader');
-  assert.ok(knownBy(cluster, 'n2', 'n1').silentMs <= 2 * TIMINGS.heartbeatMs);
+  runFor(cluster, 5_000);
+  stepNode(cluster, getNode(cluster, 'n1'), { type: 'transfer', transferId: 1, to: 'n2' as NodeId });
+  runFor(cluster, TIMINGS.heartbeatMs);
+  assert.equal(currentRole(cluster, 'n2'), 'leader');
+  assert.ok(peerStatus(cluster, 'n2', 'n1').silentMs <= 2 * TIMINGS.heartbeatMs);
 });
 
-test('who led before this one’s first term is nobody’s leader before its second', () => {
+test('a leader that steps down no longer remembers contact with its predecessor', () => {
   const cluster = createCluster(votersNamed('n1', 'n2', 'n3'));
   elect(cluster, 'n1');
-  feed(cluster, nodeNamed(cluster, 'n1'), { type: 'transfer', transferId: 1, to: 'n2' as NodeId });
-  passSettling(cluster, 5_000);
-  assert.equal(roleNow(cluster, 'n2'), 'leader');
-  // It has stepped down because it lost its quorum, and there is no other leader yet.
-  cluster.cut.add('n1>n2').add('n3>n2');
-  passSettling(cluster, 2 * TIMINGS.electionTimeoutMaxMs);
-  assert.notEqual(roleNow(cluster, 'n2'), 'leader');
-  assert.equal(running(nodeNamed(cluster, 'n2')).leaderHeard, null);
+  stepNode(cluster, getNode(cluster, 'n1'), { type: 'transfer', transferId: 1, to: 'n2' as NodeId });
+  runFor(cluster, 5_000);
+  assert.equal(currentRole(cluster, 'n2'), 'leader');
+  // n2 loses its quorum and steps down, and hears from no other leader.
+  cluster.blockedLinks.add('n1>n2').add('n3>n2');
+  runFor(cluster, 2 * TIMINGS.electionTimeoutMaxMs);
+  assert.notEqual(currentRole(cluster, 'n2'), 'leader');
+  assert.equal(coreOf(getNode(cluster, 'n2')).leaderContact, null);
 });
 
-test('a node that stood still listens only from then on', () => {
+test('a node records the end of a stall when a tick arrives late', () => {
   const cluster = createCluster(votersNamed('n1', 'n2', 'n3'));
   elect(cluster, 'n1');
-  const core = running(nodeNamed(cluster, 'n1'));
-  const began = core.monotonicMs;
-  passSettling(cluster, 1_000);
-  assert.ok(core.listensSinceMs <= began, 'ticks follow each other');
-  passSettling(cluster, 600, 600);
-  assert.equal(core.listensSinceMs, core.monotonicMs);
+  const core = coreOf(getNode(cluster, 'n1'));
+  const startedAtMs = core.monotonicMs;
+  runFor(cluster, 1_000);
+  assert.ok(core.responsiveSinceMs <= startedAtMs, 'regular ticks must not count as a stall');
+  runFor(cluster, 600, 600);
+  assert.equal(core.responsiveSinceMs, core.monotonicMs);
   const since = core.monotonicMs;
-  passSettling(cluster, 1_000);
-  assert.equal(core.listensSinceMs, since);
+  runFor(cluster, 1_000);
+  assert.equal(core.responsiveSinceMs, since);
 });

@@ -2,50 +2,50 @@ import { roleOf } from '../../src/raft/role.ts';
 import type { Host } from '../../src/sim/host.ts';
 import type { World } from '../../src/sim/world.ts';
 import { SafetyBroken } from './checks/rule.ts';
-import { until, waits } from './healing.ts';
-import { converges } from './liveness.ts';
+import { waitFor, waitUntil } from './healing.ts';
+import { waitForConvergence } from './liveness.ts';
 import type { Workload } from './workload.ts';
 
 /**
- * Tests how a healthy cluster handles one problem at a time. A node in trouble must not disturb the others, and a
- * leader in trouble must be replaced.
+ * Checks that a healthy cluster stays stable under one fault at a time: a faulty follower must not disrupt the others,
+ * and a faulty leader must be replaced.
  */
 
-const DISTURBED_MS = 700;
-const AFTERWARDS_MS = 300;
-/** Enough for several elections, in case votes are split. */
-const GIVES_WAY_MS = 1_500;
+const FAULT_MS = 700;
+const RECOVERY_MS = 300;
+/** Long enough for several elections, in case of split votes. */
+const FAILOVER_MS_MAX = 1_500;
 const STALL_MS = 5_000;
 
-export function* staysCalm(world: World, workload: Workload): Generator<void, void> {
+export function* checkStability(world: World, workload: Workload): Generator<void, void> {
   const leader = leaderOf(world);
-  const others = votersBeside(world, leader);
+  const others = otherVoters(world, leader);
   if (!hasMajorityWithout(world, 1)) return;
   const [first] = others;
   if (first === undefined) return;
-  yield* disturbsNobody(world, first, `${first.nodeId} does not hear the leader`, [[leader.number, first.number]]);
-  const deaf = world.hosts.filter((host) => host !== first).map((host): Link => [host.number, first.number]);
-  yield* disturbsNobody(world, first, `${first.nodeId} hears nobody`, deaf);
-  yield* handsOver(world, workload);
-  yield* converges(world);
-  yield* givesWay(world, workload, 'its disk stalls', (host) => {
+  yield* checkNoDisruption(world, first, `${first.nodeId} does not hear the leader`, [[leader.number, first.number]]);
+  const inboundLinks = world.hosts.filter((host) => host !== first).map((host): Link => [host.number, first.number]);
+  yield* checkNoDisruption(world, first, `${first.nodeId} receives no messages`, inboundLinks);
+  yield* checkLeadershipTransfer(world, workload);
+  yield* waitForConvergence(world);
+  yield* checkFailover(world, workload, 'its disk stalls', (host) => {
     host.disk.stalledUntilMs = world.queue.nowMs + STALL_MS;
     return () => {};
   });
-  yield* converges(world);
-  yield* givesWay(world, workload, 'nobody hears it', (host) => cut(world, host));
-  yield* converges(world);
+  yield* waitForConvergence(world);
+  yield* checkFailover(world, workload, 'it is isolated', (host) => isolate(world, host));
+  yield* waitForConvergence(world);
 }
 
 type Link = readonly [number, number];
 
 function leaderOf(world: World): Host {
   const { leader } = world;
-  if (leader === null) throw new SafetyBroken('Calm', 'nobody leads a healthy cluster');
+  if (leader === null) throw new SafetyBroken('Calm', 'a healthy cluster has no leader');
   return leader;
 }
 
-const votersBeside = (world: World, leader: Host): readonly Host[] => voters(world).filter((host) => host !== leader);
+const otherVoters = (world: World, leader: Host): readonly Host[] => voters(world).filter((host) => host !== leader);
 
 function voters(world: World): readonly Host[] {
   const members = leaderOf(world).process?.core.voters.incoming ?? [];
@@ -57,60 +57,70 @@ function hasMajorityWithout(world: World, count: number): boolean {
   return (voters(world).length - count) * 2 > all;
 }
 
-function* disturbsNobody(world: World, host: Host, trouble: string, links: readonly Link[]): Generator<void, void> {
+function* checkNoDisruption(
+  world: World,
+  host: Host,
+  faultLabel: string,
+  links: readonly Link[],
+): Generator<void, void> {
   const leader = leaderOf(world);
   const term = leader.process?.core.role.context.term;
   for (const [from, to] of links) world.network.block(from, to);
-  yield* waits(world, DISTURBED_MS);
+  yield* waitFor(world, FAULT_MS);
   for (const [from, to] of links) world.network.open(from, to);
-  yield* waits(world, AFTERWARDS_MS);
+  yield* waitFor(world, RECOVERY_MS);
   const now = leaderOf(world);
   const termNow = now.process?.core.role.context.term;
   if (now === leader && termNow === term && host.process?.core.role.context.term === term) return;
   throw new SafetyBroken(
     'Calm',
-    `while ${trouble}, ${leader.nodeId} in term ${term} made way for ${now.nodeId} in ${termNow}`,
+    `while ${faultLabel}, ${leader.nodeId} in term ${term} made way for ${now.nodeId} in ${termNow}`,
   );
 }
 
-function* handsOver(world: World, workload: Workload): Generator<void, void> {
+function* checkLeadershipTransfer(world: World, workload: Workload): Generator<void, void> {
   const leader = leaderOf(world);
-  const [target] = votersBeside(world, leader);
+  const [target] = otherVoters(world, leader);
   if (target === undefined) return;
   let outcome = '';
   for (let count = 0; count < 5; count += 1) workload.propose(leader);
-  leader.process?.transfer(target.nodeId, (settled) => {
-    outcome = settled.kind === 'refused' ? settled.reason : settled.kind;
+  leader.process?.transfer(target.nodeId, (result) => {
+    outcome = result.kind === 'refused' ? result.reason : result.kind;
   });
-  yield* until(world, GIVES_WAY_MS, () => (outcome === '' ? 'no outcome' : null), 'has not settled a transfer');
+  yield* waitUntil(
+    world,
+    FAILOVER_MS_MAX,
+    () => (outcome === '' ? 'no outcome' : null),
+    'has not finished a leadership transfer',
+  );
   if (outcome === 'done') return;
   throw new SafetyBroken('Calm', `leadership does not go from ${leader.nodeId} to ${target.nodeId}: ${outcome}`);
 }
 
-function* givesWay(
+function* checkFailover(
   world: World,
   workload: Workload,
-  trouble: string,
-  begin: (leader: Host) => () => void,
+  faultLabel: string,
+  inject: (leader: Host) => () => void,
 ): Generator<void, void> {
   const leader = leaderOf(world);
-  const end = begin(leader);
+  const undo = inject(leader);
   workload.propose(leader);
-  const obstacle = (): string | null => {
+  const pendingReason = (): string | null => {
     const others = world.hosts.filter((host) => host !== leader && host.process !== null);
     const another = others.some((host) => host.process !== null && roleOf(host.process.core.role) === 'leader');
-    return another ? null : `${leader.nodeId} leads on although ${trouble}`;
+    return another ? null : `${leader.nodeId} is still the leader although ${faultLabel}`;
   };
-  yield* until(world, GIVES_WAY_MS, obstacle, 'has no other leader', 'Calm');
-  yield* waits(world, AFTERWARDS_MS);
+  yield* waitUntil(world, FAILOVER_MS_MAX, pendingReason, 'has no other leader', 'Calm');
+  yield* waitFor(world, RECOVERY_MS);
   const stillLeads = leader.process !== null && roleOf(leader.process.core.role) === 'leader';
-  end();
+  undo();
   leader.disk.stalledUntilMs = 0;
   if (!stillLeads) return;
-  throw new SafetyBroken('Calm', `${leader.nodeId} leads on beside another although ${trouble}`);
+  throw new SafetyBroken('Calm', `${leader.nodeId} still leads alongside a new leader although ${faultLabel}`);
 }
 
-function cut(world: World, host: Host): () => void {
+function isolate(world: World, host: Host): () => void {
   const links = world.hosts
     .filter((other) => other !== host)
     .flatMap((other): Link[] => [

@@ -15,13 +15,13 @@ const diskWith = (entries: Entry[], state: { readonly index: number; readonly te
   return disk;
 };
 
-test('a log that went back to replaced entries begins anew after the state, however long it is', () => {
-  // The state has applied entry 3 of term 2. The log still has the entry of term 1 that this one replaced.
+test('the simulated disk resets a rolled-back log that conflicts with the state, whatever its length', () => {
+  // The state has applied entry 3 of term 2. The log still has the term 1 entry that it overwrote.
   const { base, lastIndex, recovering } = diskWith(log(1, 1, 1, 1), { index: 3, term: 2 }).read();
   assert.deepEqual([base.index, base.term, lastIndex, recovering], [3, 2, 3, true]);
 });
 
-test('a log that matches the state is kept', () => {
+test('the simulated disk keeps a log that matches the state', () => {
   const { lastIndex, recovering } = diskWith(log(1, 1, 2, 2), { index: 3, term: 2 }).read();
   assert.deepEqual([lastIndex, recovering], [4, false]);
 });

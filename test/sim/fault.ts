@@ -1,91 +1,92 @@
 import { createRandom, type Random } from '../../src/sim/random.ts';
-import type { GarbledWhere } from '../../src/sim/snapshot-pieces.ts';
+import type { CorruptionSite } from '../../src/sim/snapshot-pieces.ts';
 
 /**
- * The faults that can happen to a cluster. Each fault contains all its numbers, so that leaving out some
- * faults does not change the others.
+ * The faults that the simulator injects. Each fault carries all of its parameters, so that omitting some faults does
+ * not change the others.
  */
 
-interface At {
+interface InstantFault {
   readonly atMs: number;
 }
-interface For extends At {
+interface TimedFault extends InstantFault {
   readonly forMs: number;
 }
-/** A node's number, or the node that leads when the fault happens. */
-export type Target = number | 'leader';
+/** A node's number, or whichever node leads when the fault is injected. */
+export type FaultTarget = number | 'leader';
 
 export type Fault =
-  | (For & { readonly kind: 'crash'; readonly target: Target; readonly surviving: number })
-  | (For & { readonly kind: 'pause'; readonly target: Target })
-  | (For & { readonly kind: 'isolate'; readonly target: Target; readonly direction: 'in' | 'out' | 'both' })
-  | (For & { readonly kind: 'cut-link'; readonly from: number; readonly to: number })
-  | (For & { readonly kind: 'split'; readonly side: readonly number[] })
-  | (For & { readonly kind: 'broker-death' })
-  | (For & { readonly kind: 'hold'; readonly target: Target })
-  | (At & { readonly kind: 'reconnect'; readonly target: Target })
-  | (For & { readonly kind: 'storm'; readonly delayMaxMs: number; readonly loss: number; readonly duplication: number })
-  | (For & { readonly kind: 'disk-stall'; readonly target: Target })
-  | (For & { readonly kind: 'write-error'; readonly target: Target; readonly outcome: 'lost' | 'written' })
-  | (For & { readonly kind: 'lose-tail'; readonly target: Target; readonly count: number })
+  | (TimedFault & { readonly kind: 'crash'; readonly target: FaultTarget; readonly surviving: number })
+  | (TimedFault & { readonly kind: 'pause'; readonly target: FaultTarget })
+  | (TimedFault & { readonly kind: 'isolate'; readonly target: FaultTarget; readonly direction: 'in' | 'out' | 'both' })
+  | (TimedFault & { readonly kind: 'cut-link'; readonly from: number; readonly to: number })
+  | (TimedFault & { readonly kind: 'split'; readonly side: readonly number[] })
+  | (TimedFault & { readonly kind: 'broker-death' })
+  | (TimedFault & { readonly kind: 'hold'; readonly target: FaultTarget })
+  | (InstantFault & { readonly kind: 'reconnect'; readonly target: FaultTarget })
+  | (TimedFault & {
+      readonly kind: 'storm';
+      readonly delayMaxMs: number;
+      readonly loss: number;
+      readonly duplication: number;
+    })
+  | (TimedFault & { readonly kind: 'disk-stall'; readonly target: FaultTarget })
+  | (TimedFault & { readonly kind: 'write-error'; readonly target: FaultTarget; readonly outcome: 'lost' | 'written' })
+  | (TimedFault & { readonly kind: 'lose-tail'; readonly target: FaultTarget; readonly count: number })
   /**
-   * A voter loses the end of its log. As soon as it has got some of it back, the leader it came from is cut off, and
-   * nodes with less of the log are reachable.
+   * A voter loses its log tail. As soon as it has recovered part of it, the leader is partitioned away and lagging
+   * nodes become reachable.
    */
-  | (For & { readonly kind: 'half-caught-up'; readonly target: Target; readonly count: number })
+  | (TimedFault & { readonly kind: 'half-caught-up'; readonly target: FaultTarget; readonly count: number })
   /**
-   * A leader appends a configuration but cannot send it. Depending on `how`, it is cut off, all nodes are cut off, or
-   * it crashes. After a crash, the write is on its disk or not.
+   * A leader appends a configuration but cannot replicate it. Depending on `how`, the leader is isolated, all nodes are
+   * isolated, or the leader crashes with the write either lost or durable.
    */
-  | (For & { readonly kind: 'change-interrupted'; readonly passes: number; readonly how: Interruption })
-  /** The next candidate is paused while the others vote for it, and continues when another node already leads. */
-  | (For & { readonly kind: 'candidate-sleeps' })
-  | (For & { readonly kind: 'wipe'; readonly target: Target })
-  | (For & { readonly kind: 'clock-rate'; readonly target: Target; readonly rate: number })
+  | (TimedFault & { readonly kind: 'change-interrupted'; readonly passes: number; readonly how: ChangeInterruption })
   /**
-   * No write fits on the disk any more (ENOSPC). Every process that starts on it fails with its first
-   * write, until there is room again.
+   * The next candidate is paused while the other nodes vote for it, and resumes after another node has been elected.
    */
-  | (For & { readonly kind: 'disk-full'; readonly target: Target })
-  /** A row of the log changes on the disk. Whoever reads it notices. */
-  | (At & { readonly kind: 'damage-row'; readonly target: Target; readonly back: number })
-  | (For & { readonly kind: 'garble-snapshot'; readonly share: number; readonly where: GarbledWhere })
+  | (TimedFault & { readonly kind: 'candidate-sleeps' })
+  | (TimedFault & { readonly kind: 'wipe'; readonly target: FaultTarget })
+  | (TimedFault & { readonly kind: 'clock-rate'; readonly target: FaultTarget; readonly rate: number })
+  /** The disk is full (ENOSPC). Until space is freed, every process that starts on it fails at its first write. */
+  | (TimedFault & { readonly kind: 'disk-full'; readonly target: FaultTarget })
+  /** A log row is corrupted on disk. The corruption is detected when the row is read. */
+  | (InstantFault & { readonly kind: 'damage-row'; readonly target: FaultTarget; readonly back: number })
+  | (TimedFault & { readonly kind: 'garble-snapshot'; readonly share: number; readonly where: CorruptionSite })
   /**
-   * A part of the disk is saved now and restored after `sinceMs`, as if somebody had put back a copy: the log
-   * without its WAL, the state, or the whole directory. With `cutOff`, the node is cut off first, so that the other
-   * nodes replace what it writes then.
+   * Rolls back part of the disk, as if a copy were restored: the log without its WAL, the state, or the whole
+   * directory. The copy is taken now and restored after `sinceMs`. With `cutOff`, the node is partitioned first, so
+   * that the other nodes overwrite the entries that it writes then.
    */
-  | (For & {
+  | (TimedFault & {
       readonly kind: 'log-goes-back' | 'state-goes-back' | 'directory-goes-back';
-      readonly target: Target;
+      readonly target: FaultTarget;
       readonly sinceMs: number;
       readonly cutOff: boolean;
     })
-  /** The node is restarted with the other version, unless it already runs that. */
-  | (For & { readonly kind: 'other-version'; readonly target: Target; readonly released: boolean })
+  /** Restarts the node on the released or the current version, unless it already runs that version. */
+  | (TimedFault & { readonly kind: 'other-version'; readonly target: FaultTarget; readonly released: boolean })
   /**
-   * A node is away for more than a minute. With `othersRest`, nothing else happens meanwhile, so
-   * that the run does not take longer.
+   * A node is down for more than a minute. With `othersRest`, the rest of the cluster is paused meanwhile, so that the
+   * run takes no extra steps.
    */
-  | (For & { readonly kind: 'outage'; readonly target: Target; readonly othersRest: boolean })
-  /**
-   * The processor is busy with something else. One node, or each of them, runs for a moment and
-   * then has to wait, again and again.
-   */
-  | (For & {
+  | (TimedFault & { readonly kind: 'outage'; readonly target: FaultTarget; readonly othersRest: boolean })
+  /** CPU starvation: one node, or every node, repeatedly runs briefly and is then descheduled. */
+  | (TimedFault & {
       readonly kind: 'short-of-time';
-      readonly target: Target;
+      readonly target: FaultTarget;
       readonly everyone: boolean;
       readonly runsMs: number;
       readonly waitsMs: number;
     });
 
-export type Interruption = 'cut-off' | 'silence' | 'lost' | 'written';
-const INTERRUPTIONS: readonly Interruption[] = ['cut-off', 'silence', 'lost', 'written'];
+export type ChangeInterruption = 'cut-off' | 'silence' | 'lost' | 'written';
+const INTERRUPTIONS: readonly ChangeInterruption[] = ['cut-off', 'silence', 'lost', 'written'];
 
 export type FaultKind = Fault['kind'];
 
-/** How often each kind of fault occurs compared to the others, in runs that have it. */
+/** Relative frequency of each fault kind, in runs that enable it. */
 const WEIGHTS: Readonly<Record<FaultKind, number>> = {
   crash: 6,
   pause: 3,
@@ -115,10 +116,10 @@ const WEIGHTS: Readonly<Record<FaultKind, number>> = {
   'short-of-time': 2,
 };
 /**
- * These kinds are planned separately and only for some seeds. So the other seeds still find the
- * bugs for which they were kept.
+ * These kinds are planned separately and only for some seeds, so that the other pinned seeds still reproduce their
+ * bugs.
  */
-const LATER_KINDS: readonly FaultKind[] = [
+const EXTENDED_KINDS: readonly FaultKind[] = [
   'log-goes-back',
   'state-goes-back',
   'directory-goes-back',
@@ -126,11 +127,11 @@ const LATER_KINDS: readonly FaultKind[] = [
   'outage',
   'short-of-time',
 ];
-const SEEDS_WITH_LATER_KINDS: readonly number[] = [0, 3, 4];
-const LATER_KINDS_RARER = 3;
-const KINDS = (Object.keys(WEIGHTS) as FaultKind[]).filter((kind) => !LATER_KINDS.includes(kind));
-/** The simulated disks and snapshots of production nodes do not support these kinds yet. */
-const OF_THE_CORE: readonly FaultKind[] = [
+const EXTENDED_SEED_REMAINDERS: readonly number[] = [0, 3, 4];
+const EXTENDED_INTERVAL_FACTOR = 3;
+const KINDS = (Object.keys(WEIGHTS) as FaultKind[]).filter((kind) => !EXTENDED_KINDS.includes(kind));
+/** Fault kinds for the Raft core only. The simulated disks and snapshots of full nodes do not support them yet. */
+const CORE_ONLY_KINDS: readonly FaultKind[] = [
   'disk-full',
   'damage-row',
   'garble-snapshot',
@@ -138,31 +139,31 @@ const OF_THE_CORE: readonly FaultKind[] = [
   'change-interrupted',
   'candidate-sleeps',
 ];
-export const NODE_FAULT_KINDS = KINDS.filter((kind) => !OF_THE_CORE.includes(kind));
+export const NODE_FAULT_KINDS = KINDS.filter((kind) => !CORE_ONLY_KINDS.includes(kind));
 
 /**
- * The probability that a run has a certain kind of fault. So the combinations differ from run to
- * run (swarm testing, Groce 2012).
+ * The probability that a run enables a given fault kind, so that combinations vary between runs (swarm testing, Groce
+ * 2012).
  */
 const KIND_CHANCE = 0.5;
 const LEADER_CHANCE = 0.4;
 const OUTAGE_MS_MIN = 61_000;
 const OUTAGE_MS_MAX = 90_000;
 /** Usually long enough for another election. */
-const ANOTHER_LEADS_MS = 150;
+const REELECTION_MS = 150;
 
-export const hasLaterKinds = (seed: number): boolean => SEEDS_WITH_LATER_KINDS.includes(seed % 5);
+export const hasExtendedFaults = (seed: number): boolean => EXTENDED_SEED_REMAINDERS.includes(seed % 5);
 
-export function faultsOf(
+export function planFaultsForSeed(
   seed: number,
   nodes: number,
   untilMs: number,
   possible: readonly FaultKind[] = KINDS,
 ): readonly Fault[] {
   const planned = planFaults(createRandom(seed, 'faults'), nodes, untilMs, possible, 1);
-  if (!hasLaterKinds(seed)) return planned;
+  if (!hasExtendedFaults(seed)) return planned;
   const random = createRandom(seed, 'later faults');
-  return [...planned, ...planFaults(random, nodes, untilMs, LATER_KINDS, LATER_KINDS_RARER)];
+  return [...planned, ...planFaults(random, nodes, untilMs, EXTENDED_KINDS, EXTENDED_INTERVAL_FACTOR)];
 }
 
 function planFaults(
@@ -170,22 +171,22 @@ function planFaults(
   nodes: number,
   untilMs: number,
   possible: readonly FaultKind[],
-  rarer: number,
+  intervalFactor: number,
 ): readonly Fault[] {
   const kinds = possible.filter(() => random.chance(KIND_CHANCE));
-  const everyMs = rarer * random.between(60, 900);
+  const meanIntervalMs = intervalFactor * random.between(60, 900);
   const faults: Fault[] = [];
   if (kinds.length === 0) return faults;
-  const ofWeight = kinds.flatMap((kind) => Array.from({ length: WEIGHTS[kind] }, () => kind));
+  const weighted = kinds.flatMap((kind) => Array.from({ length: WEIGHTS[kind] }, () => kind));
   for (let atMs = 300; ; ) {
-    atMs += -Math.log(1 - random.next()) * everyMs;
+    atMs += -Math.log(1 - random.next()) * meanIntervalMs;
     if (atMs > untilMs) return faults;
-    faults.push(makeFault(random.pick(ofWeight), Math.round(atMs), random, nodes));
+    faults.push(makeFault(random.pick(weighted), Math.round(atMs), random, nodes));
   }
 }
 
 function makeFault(kind: FaultKind, atMs: number, random: Random, nodes: number): Fault {
-  const target: Target = random.chance(LEADER_CHANCE) ? 'leader' : random.below(nodes);
+  const target: FaultTarget = random.chance(LEADER_CHANCE) ? 'leader' : random.below(nodes);
   // Most faults are about as long as an election timeout or shorter. Some are much longer.
   const forMs = Math.round(random.chance(0.15) ? random.between(500, 3_000) : random.between(5, 500));
   switch (kind) {
@@ -219,7 +220,7 @@ function makeFault(kind: FaultKind, atMs: number, random: Random, nodes: number)
     case 'change-interrupted':
       return { kind, atMs, forMs, passes: random.below(2), how: random.pick(INTERRUPTIONS) };
     case 'candidate-sleeps':
-      return { kind, atMs, forMs: forMs + ANOTHER_LEADS_MS };
+      return { kind, atMs, forMs: forMs + REELECTION_MS };
     case 'half-caught-up':
       return { kind, atMs, forMs, target: random.below(nodes), count: 5 + random.below(60) };
     case 'damage-row':

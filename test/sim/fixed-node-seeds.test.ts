@@ -4,23 +4,23 @@ import { isThorough } from '../thorough.ts';
 import { simulateNodes } from './nodes/simulate-nodes.ts';
 
 /**
- * Seeds that once found a bug, as long as their run still reaches that place. `npm run verify` runs the first ten as
- * well.
+ * Regression seeds that once found a bug. They stay as long as their run still reaches that code path. `npm run verify`
+ * also runs the first ten seeds.
  */
 const PINNED: Readonly<Record<number, string>> = {
-  54: 'a node that stops in order while the disk of its state is full leaves its log open, and never ends',
+  54: 'graceful shutdown closes the log and exits even if the state’s disk is full',
 };
-/** The number of steps that was needed to find them. */
+/** The number of steps that it took to find the bugs. */
 const STEPS = 15_000;
 
-// One run takes as long as ten nodes that start, so only `npm run verify` repeats them.
+// One run takes as long as starting ten nodes, so only `npm run verify` runs these seeds.
 for (const [seed, found] of isThorough ? Object.entries(PINNED) : [])
-  test(`seed ${seed}: ${found}`, async () => {
+  test(`node simulation, seed ${seed}: ${found}`, async () => {
     const { failure } = await simulateNodes({ seed: Number(seed), steps: STEPS });
     assert.equal(failure, null, `npm run sim -- --nodes --seed ${seed} --steps ${STEPS}: ${failure?.message}`);
   });
 
-test('a run repeats itself', async () => {
+test('the node simulation is deterministic for a given seed', async () => {
   const run = () => simulateNodes({ seed: 1, steps: STEPS / 10 });
   assert.equal((await run()).traceHash, (await run()).traceHash);
 });

@@ -5,26 +5,28 @@ import { simulate } from './simulate.ts';
 const STEPS = 20_000;
 
 /**
- * Seeds that would notice if a bug came back that a random run once found (test/sim/mutants/). `npm run verify` runs the
- * first fifty.
+ * Regression seeds: each one catches a bug that a random run once found (test/sim/mutants/). `npm run verify` runs the
+ * first fifty seeds.
  */
 const PINNED: Readonly<Record<number, string>> = {
-  16: 'a transfer is refused because the quorum was checked a moment ago',
-  27: 'entries that a turn appended and truncated again are still written',
+  16: 'a leadership transfer is rejected right after a quorum check',
+  27: 'entries that one step appended and truncated are still written',
   50: 'a heartbeat commits an entry without comparing its term',
   122: 'a learner that does not know of its promotion refuses its vote',
-  185: 'the answer to an earlier start of a node confirms a later read',
+  185: 'a response to an earlier incarnation confirms a later read',
 };
 
-/** Returns the hash of the run's trace. */
-function holds(seed: number, steps = STEPS): string {
+/** Asserts that the seed passes, and returns the hash of its trace. */
+function assertSeedPasses(seed: number, steps = STEPS): string {
   const { failure, traceHash } = simulate({ seed, steps });
   assert.equal(failure, null, `npm run sim -- --seed ${seed} --steps ${steps}: ${failure?.message}`);
   return traceHash;
 }
 
-for (const [seed, found] of Object.entries(PINNED)) test(`seed ${seed}: ${found}`, () => void holds(Number(seed)));
+for (const [seed, found] of Object.entries(PINNED))
+  test(`Raft simulation, seed ${seed}, does not reproduce this bug: ${found}`, () =>
+    void assertSeedPasses(Number(seed)));
 
-test('a run repeats itself', () => {
-  assert.equal(holds(185, STEPS / 10), holds(185, STEPS / 10));
+test('the Raft simulation is deterministic for a given seed', () => {
+  assert.equal(assertSeedPasses(185, STEPS / 10), assertSeedPasses(185, STEPS / 10));
 });

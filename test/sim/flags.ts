@@ -1,19 +1,19 @@
-/** The flags of `npm run sim`. Unknown flags and wrong values are refused. */
+/** The flags of `npm run sim`. Unknown flags and invalid values are rejected. */
 export interface SimFlags {
-  /** Null if it was not given: known bugs are worth more seeds than a quick look. */
+  /** Null if not given, because the default differs by mode: mutants get more seeds than a quick run. */
   readonly seeds: number | null;
-  /** Run only this seed, and show more about it. */
+  /** Run only this seed, with detailed output. */
   readonly seed: number | null;
   readonly steps: number;
-  /** The numbers of the planned faults that happen. */
+  /** The indexes of the planned faults to inject. */
   readonly faults: readonly number[] | null;
   readonly trace: string | null;
   /** Run new seeds for this many minutes. */
   readonly minutes: number | null;
   readonly mutants: boolean;
-  /** Simulate whole production nodes with tasks, instead of only the consensus core. */
+  /** Simulate full production nodes with tasks, instead of only the Raft core. */
   readonly nodes: boolean;
-  /** Simulate the owners of tasks, and compare what is sent with a model of all policies. */
+  /** Simulate clients that manage tasks, and compare the callbacks with a model of all policies. */
   readonly owners: boolean;
 }
 
@@ -30,8 +30,8 @@ export const USAGE = `npm run sim -- [flags]
 
 const STEPS = 30_000;
 
-/** Returns an error message if the flags are wrong. */
-export function readFlags(args: readonly string[]): SimFlags | string {
+/** Parses the flags. Returns an error message if they are invalid. */
+export function parseSimFlags(args: readonly string[]): SimFlags | string {
   const given = new Map<string, string>();
   for (let at = 0; at < args.length; at += 1) {
     const [name = '', inline] = (args[at] ?? '').split('=', 2);
@@ -39,7 +39,7 @@ export function readFlags(args: readonly string[]): SimFlags | string {
     if (SWITCHES.includes(name)) given.set(name, 'yes');
     else {
       const value = inline ?? args[at + 1];
-      if (value === undefined || !isRight(name, value))
+      if (value === undefined || !isValidValue(name, value))
         return value === undefined ? `${name} needs a value` : `${name} does not accept ${value}`;
       given.set(name, value);
       if (inline === undefined) at += 1;
@@ -66,7 +66,7 @@ export function readFlags(args: readonly string[]): SimFlags | string {
 const SWITCHES = ['--mutants', '--nodes', '--owners'];
 const FLAGS = ['--seeds', '--seed', '--steps', '--faults', '--trace', '--minutes', ...SWITCHES];
 
-function isRight(name: string, value: string): boolean {
+function isValidValue(name: string, value: string): boolean {
   if (name === '--trace') return value !== '';
   if (name === '--faults') return /^(?:\d+(?:,\d+)*|none)$/.test(value);
   return name === '--minutes' ? Number(value) > 0 : /^\d+$/.test(value);

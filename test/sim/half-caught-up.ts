@@ -1,57 +1,56 @@
 import type { AnyHost, FaultyWorld } from '../../src/sim/faulty-world.ts';
 
 /**
- * Creates the worst situation for a node that lost the end of its log (known bug 30). First some other nodes fall
- * behind. So what is committed next is only on the disks of the leader and of the node that will lose it. That node
- * loses the end of its log, and gets a part of it back. At that moment the leader is cut off, and the nodes that fell
- * behind are reachable again. If the node counted as complete now, they could elect a leader without the missing
- * entries. This hardly ever happens by chance.
+ * A fault that builds the worst case for a node that lost its log tail (known bug 30), which almost never occurs by
+ * chance. First some nodes fall behind, so the next commits are only on the leader and the victim. The victim loses its
+ * log tail and recovers part of it. At that moment the leader is partitioned away and the lagging nodes become
+ * reachable. If the victim counted as recovered, they could elect a leader that lacks the committed entries.
  */
-export interface HalfCaughtUp {
+export interface PartialRecoveryFault {
   readonly world: FaultyWorld;
-  readonly loser: AnyHost;
+  readonly victim: AnyHost;
   readonly leader: AnyHost;
   readonly count: number;
   readonly forMs: number;
-  mayLose(host: AnyHost): boolean;
-  /** Does nothing once the cluster is being healed. */
+  mayLoseData(host: AnyHost): boolean;
+  /** Schedules `run`, which is skipped once the cluster is being healed. */
   after(delayMs: number, run: () => void): void;
-  /** Cuts all connections of these nodes, in both directions. */
-  cut(hosts: readonly AnyHost[]): Cut;
+  /** Cuts all links of these nodes, in both directions. */
+  cut(hosts: readonly AnyHost[]): Partition;
 }
 
-export type Cut = { readonly open: () => void };
+export type Partition = { readonly open: () => void };
 
-const FALLS_BEHIND_MS = 120;
-const LOOK_EVERY_MS = 0.5;
-const LOOKS_MAX = 800;
+const LAG_MS = 120;
+const POLL_INTERVAL_MS = 0.5;
+const POLLS_MAX = 800;
 /** Long enough for the remaining nodes to elect a leader. */
-const GONE_MS_MIN = 400;
+const PARTITION_MS_MIN = 400;
 
-export function inflictHalfCaughtUp(fault: HalfCaughtUp): void {
-  const { world, loser, leader } = fault;
-  const others = world.hosts.filter((host) => host !== loser && host !== leader);
+export function injectPartialRecovery(fault: PartialRecoveryFault): void {
+  const { world, victim, leader } = fault;
+  const others = world.hosts.filter((host) => host !== victim && host !== leader);
   const behind = fault.cut(others.slice(0, Math.ceil(others.length / 2)));
-  fault.after(FALLS_BEHIND_MS, () => {
-    if (loser.process === null || leader.process?.role !== 'leader' || !fault.mayLose(loser)) behind.open();
-    else loses(fault, others, behind);
+  fault.after(LAG_MS, () => {
+    if (victim.process === null || leader.process?.role !== 'leader' || !fault.mayLoseData(victim)) behind.open();
+    else loseTailAndRecover(fault, others, behind);
   });
 }
 
-function loses(fault: HalfCaughtUp, others: readonly AnyHost[], behind: Cut): void {
-  const { world, loser, leader } = fault;
-  world.stop(loser);
-  loser.impaired = true;
-  world.loseTail(loser, fault.count);
-  const endsAt = world.logEnd?.(loser) ?? 0;
-  world.start(loser);
-  const look = (looks: number): void => {
-    if ((world.logEnd?.(loser) ?? 0) > endsAt) {
-      const gone = fault.cut([leader, ...others.slice(Math.ceil(others.length / 2))]);
+function loseTailAndRecover(fault: PartialRecoveryFault, others: readonly AnyHost[], behind: Partition): void {
+  const { world, victim, leader } = fault;
+  world.stop(victim);
+  victim.impaired = true;
+  world.loseTail(victim, fault.count);
+  const logEndAfterLoss = world.logEnd?.(victim) ?? 0;
+  world.start(victim);
+  const poll = (polls: number): void => {
+    if ((world.logEnd?.(victim) ?? 0) > logEndAfterLoss) {
+      const partition = fault.cut([leader, ...others.slice(Math.ceil(others.length / 2))]);
       behind.open();
-      fault.after(Math.max(GONE_MS_MIN, fault.forMs), () => gone.open());
-    } else if (looks >= LOOKS_MAX) behind.open();
-    else fault.after(LOOK_EVERY_MS, () => look(looks + 1));
+      fault.after(Math.max(PARTITION_MS_MIN, fault.forMs), () => partition.open());
+    } else if (polls >= POLLS_MAX) behind.open();
+    else fault.after(POLL_INTERVAL_MS, () => poll(polls + 1));
   };
-  look(0);
+  poll(0);
 }

@@ -1,59 +1,63 @@
-import { idOf } from '../../src/raft/quorum.ts';
+import { memberIdOf } from '../../src/raft/quorum.ts';
 import type { AnyHost, FaultyWorld } from '../../src/sim/faulty-world.ts';
-import type { Weather } from '../../src/sim/network.ts';
-import type { Fault, FaultKind, Target } from './fault.ts';
-import { inflictGoingBack } from './going-back.ts';
-import { type Cut, inflictHalfCaughtUp } from './half-caught-up.ts';
-import { shortOfTime } from './short-of-time.ts';
+import type { NetworkConditions } from '../../src/sim/network.ts';
+import type { Fault, FaultKind, FaultTarget } from './fault.ts';
+import { injectRollback } from './going-back.ts';
+import { injectPartialRecovery, type Partition } from './half-caught-up.ts';
+import { injectCpuStarvation } from './short-of-time.ts';
 
-/** More writes than ever wait for a disk. */
-const WRITES_ALL = 1_000;
-/** By then the other nodes have continued for a while without it. */
-const BACK_LATER_MS = 500;
-const PARTS = { 'log-goes-back': 'log', 'state-goes-back': 'state', 'directory-goes-back': 'directory' } as const;
+/** More writes than are ever pending on a disk. */
+const ALL_PENDING_WRITES = 1_000;
+/** Extra downtime, so that the other nodes have run for a while before this node restarts. */
+const RESTART_DELAY_MS = 500;
+const ROLLBACK_PARTS = {
+  'log-goes-back': 'log',
+  'state-goes-back': 'state',
+  'directory-goes-back': 'directory',
+} as const;
 
-/** Carries out the planned faults, except those that would make recovery impossible. */
-export class Faults {
-  readonly inflicted = new Map<FaultKind, number>();
+/** Injects the planned faults, except those that would make recovery impossible. */
+export class FaultInjector {
+  readonly injectedByKind = new Map<FaultKind, number>();
   readonly #world: FaultyWorld;
-  readonly #fairest: Weather;
-  /** True once the cluster is being healed. Then no fault begins or ends any more. */
-  #over = false;
+  readonly #baseline: NetworkConditions;
+  /** True once the cluster is being healed. From then on, no fault starts or ends. */
+  #stopped = false;
 
-  /** The numbers of the faults that happened. */
-  readonly begun: number[] = [];
+  /** The indexes of the faults that were injected. */
+  readonly injected: number[] = [];
 
-  constructor(world: FaultyWorld, planned: readonly Fault[], kept: readonly number[]) {
+  constructor(world: FaultyWorld, planned: readonly Fault[], enabled: readonly number[]) {
     this.#world = world;
-    this.#fairest = world.network.weather;
+    this.#baseline = world.network.conditions;
     for (const [number, fault] of planned.entries()) {
-      if (kept.includes(number)) world.queue.after(fault.atMs, () => this.#begin(number, fault));
+      if (enabled.includes(number)) world.queue.after(fault.atMs, () => this.#start(number, fault));
     }
   }
 
-  end(): void {
-    this.#over = true;
+  stop(): void {
+    this.#stopped = true;
   }
 
-  #begin(number: number, fault: Fault): void {
-    const rests = this.#world.queue.nowMs < (this.#world.restsUntilMs ?? 0);
-    if (this.#over || rests || !this.#inflict(fault)) return;
-    this.begun.push(number);
-    this.inflicted.set(fault.kind, (this.inflicted.get(fault.kind) ?? 0) + 1);
+  #start(number: number, fault: Fault): void {
+    const isPaused = this.#world.queue.nowMs < (this.#world.clientsIdleUntilMs ?? 0);
+    if (this.#stopped || isPaused || !this.#inject(fault)) return;
+    this.injected.push(number);
+    this.injectedByKind.set(fault.kind, (this.injectedByKind.get(fault.kind) ?? 0) + 1);
     this.#world.note(null, `fault ${fault.kind}`, 0, 0, () => fault);
   }
 
   #after(delayMs: number, run: () => void): void {
     this.#world.queue.after(delayMs, () => {
-      if (!this.#over) run();
+      if (!this.#stopped) run();
     });
   }
 
-  #target(target: Target): AnyHost | null {
+  #target(target: FaultTarget): AnyHost | null {
     return target === 'leader' ? this.#world.leader : (this.#world.hosts[target] ?? null);
   }
 
-  #inflict(fault: Fault): boolean {
+  #inject(fault: Fault): boolean {
     const { network, hosts } = this.#world;
     switch (fault.kind) {
       case 'cut-link':
@@ -64,16 +68,16 @@ export class Faults {
           fault.forMs,
         );
       case 'broker-death':
-        for (const host of hosts) this.#reconnected(host);
+        for (const host of hosts) this.#simulateReconnect(host);
         return this.#cut(
           this.#links(() => true),
           fault.forMs,
         );
       case 'storm': {
         const { delayMaxMs, loss, duplication } = fault;
-        network.weather = { delayMinMs: this.#fairest.delayMinMs, delayMaxMs, loss, duplication };
+        network.conditions = { delayMinMs: this.#baseline.delayMinMs, delayMaxMs, loss, duplication };
         this.#after(fault.forMs, () => {
-          network.weather = this.#fairest;
+          network.conditions = this.#baseline;
         });
         return true;
       }
@@ -82,25 +86,25 @@ export class Faults {
         return true;
       case 'candidate-sleeps':
         this.#world.onCandidate = (candidate) => {
-          if (!this.#over) this.#pause(candidate, fault.forMs);
+          if (!this.#stopped) this.#pause(candidate, fault.forMs);
         };
         return true;
       case 'garble-snapshot': {
         const { share, where } = fault;
-        this.#world.garbling = { share, where };
+        this.#world.chunkCorruption = { share, where };
         this.#after(fault.forMs, () => {
-          this.#world.garbling = null;
+          this.#world.chunkCorruption = null;
         });
         return true;
       }
       default: {
         const host = this.#target(fault.target);
-        return host !== null && this.#inflictOn(host, fault);
+        return host !== null && this.#injectOn(host, fault);
       }
     }
   }
 
-  #inflictOn(host: AnyHost, fault: Extract<Fault, { readonly target: Target }>): boolean {
+  #injectOn(host: AnyHost, fault: Extract<Fault, { readonly target: FaultTarget }>): boolean {
     const world = this.#world;
     const { number } = host;
     switch (fault.kind) {
@@ -125,7 +129,7 @@ export class Faults {
         return true;
       }
       case 'reconnect':
-        this.#reconnected(host);
+        this.#simulateReconnect(host);
         return true;
       case 'disk-stall':
         host.disk.stalledUntilMs = world.queue.nowMs + fault.forMs;
@@ -142,7 +146,7 @@ export class Faults {
         return true;
       }
       case 'damage-row':
-        if (!this.mayLose(host) || world.damageRow?.(host, fault.back) !== true) return false;
+        if (!this.mayLoseData(host) || world.corruptRow?.(host, fault.back) !== true) return false;
         host.impaired = true;
         return true;
       case 'clock-rate':
@@ -150,17 +154,17 @@ export class Faults {
         this.#after(fault.forMs, () => host.clock.setRate(1));
         return true;
       case 'lose-tail':
-        if (!this.mayLose(host) || !this.#crash(host, fault.forMs, 0)) return false;
+        if (!this.mayLoseData(host) || !this.#crash(host, fault.forMs, 0)) return false;
         host.impaired = true;
         world.loseTail(host, fault.count);
         return true;
       case 'log-goes-back':
       case 'state-goes-back':
       case 'directory-goes-back':
-        inflictGoingBack({
+        injectRollback({
           ...{ world, host, sinceMs: fault.sinceMs, forMs: fault.forMs, cutOff: fault.cutOff },
-          part: PARTS[fault.kind],
-          mayLose: (one) => this.mayLose(one),
+          part: ROLLBACK_PARTS[fault.kind],
+          mayLoseData: (one) => this.mayLoseData(one),
           after: (delayMs, run) => this.#after(delayMs, run),
           cut: (one) => this.#cutOff([one.number]),
         });
@@ -173,38 +177,38 @@ export class Faults {
         return this.#outage(host, fault);
       case 'short-of-time':
         for (const one of fault.everyone ? world.hosts : [host])
-          shortOfTime(one, fault, (delayMs, run) => this.#after(delayMs, run));
+          injectCpuStarvation(one, fault, (delayMs, run) => this.#after(delayMs, run));
         return true;
       case 'half-caught-up':
-        return this.#halfCaughtUp(host, fault.count, fault.forMs);
+        return this.#partialRecovery(host, fault.count, fault.forMs);
       case 'wipe':
-        if (!this.mayLose(host) || !this.#crash(host, fault.forMs, 0)) return false;
+        if (!this.mayLoseData(host) || !this.#crash(host, fault.forMs, 0)) return false;
         world.wipe(host);
         return true;
     }
   }
 
-  /** Lets this many configurations pass and interrupts the next one. */
+  /** Lets `passes` configuration changes through and interrupts the next one. */
   #interruptChange(fault: Extract<Fault, { readonly kind: 'change-interrupted' }>, passes: number): void {
     this.#world.onChange = (leader) => {
-      if (this.#over) return;
+      if (this.#stopped) return;
       if (passes > 0) {
         this.#interruptChange(fault, passes - 1);
         return;
       }
-      const isDying = fault.how === 'lost' || fault.how === 'written';
-      const gone = this.#cutOff(fault.how === 'silence' ? this.#numbers : [leader.number]);
-      if (isDying) this.#crash(leader, fault.forMs / 2, fault.how === 'written' ? WRITES_ALL : 0);
-      this.#after(fault.forMs, () => gone.open());
+      const crashes = fault.how === 'lost' || fault.how === 'written';
+      const partition = this.#cutOff(fault.how === 'silence' ? this.#numbers : [leader.number]);
+      if (crashes) this.#crash(leader, fault.forMs / 2, fault.how === 'written' ? ALL_PENDING_WRITES : 0);
+      this.#after(fault.forMs, () => partition.open());
     };
   }
 
-  #halfCaughtUp(loser: AnyHost, count: number, forMs: number): boolean {
+  #partialRecovery(victim: AnyHost, count: number, forMs: number): boolean {
     const { leader, logEnd } = this.#world;
-    if (logEnd === undefined || leader === null || leader === loser || loser.process === null) return false;
-    inflictHalfCaughtUp({
-      ...{ world: this.#world, loser, leader, count, forMs },
-      mayLose: (host) => this.mayLose(host),
+    if (logEnd === undefined || leader === null || leader === victim || victim.process === null) return false;
+    injectPartialRecovery({
+      ...{ world: this.#world, victim, leader, count, forMs },
+      mayLoseData: (host) => this.mayLoseData(host),
       after: (delayMs, run) => this.#after(delayMs, run),
       cut: (hosts) => this.#cutOff(hosts.map(({ number }) => number)),
     });
@@ -213,14 +217,14 @@ export class Faults {
 
   #outage(host: AnyHost, { forMs, othersRest }: Extract<Fault, { readonly kind: 'outage' }>): boolean {
     const world = this.#world;
-    if (!this.#crash(host, forMs + BACK_LATER_MS, 0)) return false;
+    if (!this.#crash(host, forMs + RESTART_DELAY_MS, 0)) return false;
     if (!othersRest) return true;
-    world.restsUntilMs = world.queue.nowMs + forMs;
+    world.clientsIdleUntilMs = world.queue.nowMs + forMs;
     for (const other of world.hosts) this.#pause(other, forMs);
     return true;
   }
 
-  #cutOff(numbers: readonly number[]): Cut {
+  #cutOff(numbers: readonly number[]): Partition {
     const { network } = this.#world;
     const links = this.#links((from, to) => numbers.includes(from) || numbers.includes(to));
     for (const [from, to] of links) network.block(from, to);
@@ -243,7 +247,7 @@ export class Faults {
     return true;
   }
 
-  #reconnected(host: AnyHost): void {
+  #simulateReconnect(host: AnyHost): void {
     this.#world.network.reconnect(host.number);
     for (const other of this.#world.hosts) if (other !== host) host.process?.unreachable(other.member);
   }
@@ -269,32 +273,32 @@ export class Faults {
   }
 
   /**
-   * Whether this host may lose data. Raft survives the permanent loss of a minority and promises nothing beyond that.
-   * So no set of voters that is in force anywhere may lose more than a minority.
+   * Whether this host may lose data. Raft tolerates the permanent loss of a minority and no more, so no voter set that
+   * is in effect on any node may lose more than a minority.
    */
-  mayLose(host: AnyHost): boolean {
+  mayLoseData(host: AnyHost): boolean {
     const { hosts, removing } = this.#world;
     if (removing !== null && removing.host.incarnation === removing.incarnation) return false;
-    const gone = new Set(
-      hosts.filter((other) => isImpaired(other) || other === host).map(({ member }) => member as string),
+    const lost = new Set(
+      hosts.filter((other) => refreshImpaired(other) || other === host).map(({ member }) => member as string),
     );
     const known = new Set(hosts.map(({ member }) => member as string));
     return [...this.#world.configurations()].every((configuration) =>
       [configuration.members, configuration.outgoing ?? []].every((side) => {
-        const voters = side.filter(({ kind }) => kind === 'voter').map(idOf);
-        // Learners count as well, because one may be promoted before anybody notices that it is gone.
-        const soon = side.filter(({ kind }) => kind !== 'worker').map(idOf);
-        return [voters, soon].every(
-          (set) => set.filter((voter) => gone.has(voter) || !known.has(voter)).length * 2 < Math.max(1, set.length),
+        const voters = side.filter(({ kind }) => kind === 'voter').map(memberIdOf);
+        // Learners count too, because one may be promoted before its loss is detected.
+        const potentialVoters = side.filter(({ kind }) => kind !== 'worker').map(memberIdOf);
+        return [voters, potentialVoters].every(
+          (set) => set.filter((voter) => lost.has(voter) || !known.has(voter)).length * 2 < Math.max(1, set.length),
         );
       }),
     );
   }
 }
 
-const isImpaired = (host: AnyHost): boolean => {
-  // The host has recovered if its process runs as a follower, because a recovering node has another role.
-  if (host.impaired && host.process?.role === 'follower' && host.disk.isDamaged !== true && !host.isOutdated)
+const refreshImpaired = (host: AnyHost): boolean => {
+  // A host that runs as a follower has recovered, because a recovering node has a different role.
+  if (host.impaired && host.process?.role === 'follower' && host.disk.isCorrupt !== true && !host.isOutdated)
     host.impaired = false;
   return host.impaired;
 };

@@ -1,45 +1,42 @@
 import { SNAPSHOT_RETRY_MS } from '../../src/raft/limits.ts';
-import { everyoneIn, isJoint } from '../../src/raft/membership.ts';
+import { allMemberIds, isJoint } from '../../src/raft/membership.ts';
 import { roleOf } from '../../src/raft/role.ts';
 import type { Host } from '../../src/sim/host.ts';
 import type { World } from '../../src/sim/world.ts';
 import { SafetyBroken } from './checks/rule.ts';
-import { until, waits } from './healing.ts';
+import { waitFor, waitUntil } from './healing.ts';
 import type { Workload } from './workload.ts';
 
 /**
- * Checks that the cluster recovers once the world is healed: it must have one leader, one log and one
- * state, and answer every client.
+ * Liveness check: once all faults have ended, the cluster must converge on one leader, one log and one state, and
+ * respond to every client.
  */
 
-/**
- * If a snapshot could not be made, the leader tries again after SNAPSHOT_RETRY_MS. This allows for two of those
- * waits and the time after them.
- */
+/** A leader retries a failed snapshot after SNAPSHOT_RETRY_MS. This allows for two retries plus time to catch up. */
 const CONVERGE_MS_MAX = 2 * SNAPSHOT_RETRY_MS + 1_000;
-const ANSWER_MS_MAX = 1_000;
-/** The longest election timeout. After that, silence from before the healing has no effect any more. */
-const SETTLE_MS = 200;
+const RESPONSE_MS_MAX = 1_000;
+/** The maximum election timeout. After it, messages that were lost before the faults ended no longer have an effect. */
+const STABILIZE_MS = 200;
 
-/** Each `yield` is one event of the world. */
-export function* recovers(world: World, workload: Workload): Generator<void, void> {
-  // A leader may seem fine at first and step down a moment later, because it had not heard
-  // the others before the healing.
-  yield* waits(world, SETTLE_MS);
-  yield* converges(world);
-  yield* everyoneAnswers(world, workload);
-  yield* converges(world);
+/** Checks that the cluster converges and serves requests. Each `yield` runs one simulation event. */
+export function* checkRecovery(world: World, workload: Workload): Generator<void, void> {
+  // A leader may look healthy and step down a moment later, because it had lost contact with its peers before the
+  // faults ended.
+  yield* waitFor(world, STABILIZE_MS);
+  yield* waitForConvergence(world);
+  yield* checkAllRespond(world, workload);
+  yield* waitForConvergence(world);
 }
 
-export function* converges(world: World): Generator<void, void> {
-  yield* until(world, CONVERGE_MS_MAX, () => whyNotConverged(world), 'has not converged');
+export function* waitForConvergence(world: World): Generator<void, void> {
+  yield* waitUntil(world, CONVERGE_MS_MAX, () => whyNotConverged(world), 'has not converged');
 }
 
 function whyNotConverged(world: World): string | null {
   const { leader } = world;
-  if (leader?.process == null) return 'nobody leads';
+  if (leader?.process == null) return 'there is no leader';
   const { core, state } = leader.process;
-  if (core.transfer !== null || leader.process.isToTransfer) return 'leadership is being transferred';
+  if (core.transfer !== null || leader.process.hasPendingTransfer) return 'leadership is being transferred';
   if (isJoint(core.configuration)) return 'the configuration is joint';
   const members = membersOf(world, leader);
   if (!members.includes(leader)) return `${leader.nodeId} leads, and is no member`;
@@ -53,7 +50,7 @@ function whyNotConverged(world: World): string | null {
     const role = roleOf(other.core.role);
     if (role === 'recovering') return `${host.nodeId} is recovering`;
     if (host !== leader && role === 'leader') return `${host.nodeId} leads as well`;
-    // If there are no new entries, a node that has lost its leader otherwise looks like the others.
+    // Without new entries, a node that has lost its leader would otherwise look converged.
     if (other.core.role.context.leader !== leader.member) return `${host.nodeId} does not know its leader`;
     if (lastIndex !== core.log.lastIndex || lastTerm !== core.log.lastTerm)
       return `the log of ${host.nodeId} ends at ${lastIndex}, not ${core.log.lastIndex}`;
@@ -65,25 +62,30 @@ function whyNotConverged(world: World): string | null {
   return null;
 }
 
-/** The hosts of all members that run as the instance named in the configuration. */
+/** The hosts that run as the instances listed in the leader's configuration. */
 function membersOf(world: World, leader: Host): readonly Host[] {
-  const members = leader.process === null ? [] : everyoneIn(leader.process.core.configuration);
+  const members = leader.process === null ? [] : allMemberIds(leader.process.core.configuration);
   return world.hosts.filter((host) => members.includes(host.member) && host !== world.keptDown);
 }
 
-function* everyoneAnswers(world: World, workload: Workload): Generator<void, void> {
+function* checkAllRespond(world: World, workload: Workload): Generator<void, void> {
   const { leader } = world;
   if (leader === null) return;
-  const open = new Set<string>();
-  const ask = (name: string, how: (settled: (good: boolean) => void) => void): void => {
-    open.add(name);
-    how((good) => {
-      if (good) open.delete(name);
+  const pending = new Set<string>();
+  const request = (name: string, send: (onDone: (isOk: boolean) => void) => void): void => {
+    pending.add(name);
+    send((isOk) => {
+      if (isOk) pending.delete(name);
       else throw new SafetyBroken('Liveness', `${name} is refused in a healthy cluster`);
     });
   };
-  ask(`a write at ${leader.nodeId}`, (settled) => workload.propose(leader, settled));
+  request(`a write at ${leader.nodeId}`, (onDone) => workload.propose(leader, onDone));
   for (const host of membersOf(world, leader))
-    ask(`a read at ${host.nodeId}`, (settled) => workload.read(host, settled));
-  yield* until(world, ANSWER_MS_MAX, () => (open.size === 0 ? null : [...open].join(', ')), 'has not answered');
+    request(`a read at ${host.nodeId}`, (onDone) => workload.read(host, onDone));
+  yield* waitUntil(
+    world,
+    RESPONSE_MS_MAX,
+    () => (pending.size === 0 ? null : [...pending].join(', ')),
+    'has not responded',
+  );
 }

@@ -6,12 +6,12 @@ import type { FailingDisk } from '../../src/sim/disk.ts';
 import { createEventQueue } from '../../src/sim/event-queue.ts';
 import type { AnyHost } from '../../src/sim/faulty-world.ts';
 import { Host } from '../../src/sim/host.ts';
-import { lookFor } from '../../src/sim/looking-for.ts';
+import { pingPeer } from '../../src/sim/looking-for.ts';
 import type { HostedProcess } from '../../src/sim/process.ts';
 import { createRandom } from '../../src/sim/random.ts';
 
-/** How often in 200 tries a host is told that a running host is not there. */
-function notFound(isWell: boolean): number {
+/** Counts how many of 200 probes wrongly report a running host as absent. */
+function countFalseAbsences(isHealed: boolean): number {
   const queue = createEventQueue();
   let count = 0;
   const process: HostedProcess = {
@@ -30,12 +30,12 @@ function notFound(isWell: boolean): number {
   const [host, other] = hosts;
   assert.ok(host !== undefined && other !== undefined);
   const random = createRandom(1, 'looking');
-  for (let times = 0; times < 200; times += 1) lookFor({ hosts, isWell }, host, other.member, random);
+  for (let times = 0; times < 200; times += 1) pingPeer({ hosts, isHealed }, host, other.member, random);
   while (queue.step());
   return count;
 }
 
-test('in a world that is well nobody is missed who is there: a follower would give its vote away', () => {
-  assert.ok(notFound(false) > 0);
-  assert.equal(notFound(true), 0);
+test('simulated probes report a running host as absent only while faults are active', () => {
+  assert.ok(countFalseAbsences(false) > 0);
+  assert.equal(countFalseAbsences(true), 0);
 });

@@ -1,13 +1,13 @@
 import { MUTANTS } from './mutants.ts';
-import { putIn } from './patched-sources.ts';
+import { installMutant } from './patched-sources.ts';
 
-/** The program that tests one known bug. It loads the patched sources and runs seeds until an invariant breaks. */
+/** Entry point that tests one mutant: it loads the patched sources and runs seeds until an invariant is violated. */
 
 const [name, seeds, steps] = process.argv.slice(2);
-const found = MUTANTS.find((one) => one.name === name);
-if (found === undefined) throw new Error(`no mutant is called ${name}`);
+const selected = MUTANTS.find((one) => one.name === name);
+if (selected === undefined) throw new Error(`no mutant is called ${name}`);
 
-putIn(found);
+installMutant(selected);
 const { simulate } = await import('./simulate.ts');
 let caught: { readonly rule: string; readonly seed: number; readonly message: string } | null = null;
 for (let seed = 1; seed <= Number(seeds) && caught === null; seed += 1) {

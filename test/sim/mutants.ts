@@ -1,12 +1,18 @@
 import type { Mutant } from './mutant.ts';
-import { ELECTIONS } from './mutants/elections.ts';
-import { LOGS } from './mutants/logs.ts';
-import { LOSSES } from './mutants/losses.ts';
-import { MEMBERS } from './mutants/members.ts';
-import { READS } from './mutants/reads.ts';
+import { ELECTION_MUTANTS } from './mutants/elections.ts';
+import { LOG_MUTANTS } from './mutants/logs.ts';
+import { DATA_LOSS_MUTANTS } from './mutants/losses.ts';
+import { MEMBERSHIP_MUTANTS } from './mutants/members.ts';
+import { READ_MUTANTS } from './mutants/reads.ts';
 
 /**
- * Bugs that other implementations had, and some that the paper warns of. They measure the
- * simulator: it should find all of them.
+ * Bugs that other Raft implementations had, and some that the paper warns about. They test the simulator, which should
+ * catch all of them.
  */
-export const MUTANTS: readonly Mutant[] = [...ELECTIONS, ...LOGS, ...MEMBERS, ...READS, ...LOSSES];
+export const MUTANTS: readonly Mutant[] = [
+  ...ELECTION_MUTANTS,
+  ...LOG_MUTANTS,
+  ...MEMBERSHIP_MUTANTS,
+  ...READ_MUTANTS,
+  ...DATA_LOSS_MUTANTS,
+];

@@ -4,72 +4,73 @@ import { promisify } from 'node:util';
 import type { Mutant } from './mutant.ts';
 import { simulate } from './simulate.ts';
 
-/** Whether a known bug was found. */
-export interface Verdict {
+/** The result of mutation testing for one mutant. */
+export interface MutantResult {
   readonly mutant: Mutant;
-  readonly found: Found;
+  readonly found: MutantDetection;
 }
 
-export type Found =
+export type MutantDetection =
   | ({ readonly by: 'seed' } & CaughtBySeed)
   | { readonly by: 'script'; readonly script: string }
   | { readonly by: 'nothing' }
-  /** What should show the bug fails without it too, so it proves nothing, and something else is wrong. */
+  /** The seed or test file also fails without the bug, so it proves nothing and something else is broken. */
   | { readonly by: 'false alarm'; readonly what: string };
 
-/** The rule that the bug broke, and the first seed that showed it. */
+/** The rule that the bug violated, and the first seed that caught it. */
 interface CaughtBySeed {
   readonly rule: string;
   readonly seed: number;
   readonly message: string;
 }
 
-export interface GateOptions {
-  /** How many seeds are tried, beginning with 1. */
+export interface MutationGateOptions {
+  /** How many seeds to try, starting at 1. */
   readonly seeds: number;
   readonly steps: number;
 }
 
-const AT_ONCE = 2;
+const CONCURRENCY = 2;
 const SEEDS_PROGRAM = fileURLToPath(new URL('./mutant-process.ts', import.meta.url));
 const SCRIPT_PROGRAM = fileURLToPath(new URL('./script-process.ts', import.meta.url));
 const run = promisify(execFile);
 
-/** Each bug is tested in its own process, because a process loads each module only once. */
-export async function tryMutants(
+/** Runs mutation testing. Each mutant gets its own process, because a process loads each module only once. */
+export async function testMutants(
   mutants: readonly Mutant[],
-  options: GateOptions,
-  report: (verdict: Verdict) => void,
-): Promise<readonly Verdict[]> {
-  const verdicts: Verdict[] = [];
-  const waiting = [...mutants];
-  // Most bugs are found by one of the first seeds, so the same few are run without a bug.
+  options: MutationGateOptions,
+  report: (verdict: MutantResult) => void,
+): Promise<readonly MutantResult[]> {
+  const verdicts: MutantResult[] = [];
+  const queue = [...mutants];
+  // Cache the results of unmutated runs, because the same few early seeds catch most bugs.
   const failures = new Map<number, string | null>();
   const failureOf = (seed: number): string | null => {
-    const known = failures.get(seed);
-    if (known !== undefined) return known;
+    const cached = failures.get(seed);
+    if (cached !== undefined) return cached;
     const failure = simulate({ seed, steps: options.steps }).failure?.message ?? null;
     failures.set(seed, failure);
     return failure;
   };
   const work = async (): Promise<void> => {
-    for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
+    for (let mutant = queue.shift(); mutant !== undefined; mutant = queue.shift()) {
       const { name, script } = mutant;
-      const found = script === undefined ? await bySeeds(name, options, failureOf) : await byScript(name, script);
-      const verdict: Verdict = { mutant, found };
+      const found =
+        script === undefined ? await detectBySeeds(name, options, failureOf) : await detectByTestFile(name, script);
+      const verdict: MutantResult = { mutant, found };
       verdicts.push(verdict);
       report(verdict);
     }
   };
-  await Promise.all(Array.from({ length: AT_ONCE }, work));
+  await Promise.all(Array.from({ length: CONCURRENCY }, work));
   return verdicts;
 }
 
-async function bySeeds(
+async function detectBySeeds(
   name: string,
-  { seeds, steps }: GateOptions,
+  { seeds, steps }: MutationGateOptions,
   failureOf: (seed: number) => string | null,
-): Promise<Found> {
+): Promise<MutantDetection> {
   const { stdout } = await run(process.execPath, [SEEDS_PROGRAM, name, String(seeds), String(steps)]);
   const caught = JSON.parse(stdout) as CaughtBySeed | null;
   if (caught === null) return { by: 'nothing' };
@@ -78,7 +79,7 @@ async function bySeeds(
   return { by: 'false alarm', what: `seed ${caught.seed} fails without any bug: ${failure}` };
 }
 
-async function byScript(name: string, script: string): Promise<Found> {
+async function detectByTestFile(name: string, script: string): Promise<MutantDetection> {
   const passes = (...args: readonly string[]): Promise<boolean> =>
     run(process.execPath, [SCRIPT_PROGRAM, script, ...args]).then(
       () => true,

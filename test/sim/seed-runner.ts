@@ -1,32 +1,36 @@
 import { Worker } from 'node:worker_threads';
-import type { SeedOrder } from './seed-worker.ts';
-import type { RunReport } from './simulate.ts';
+import type { SeedJob } from './seed-worker.ts';
+import type { SimulationReport } from './simulate.ts';
 
-/** One run uses only one core, so two runs go on at the same time. */
+/** A run uses only one core, so two run in parallel. */
 const WORKERS = 2;
 
-/** Runs each order that `next` returns, until it returns null. `report` is called for each run when it ends. */
-export async function runSeeds(next: () => SeedOrder | null, report: (run: RunReport) => void): Promise<void> {
+/** Runs the jobs that `next` returns until it returns null, and calls `report` after each run. */
+export async function runSeeds(next: () => SeedJob | null, report: (run: SimulationReport) => void): Promise<void> {
   const workers = Array.from({ length: WORKERS }, () => new Worker(new URL('./seed-worker.ts', import.meta.url)));
   try {
-    await Promise.all(workers.map((worker) => keepBusy(worker, next, report)));
+    await Promise.all(workers.map((worker) => feedWorker(worker, next, report)));
   } finally {
     await Promise.all(workers.map((worker) => worker.terminate()));
   }
 }
 
-function keepBusy(worker: Worker, next: () => SeedOrder | null, report: (run: RunReport) => void): Promise<void> {
-  return new Promise((done, failed) => {
-    const give = (): void => {
-      const order = next();
-      if (order === null) done();
-      else worker.postMessage(order);
+function feedWorker(
+  worker: Worker,
+  next: () => SeedJob | null,
+  report: (run: SimulationReport) => void,
+): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const dispatch = (): void => {
+      const job = next();
+      if (job === null) resolve();
+      else worker.postMessage(job);
     };
-    worker.on('message', (run: RunReport) => {
+    worker.on('message', (run: SimulationReport) => {
       report(run);
-      give();
+      dispatch();
     });
-    worker.on('error', failed);
-    give();
+    worker.on('error', reject);
+    dispatch();
   });
 }

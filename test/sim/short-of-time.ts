@@ -1,7 +1,7 @@
 import type { AnyHost } from '../../src/sim/faulty-world.ts';
 
-/** Simulates a busy processor. The process runs for a moment and then waits, while its messages and timers pile up. */
-export function shortOfTime(
+/** Simulates CPU starvation: the process runs briefly and is then paused, while its messages and timers pile up. */
+export function injectCpuStarvation(
   host: AnyHost,
   { runsMs, waitsMs, forMs }: { readonly runsMs: number; readonly waitsMs: number; readonly forMs: number },
   after: (delayMs: number, run: () => void) => void,

@@ -1,40 +1,39 @@
 import { InvariantBroken } from '../../src/invariant.ts';
 import { createTraceFile } from '../../src/sim/trace-file.ts';
 import { World } from '../../src/sim/world.ts';
-import { staysCalm } from './calm.ts';
+import { checkStability } from './calm.ts';
 import { SafetyBroken } from './checks/rule.ts';
-import { Safety } from './checks/safety.ts';
-import { faultsOf } from './fault.ts';
-import { heal } from './healing.ts';
-import { Faults } from './inflict.ts';
-import { recovers } from './liveness.ts';
+import { RaftSafetyChecker } from './checks/safety.ts';
+import { planFaultsForSeed } from './fault.ts';
+import { healFaults } from './healing.ts';
+import { FaultInjector } from './inflict.ts';
+import { checkRecovery } from './liveness.ts';
 import { Workload } from './workload.ts';
 
 /**
- * Runs one simulation: first a phase with faults that checks safety, then a phase in a
- * healed world that checks liveness.
+ * Runs one Raft simulation: first a phase with faults that checks safety, then a fault-free phase that checks liveness.
  */
 
-export interface RunOptions {
+export interface SimulationOptions {
   readonly seed: number;
   readonly steps: number;
-  /** The planned faults that happen. By default all of them. */
+  /** The indexes of the planned faults to inject. Defaults to all of them. */
   readonly keepFaults?: readonly number[];
   readonly traceLine?: (line: object) => void;
 }
 
-export interface RunReport {
+export interface SimulationReport {
   readonly seed: number;
   readonly steps: number;
   readonly faults: Readonly<Record<string, number>>;
-  /** The numbers of the planned faults that happened. */
+  /** The indexes of the planned faults that were injected. */
   readonly faultsBegun: readonly number[];
   readonly counts: Readonly<Record<string, number>>;
   readonly traceHash: string;
-  readonly failure: RunFailure | null;
+  readonly failure: SimulationFailure | null;
 }
 
-export interface RunFailure {
+export interface SimulationFailure {
   readonly rule: string;
   readonly message: string;
   readonly step: number;
@@ -42,37 +41,37 @@ export interface RunFailure {
   readonly stack: string;
 }
 
-/** Longer than any run, including its outages. Faults planned for later never happen. */
+/** Longer than any run, including its outages. No faults are planned beyond this time. */
 const FAULTS_UNTIL_MS = 600_000;
 
-export function simulate(options: RunOptions): RunReport {
+export function simulate(options: SimulationOptions): SimulationReport {
   const { seed, steps: stepsWanted, keepFaults } = options;
   const file = options.traceLine === undefined ? null : createTraceFile(options.traceLine);
-  const judge = new Safety();
-  const world = new World({ seed, file, judge });
-  const planned = faultsOf(seed, world.shape.nodes, FAULTS_UNTIL_MS);
-  const faults = new Faults(world, planned, keepFaults ?? planned.map((_, number) => number));
-  const workload = new Workload(world, judge.history, seed);
+  const checker = new RaftSafetyChecker();
+  const world = new World({ seed, file, checker });
+  const planned = planFaultsForSeed(seed, world.shape.nodes, FAULTS_UNTIL_MS);
+  const faults = new FaultInjector(world, planned, keepFaults ?? planned.map((_, number) => number));
+  const workload = new Workload(world, checker.history, seed);
   world.onApplied = (index, data) => workload.applied(index, data);
   let steps = 0;
-  let failure: RunFailure | null = null;
+  let failure: SimulationFailure | null = null;
   try {
-    file?.begin(
+    file?.writeHeader(
       `seed ${seed}`,
       world.hosts.map(({ nodeId }) => nodeId),
       `npm run sim -- --seed ${seed} --steps ${stepsWanted}`,
     );
-    world.begin();
+    world.startAll();
     for (; steps < stepsWanted; steps += 1) world.step();
-    faults.end();
-    workload.end();
-    const [lost] = world.hosts.filter((host) => faults.mayLose(host));
+    faults.stop();
+    workload.stop();
+    const [lost] = world.hosts.filter((host) => faults.mayLoseData(host));
     if (lost !== undefined) {
       world.keptDown = lost;
       world.stop(lost);
     }
-    heal(world);
-    for (const phase of [recovers, healAll, recovers, staysCalm]) {
+    healFaults(world);
+    for (const phase of [checkRecovery, healAll, checkRecovery, checkStability]) {
       for (const _ of phase(world, workload)) {
         world.step();
         steps += 1;
@@ -80,22 +79,22 @@ export function simulate(options: RunOptions): RunReport {
     }
     workload.checkHistories();
   } catch (error) {
-    failure = failureOf(error, steps, world.queue.nowMs);
+    failure = toSimulationFailure(error, steps, world.queue.nowMs);
     file?.note(world.queue.nowMs, null, 'failed', { rule: failure.rule, message: failure.message });
   }
   file?.end();
   return {
     seed,
     steps,
-    faults: Object.fromEntries([...faults.inflicted].sort()),
-    faultsBegun: faults.begun,
+    faults: Object.fromEntries([...faults.injectedByKind].sort()),
+    faultsBegun: faults.injected,
     counts: { ...world.counts, ...workload.counts },
     traceHash: world.trace.hash.toString(16).padStart(8, '0'),
     failure,
   };
 }
 
-export function failureOf(error: unknown, step: number, atMs: number): RunFailure {
+export function toSimulationFailure(error: unknown, step: number, atMs: number): SimulationFailure {
   const { message, stack = '' } = error instanceof Error ? error : new Error(String(error));
   let rule = 'Crash';
   if (error instanceof SafetyBroken) rule = error.rule;
@@ -103,9 +102,9 @@ export function failureOf(error: unknown, step: number, atMs: number): RunFailur
   return { rule, message, step, atMs: Math.round(atMs), stack };
 }
 
-/** Heals the host that was kept down as well. Until then, a majority had to recover without it. */
+/** Also restarts the host that was kept down. Until now, the majority had to recover without it. */
 function* healAll(world: World): Generator<void, void> {
   world.keptDown = null;
-  heal(world);
+  healFaults(world);
   yield;
 }

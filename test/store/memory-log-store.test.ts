@@ -30,7 +30,7 @@ test('a damaged entry is refused when it is read', () => {
   const disk = createMemoryLogDisk();
   const store = openMemoryLogStore(disk);
   store.persist({ entries: entries(1, 10) });
-  disk.damage(4);
+  disk.corrupt(4);
   assert.throws(() => store.read(1, Number.MAX_SAFE_INTEGER), refusedAsDamaged);
   assert.deepEqual(store.read(5, 1_000_000), entries(5, 10));
 });

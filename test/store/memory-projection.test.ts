@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { logOf, type ProjectionUnderTest, projectionContract, replay } from '../contract/projection.ts';
 import { projectionReplacementContract } from '../contract/projection-replacement.ts';
-import { createMemoryDisk, openMemoryProjection } from '../sim/memory/memory-projection.ts';
+import { createMemoryStateDisk, openMemoryProjection } from '../sim/memory/memory-projection.ts';
 import { isThorough } from '../thorough.ts';
 
 for (const [name, whole, delay] of [
@@ -9,9 +9,9 @@ for (const [name, whole, delay] of [
   ['memory, every answer a turn later', isThorough, () => nextTurn()],
 ] as const) {
   const create = async (): Promise<ProjectionUnderTest> => {
-    const disk = createMemoryDisk();
+    const disk = createMemoryStateDisk();
     return {
-      open: async () => openMemoryProjection({ disk, delay, forgetful: true }),
+      open: async () => openMemoryProjection({ disk, delay, evictsOnFlush: true }),
       async failWrites() {
         disk.failure = new Error('no space left on device');
       },
@@ -19,7 +19,7 @@ for (const [name, whole, delay] of [
         disk.failure = new Error('input/output error');
       },
       async receive(entries, configuration) {
-        const other = createMemoryDisk();
+        const other = createMemoryStateDisk();
         const source = openMemoryProjection({ disk: other });
         if (configuration !== undefined) source.standOn(logOf(configuration));
         await replay(source, entries);

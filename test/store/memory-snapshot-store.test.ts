@@ -3,21 +3,21 @@ import { test } from 'node:test';
 import { replay } from '../contract/projection.ts';
 import { snapshotStoreContract } from '../contract/snapshot-store.ts';
 import { createMemoryLogDisk, openMemoryLogStore } from '../sim/memory/memory-log-store.ts';
-import { createMemoryDisk, openMemoryProjection } from '../sim/memory/memory-projection.ts';
-import { encodeState } from '../sim/memory/memory-snapshot.ts';
+import { createMemoryStateDisk, openMemoryProjection } from '../sim/memory/memory-projection.ts';
+import { encodeMemorySnapshot } from '../sim/memory/memory-snapshot.ts';
 import { createMemorySnapshotDisk, createMemorySnapshotStore } from '../sim/memory/memory-snapshot-store.ts';
 import { Scenario } from '../tasks/scenario.ts';
 
 let nodes = 0;
 
 snapshotStoreContract('memory', async () => {
-  const [logDisk, stateDisk, disk] = [createMemoryLogDisk(), createMemoryDisk(), createMemorySnapshotDisk()];
+  const [logDisk, stateDisk, disk] = [createMemoryLogDisk(), createMemoryStateDisk(), createMemorySnapshotDisk()];
   nodes += 1;
   const name = `n${nodes}`;
   return {
     async open() {
       const log = openMemoryLogStore(logDisk);
-      const projection = openMemoryProjection({ disk: stateDisk, forgetful: true });
+      const projection = openMemoryProjection({ disk: stateDisk, evictsOnFlush: true });
       return { log, projection, snapshots: createMemorySnapshotStore({ disk, stateDisk, projection, log, name }) };
     },
     remove: async () => undefined,
@@ -26,7 +26,7 @@ snapshotStoreContract('memory', async () => {
 
 test('equal states are equal bytes, in whatever order they came to be', async () => {
   const given = new Scenario().create().create().create();
-  const disks = [createMemoryDisk(), createMemoryDisk()] as const;
+  const disks = [createMemoryStateDisk(), createMemoryStateDisk()] as const;
   for (const disk of disks) {
     const projection = openMemoryProjection({ disk });
     await replay(projection, given.entries);
@@ -37,5 +37,5 @@ test('equal states are equal bytes, in whatever order they came to be', async ()
   second.tasks.clear();
   for (const [taskId, task] of reversed) second.tasks.set(taskId, task);
   assert.ok(first.tasks.size > 0);
-  assert.deepEqual(encodeState(first), encodeState(second));
+  assert.deepEqual(encodeMemorySnapshot(first), encodeMemorySnapshot(second));
 });

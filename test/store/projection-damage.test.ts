@@ -13,7 +13,7 @@ import type { SqliteProjection } from '../../src/store/state/sqlite-projection.t
 import { groupPaths } from '../../src/store/store-layout.ts';
 import type { Entities } from '../../src/tasks/entities.ts';
 import { applyTo, referenceHash, replay } from '../contract/projection.ts';
-import { createMemoryDisk, openMemoryProjection } from '../sim/memory/memory-projection.ts';
+import { createMemoryStateDisk, openMemoryProjection } from '../sim/memory/memory-projection.ts';
 import { Scenario } from '../tasks/scenario.ts';
 import { bulkEntry, bulkHashes, TASKS_PER_ENTRY } from './projection-bulk.ts';
 import { openQuietly, removeDirectory, temporaryDirectory } from './projection-directory.ts';
@@ -242,7 +242,7 @@ describe('state.db damaged, missing, copied', () => {
       batches.reduce((sum, { tasks }) => sum + tasks.length, 0),
       2 * TASKS_PER_ENTRY,
     );
-    const memory = openMemoryProjection({ disk: createMemoryDisk() });
+    const memory = openMemoryProjection({ disk: createMemoryStateDisk() });
     memory.applied(foldSnapshot(snapshotPath(directory), memory.entities).appliedIndex);
     for (let index = 3; index <= LAST; index += 1) await applyTo(memory, index, bulkEntry(index));
     assert.deepEqual(await memory.stateHash(), { index: LAST, hash: hashes[LAST] });

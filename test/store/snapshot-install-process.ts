@@ -1,6 +1,6 @@
 import { readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import type { SnapshotHead } from '../../src/raft/messages.ts';
+import type { SnapshotMetadata } from '../../src/raft/messages.ts';
 import { openSnapshotNode } from './snapshot-node.ts';
 
 /**
@@ -9,7 +9,7 @@ import { openSnapshotNode } from './snapshot-node.ts';
  */
 const [directory = ''] = process.argv.slice(2);
 const node = await openSnapshotNode(directory);
-const head = JSON.parse(readFileSync(join(directory, 'head.json'), 'utf8')) as SnapshotHead;
+const head = JSON.parse(readFileSync(join(directory, 'head.json'), 'utf8')) as SnapshotMetadata;
 writeSync(1, 'begin\n');
 await node.snapshots.install(head);
 writeSync(1, 'end\n');

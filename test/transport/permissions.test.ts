@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { connect } from 'nats';
 import type { NatsServer } from '../../ops/scripts/nats-server.ts';
-import type { Hail } from '../../src/raft/forming.ts';
+import type { DiscoveryMessage } from '../../src/raft/forming.ts';
 import type { InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
 import { refusalIn } from '../../src/transport/reconnecting-connection.ts';
 import { batchOf, type Heard, listening } from '../contract/transport.ts';
@@ -35,7 +35,7 @@ describe('the servers that are shipped', () => {
     });
     return listening(transport, memberOf(nodeId));
   }
-  const hail: Hail = {
+  const hail: DiscoveryMessage = {
     state: 'empty',
     nodeId: 'n1' as NodeId,
     instance: 'i-n1' as InstanceId,

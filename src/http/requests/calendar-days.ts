@@ -120,7 +120,7 @@ const OTHER_END =
 /** The day or the range in a line, whatever name stands beside it. Null if there is none. */
 function readLine(written: string, place: string): Read<DaySpan | null> {
   const [line = ''] = written
-    // Text programs turn hyphens into dashes, and put invisible marks around dates.
+    // Word processors turn hyphens into dashes and put invisible marks around dates.
     .replace(/[\u2010-\u2015\u2212]/g, '-')
     .replace(/[\u200b-\u200f\u202a-\u202e\u2060-\u2069]/g, '')
     .split(/\s#/, 1);

@@ -1,7 +1,7 @@
-import type { Succession } from '../../raft/core.ts';
+import type { LeaderPredecessor } from '../../raft/core.ts';
 import { configurationAt, featureLevelOf, isJoint } from '../../raft/membership.ts';
-import { isThere } from '../../raft/progress.ts';
-import { idOf } from '../../raft/quorum.ts';
+import { isRecentlyActive } from '../../raft/progress.ts';
+import { memberIdOf } from '../../raft/quorum.ts';
 import type { Configuration, Member, MemberId } from '../../raft/types.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import type { Election, KnownMember } from '../../tasks/cluster-history.ts';
@@ -85,9 +85,9 @@ export class KeepingHistory {
     const { identity, projection, replica, isRetired } = this.#options;
     const { leading, role } = replica.core;
     if (this.#isElectionTold || leading === null) return [];
-    const before = members.find((member) => idOf(member) === leading.succeeds.before);
-    const { silentMs } = leading.succeeds;
-    const election = electionOf(identity, leading.succeeds, projection.entities.meta(), {
+    const before = members.find((member) => memberIdOf(member) === leading.predecessor.before);
+    const { silentMs } = leading.predecessor;
+    const election = electionOf(identity, leading.predecessor, projection.entities.meta(), {
       isMember: before !== undefined,
       isStopping: before !== undefined && isRetired(before),
     });
@@ -113,26 +113,26 @@ export class KeepingHistory {
   /** In between, when a node was not heard for a moment, nothing changes. */
   #awayOf(member: Member, known: KnownMember['away']): KnownMember['away'] {
     const { replica, isRetired } = this.#options;
-    const { leading, self, monotonicMs, listensSinceMs } = replica.core;
-    const progress = leading?.peers.get(idOf(member));
-    if (idOf(member) === self) return undefined;
+    const { leading, self, monotonicMs, responsiveSinceMs } = replica.core;
+    const progress = leading?.peers.get(memberIdOf(member));
+    if (memberIdOf(member) === self) return undefined;
     if (progress === undefined) return known;
-    if (isThere(progress, monotonicMs, NODE_LOST_MS)) {
-      if (known === undefined || !progress.hasAnswered) return known;
+    if (isRecentlyActive(progress, monotonicMs, NODE_LOST_MS)) {
+      if (known === undefined || !progress.hasResponded) return known;
       // A node that was restarted answers a moment before its start is known. That start says enough.
-      if (this.#back.delete(idOf(member))) return undefined;
-      this.#back.add(idOf(member));
+      if (this.#back.delete(memberIdOf(member))) return undefined;
+      this.#back.add(memberIdOf(member));
       return known;
     }
-    if (known !== undefined || monotonicMs - listensSinceMs < MEMBER_SILENT_MS) return known;
+    if (known !== undefined || monotonicMs - responsiveSinceMs < MEMBER_SILENT_MS) return known;
     if (isRetired(member)) return 'stopped';
-    return isThere(progress, monotonicMs, MEMBER_SILENT_MS) ? undefined : 'silent';
+    return isRecentlyActive(progress, monotonicMs, MEMBER_SILENT_MS) ? undefined : 'silent';
   }
 }
 
 function electionOf(
   { nodeId, instance, incarnation }: NodeParts['identity'],
-  { before, wasHandedOver, isGone }: Succession,
+  { before, wasHandedOver, isGone }: LeaderPredecessor,
   meta: StateMeta,
   its: { readonly isMember: boolean; readonly isStopping: boolean },
 ): Omit<Election, 'silentMs'> {

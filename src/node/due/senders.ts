@@ -1,6 +1,6 @@
 import type { RaftCore } from '../../raft/core.ts';
-import { isThere } from '../../raft/progress.ts';
-import { idOf } from '../../raft/quorum.ts';
+import { isRecentlyActive } from '../../raft/progress.ts';
+import { memberIdOf } from '../../raft/quorum.ts';
 import type { Configuration, LogIndex, Member, MemberId } from '../../raft/types.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import type { ClaimHolder } from '../../tasks/event.ts';
@@ -168,7 +168,7 @@ export class Senders {
       if (kind === 'learner' || drained.includes(nodeId) || isRetired(member)) return [];
       const incarnation = this.#incarnationOf(member);
       if (incarnation === null || !this.#isThere(member) || !this.#isCurrent(member)) return [];
-      const id = idOf(member);
+      const id = memberIdOf(member);
       return [
         { id, holder: { nodeId, incarnation, instance }, slots: maxInFlightOf?.(id, incarnation) ?? BASE_IN_FLIGHT },
       ];
@@ -180,9 +180,9 @@ export class Senders {
    * for a while before it counts others as silent.
    */
   isLost(holder: ClaimHolder): boolean {
-    const { monotonicMs, listensSinceMs } = this.#options.core;
+    const { monotonicMs, responsiveSinceMs } = this.#options.core;
     const member = this.#memberOf(holder);
-    return member === null || (this.#isSilent(member) && monotonicMs - listensSinceMs >= PLAN_B_LOOK_MS);
+    return member === null || (this.#isSilent(member) && monotonicMs - responsiveSinceMs >= PLAN_B_LOOK_MS);
   }
 
   /** Whether this is not the present start of any member. It does not matter who was heard from. */
@@ -208,23 +208,23 @@ export class Senders {
    */
   #isThere(member: Member): boolean {
     const { core, startOf } = this.#options;
-    if (idOf(member) === core.self) return true;
-    const heard = startOf(idOf(member));
+    if (memberIdOf(member) === core.self) return true;
+    const heard = startOf(memberIdOf(member));
     if (heard !== undefined && heard !== this.#incarnationOf(member)) return false;
-    return core.leading?.peers.get(idOf(member))?.hasAnswered === true && !this.#isSilent(member);
+    return core.leading?.peers.get(memberIdOf(member))?.hasResponded === true && !this.#isSilent(member);
   }
 
   #isSilent(member: Member): boolean {
     const { core } = this.#options;
-    if (idOf(member) === core.self) return false;
-    const progress = core.leading?.peers.get(idOf(member));
-    return progress === undefined || !isThere(progress, core.monotonicMs, NODE_LOST_MS);
+    if (memberIdOf(member) === core.self) return false;
+    const progress = core.leading?.peers.get(memberIdOf(member));
+    return progress === undefined || !isRecentlyActive(progress, core.monotonicMs, NODE_LOST_MS);
   }
 
   /** A node learns of its claims when it applies them, so it must not be far behind. */
   #isCurrent(member: Member): boolean {
     const { core } = this.#options;
-    const id = idOf(member);
+    const id = memberIdOf(member);
     if (id === core.self) return true;
     const progress = core.leading?.peers.get(id);
     return (

@@ -77,7 +77,7 @@ export class Applying {
     return this.#index;
   }
   get isBehind(): boolean {
-    return this.#index < this.#options.core.committedTold;
+    return this.#index < this.#options.core.reportedCommitIndex;
   }
   get isWaiting(): boolean {
     return this.#loading || this.#pressed || this.#still;
@@ -270,7 +270,7 @@ class CommittedEntries {
   missingBehind(index: LogIndex): readonly EntityRef[] {
     if (index <= this.#lookedThrough) return [];
     const { core, projection } = this.#options;
-    const through = Math.min(core.committedTold, index + APPLY_AHEAD_ENTRIES_MAX);
+    const through = Math.min(core.reportedCommitIndex, index + APPLY_AHEAD_ENTRIES_MAX);
     const refs: EntityRef[] = [];
     let chars = 0;
     this.#lookedThrough = index;
@@ -314,7 +314,7 @@ class CommittedEntries {
   /** Entries that are not committed are cut off, because they may still be replaced. */
   #read(index: LogIndex): Entry | undefined {
     const { core, log } = this.#options;
-    this.#page = log.read(index, REPLAY_READ_BYTES).slice(0, core.committedTold - index + 1);
+    this.#page = log.read(index, REPLAY_READ_BYTES).slice(0, core.reportedCommitIndex - index + 1);
     return this.#page[0];
   }
 }

@@ -1,4 +1,4 @@
-import type { SnapshotHead } from '../../raft/messages.ts';
+import type { SnapshotMetadata } from '../../raft/messages.ts';
 import type { Effect, Input } from '../../raft/ports.ts';
 import type { LogStore, LogWrite } from '../../store/log/log-store.ts';
 import { SnapshotDamaged, type SnapshotStore } from '../../store/snapshots/snapshot-store.ts';
@@ -18,14 +18,14 @@ interface DiskWorkOptions {
   readonly isStateBusy: () => boolean;
   readonly completed: (input: Input) => void;
   readonly wrote: (tookMs: number) => void;
-  readonly installed: (head: SnapshotHead) => void;
+  readonly installed: (head: SnapshotMetadata) => void;
   readonly failed: (error: unknown) => void;
 }
 
 export class DiskWork {
   readonly #options: DiskWorkOptions;
   #outstanding = 0;
-  #installing: SnapshotHead | null = null;
+  #installing: SnapshotMetadata | null = null;
   #waiting: Persist[] = [];
 
   constructor(options: DiskWorkOptions) {
@@ -67,7 +67,7 @@ export class DiskWork {
     calling = false;
   }
 
-  install(head: SnapshotHead): void {
+  install(head: SnapshotMetadata): void {
     this.#installing = head;
     this.goOn();
   }

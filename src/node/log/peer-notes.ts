@@ -2,7 +2,7 @@ import type { ConnectedPrograms } from '../../dispatch/receivers.ts';
 import { invariant } from '../../invariant.ts';
 import { APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, READS_WAITING_MAX, SNAPSHOT_CHUNK_BYTES } from '../../raft/limits.ts';
 import { isConfiguration } from '../../raft/membership.ts';
-import type { Message, SnapshotHead } from '../../raft/messages.ts';
+import type { Message, SnapshotMetadata } from '../../raft/messages.ts';
 import type { Configuration, LogIndex, MemberId, Term } from '../../raft/types.ts';
 import type { Command, CommandId } from '../../tasks/command.ts';
 import type { JobReport } from '../../tasks/job.ts';
@@ -111,7 +111,7 @@ export interface StateAsked {
 export interface StateTold {
   readonly kind: 'state-told';
   readonly piece: {
-    readonly head: SnapshotHead;
+    readonly head: SnapshotMetadata;
     readonly offset: number;
     /** In Base64. */
     readonly data: string;
@@ -203,7 +203,7 @@ function isStateTold(note: object): boolean {
   return (
     areCounts(head, ['index', 'term', 'bytes']) &&
     typeof head.snapshotId === 'string' &&
-    isConfiguration((head.configuration ?? null) as SnapshotHead['configuration'] | null)
+    isConfiguration((head.configuration ?? null) as SnapshotMetadata['configuration'] | null)
   );
 }
 

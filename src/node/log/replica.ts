@@ -1,7 +1,7 @@
 import { type Clock, nextTurnOf, type Timer } from '../../clock.ts';
 import { unreachable } from '../../invariant.ts';
 import type { RaftCore } from '../../raft/core.ts';
-import { mayWait } from '../../raft/deferrable-input.ts';
+import { canDeferInput } from '../../raft/deferrable-input.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
 import type { Message } from '../../raft/messages.ts';
 import { nextTickAtMs } from '../../raft/next-tick.ts';
@@ -146,7 +146,7 @@ export class Replica {
   take(input: Input): void {
     if (this.#ended === 'storage_failed' || this.#isOver) return;
     this.#arrived.push(input);
-    if (!mayWait(this.#core, input)) this.wake();
+    if (!canDeferInput(this.#core, input)) this.wake();
   }
 
   changeMembers(change: MembershipChange): Promise<ChangeOutcome> {

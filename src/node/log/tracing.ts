@@ -70,9 +70,9 @@ export class Tracing {
   /** Steps the core, and records the step if somebody wants to see it, or might want to later. */
   step(core: RaftCore, applied: LogIndex, inputs: readonly Input[]): readonly Effect[] {
     const before = core.role;
-    core.watched = this.#moves;
+    core.tracedEvents = this.#moves;
     const effects = step(core, inputs);
-    core.watched = null;
+    core.tracedEvents = null;
     const moves = this.#moves;
     const isElection = hasVoted(before, core.role);
     const atMs = this.#clock.nowMs();

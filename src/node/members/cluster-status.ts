@@ -1,8 +1,8 @@
 import type { Clock } from '../../clock.ts';
 import type { RaftCore } from '../../raft/core.ts';
-import { everyoneIn, isJoint } from '../../raft/membership.ts';
-import { isThere } from '../../raft/progress.ts';
-import { idOf } from '../../raft/quorum.ts';
+import { allMemberIds, isJoint } from '../../raft/membership.ts';
+import { isRecentlyActive } from '../../raft/progress.ts';
+import { memberIdOf } from '../../raft/quorum.ts';
 import { roleOf } from '../../raft/role.ts';
 import type { Configuration, LogIndex, MemberId } from '../../raft/types.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
@@ -36,7 +36,7 @@ export function statusOf({ core, identity, replica, meta }: StatusSource, sighti
     ...(limits === undefined ? {} : { limits }),
     members: core.configuration.members.map((member) => {
       const { nodeId, instance, kind } = member;
-      const id = idOf(member);
+      const id = memberIdOf(member);
       const { httpUrl, matchIndex, lagMs, alive } = sightings.of(id);
       return {
         nodeId,
@@ -116,14 +116,14 @@ export class Sightings {
         send(elsewhere, measured({ kind: 'here', httpUrl: url ?? NO_URL, inFlight }), isUrgent);
       else if (url !== null) send(elsewhere, measured({ kind: 'here', httpUrl: url }), false);
     } else if (core.leading !== null) {
-      const members = everyoneIn(core.configuration).map((member) => this.of(member));
+      const members = allMemberIds(core.configuration).map((member) => this.of(member));
       const note = measured({ kind: 'seen', members });
       for (const peer of core.leading.peers.keys()) send(peer, note, false);
     }
   }
 
   here(from: MemberId, httpUrl: string): void {
-    const members = everyoneIn(this.#options.core.configuration);
+    const members = allMemberIds(this.#options.core.configuration);
     if (!members.includes(from) || WILDCARD_URL.test(httpUrl)) return;
     this.#urls.set(from, httpUrl);
     for (const known of this.#urls.keys()) if (!members.includes(known)) this.#urls.delete(known);
@@ -147,8 +147,8 @@ export class Sightings {
     const url = this.#urls.get(member) ?? null;
     const progress = core.leading?.peers.get(member);
     if (progress !== undefined) {
-      const lagMs = Math.round(core.monotonicMs - progress.heardAtMs);
-      const alive = isThere(progress, core.monotonicMs, NODE_LOST_MS);
+      const lagMs = Math.round(core.monotonicMs - progress.lastContactAtMs);
+      const alive = isRecentlyActive(progress, core.monotonicMs, NODE_LOST_MS);
       return { member, httpUrl: url, matchIndex: progress.matchIndex, lagMs, alive };
     }
     if (member === this.#options.leadership.elsewhere) return this.#leader(member, url);
@@ -159,7 +159,7 @@ export class Sightings {
   #leader(member: MemberId, httpUrl: string | null): Sighting {
     const { core, clock } = this.#options;
     // A follower gets the time from its core only now and then, so this asks the clock.
-    const lagMs = core.leaderHeard === null ? null : Math.round(clock.monotonicMs() - core.leaderHeard.atMs);
+    const lagMs = core.leaderContact === null ? null : Math.round(clock.monotonicMs() - core.leaderContact.atMs);
     const matchIndex = this.#freshWord?.all.find((one) => one.member === member)?.matchIndex ?? null;
     return { member, httpUrl, matchIndex, lagMs, alive: lagMs !== null && lagMs < NODE_LOST_MS };
   }

@@ -1,5 +1,12 @@
 import type { Clock, Timer } from '../../clock.ts';
-import { beginForming, hailOf, hear, outcomeOf, readHail, type Wanted } from '../../raft/forming.ts';
+import {
+  createDiscoveryRequest,
+  decideBootstrap,
+  type JoinIntent,
+  onDiscoveryMessage,
+  parseDiscoveryMessage,
+  startBootstrap,
+} from '../../raft/forming.ts';
 import type { ClusterId, Configuration, InstanceId, NodeId } from '../../raft/types.ts';
 import { refused } from '../../result.ts';
 import type { SchedulePlanner } from '../../tasks/due-times.ts';
@@ -20,7 +27,7 @@ interface FindingOptions {
   readonly self: { readonly nodeId: NodeId; readonly instance: InstanceId };
   /** The value of `--peers`. Only a node with an empty data directory reads it. */
   readonly peers: readonly NodeId[];
-  readonly wants: Wanted;
+  readonly wants: JoinIntent;
   readonly transport: Transport;
   readonly clock: Clock;
   readonly digest: (text: string) => string;
@@ -42,7 +49,7 @@ export interface Finding {
 
 export function findCluster(options: FindingOptions): Finding {
   const { self, peers, wants, transport, clock, digest, waiting } = options;
-  const forming = beginForming(self, peers, wants);
+  const forming = startBootstrap(self, peers, wants);
   const { promise, resolve } = Promise.withResolvers<FoundCluster | null>();
   let timer: Timer | null = null;
   let awaited = '';
@@ -55,14 +62,14 @@ export function findCluster(options: FindingOptions): Finding {
   }
 
   function look(): void {
-    const outcome = outcomeOf(forming, digest);
+    const outcome = decideBootstrap(forming, digest);
     if (outcome.kind === 'found') {
       // The node's health says that messages are too small for a cluster. This is looked at again when the NATS server
       // was restarted.
       if (tooNarrow(transport.counts()) !== null) return;
       // The others may not have heard yet that this node agrees. Without this, they would wait for a node that does not
       // call any more.
-      transport.hail(hailOf(forming));
+      transport.hail(createDiscoveryRequest(forming));
       end(outcome);
     } else if (outcome.kind === 'join') end({ clusterId: outcome.clusterId, configuration: null });
     else if (outcome.for.join() !== awaited) {
@@ -72,7 +79,7 @@ export function findCluster(options: FindingOptions): Finding {
   }
 
   function call(): void {
-    transport.hail(hailOf(forming));
+    transport.hail(createDiscoveryRequest(forming));
     timer = clock.setTimer(HAIL_EVERY_MS, call);
   }
 
@@ -81,9 +88,9 @@ export function findCluster(options: FindingOptions): Finding {
     unreachable() {},
     absent() {},
     hailed(said) {
-      const hail = readHail(said);
+      const hail = parseDiscoveryMessage(said);
       if (hail === null || ended) return;
-      hear(forming, hail);
+      onDiscoveryMessage(forming, hail);
       look();
     },
   });

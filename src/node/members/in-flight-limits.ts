@@ -1,4 +1,4 @@
-import { everyoneIn } from '../../raft/membership.ts';
+import { allMemberIds } from '../../raft/membership.ts';
 import type { MemberId } from '../../raft/types.ts';
 import { BASE_IN_FLIGHT } from '../limits.ts';
 import type { InFlightLimit } from '../log/peer-notes.ts';
@@ -24,7 +24,7 @@ export class InFlightLimits {
 
   record(from: MemberId, limit: InFlightLimit): void {
     this.#advertised.set(from, limit);
-    const members = everyoneIn(this.#options.core.configuration);
+    const members = allMemberIds(this.#options.core.configuration);
     for (const known of this.#advertised.keys()) if (!members.includes(known)) this.#advertised.delete(known);
   }
 

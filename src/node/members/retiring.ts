@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '../../clock.ts';
-import { everyoneIn } from '../../raft/membership.ts';
-import { isThere } from '../../raft/progress.ts';
-import { idOf } from '../../raft/quorum.ts';
+import { allMemberIds } from '../../raft/membership.ts';
+import { isRecentlyActive } from '../../raft/progress.ts';
+import { memberIdOf } from '../../raft/quorum.ts';
 import type { Incarnation, LogIndex, Member, MemberId, NodeId } from '../../raft/types.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import {
@@ -54,7 +54,7 @@ export class Retiring {
 
   /** Whether this member must not get any more claims. */
   isRetired(member: Member): boolean {
-    const id = idOf(member);
+    const id = memberIdOf(member);
     const { replica, meta } = this.#options;
     if (id === replica.core.self) return this.#isEnding;
     const said = this.#others.get(id);
@@ -62,7 +62,7 @@ export class Retiring {
   }
 
   heard(from: MemberId, incarnation: number): void {
-    const members = everyoneIn(this.#options.replica.core.configuration);
+    const members = allMemberIds(this.#options.replica.core.configuration);
     for (const known of this.#others.keys()) if (!members.includes(known)) this.#others.delete(known);
     if (!members.includes(from)) return;
     this.#others.set(from, incarnation);
@@ -113,7 +113,7 @@ export class Retiring {
     const { replica, clock, incarnation, send } = this.#options;
     const { configuration, self } = replica.core;
     const note = measured({ kind: 'retiring', incarnation });
-    for (const member of everyoneIn(configuration)) if (member !== self) send(member, note);
+    for (const member of allMemberIds(configuration)) if (member !== self) send(member, note);
     this.#timer = clock.setTimer(RETIRING_SAID_EVERY_MS, () => this.#say());
   }
 
@@ -178,9 +178,12 @@ class HandingOver {
     const { replica, mayLead } = this.#options;
     const { configuration, leading, self, monotonicMs } = replica.core;
     const there = configuration.members.flatMap((member) => {
-      const progress = leading?.peers.get(idOf(member));
-      if (member.kind !== 'voter' || idOf(member) === self || progress === undefined || !mayLead(member)) return [];
-      return isThere(progress, monotonicMs, ELECTION_TIMEOUT_MIN_MS) ? [{ nodeId: member.nodeId, progress }] : [];
+      const progress = leading?.peers.get(memberIdOf(member));
+      if (member.kind !== 'voter' || memberIdOf(member) === self || progress === undefined || !mayLead(member))
+        return [];
+      return isRecentlyActive(progress, monotonicMs, ELECTION_TIMEOUT_MIN_MS)
+        ? [{ nodeId: member.nodeId, progress }]
+        : [];
     });
     return there.sort((a, b) => b.progress.matchIndex - a.progress.matchIndex).map(({ nodeId }) => nodeId);
   }

@@ -1,9 +1,9 @@
 import type { Clock, Timer } from '../../clock.ts';
-import { greetingOf, readHail, takenIn, type Wanted } from '../../raft/forming.ts';
-import { everyoneIn } from '../../raft/membership.ts';
-import { isThere } from '../../raft/progress.ts';
-import { idOf } from '../../raft/quorum.ts';
-import type { NodeId, PlacedConfiguration } from '../../raft/types.ts';
+import { greetingOf, type JoinIntent, memberToAdmit, parseDiscoveryMessage } from '../../raft/forming.ts';
+import { allMemberIds } from '../../raft/membership.ts';
+import { isRecentlyActive } from '../../raft/progress.ts';
+import { memberIdOf } from '../../raft/quorum.ts';
+import type { IndexedConfiguration, NodeId } from '../../raft/types.ts';
 import type { CommandId } from '../../tasks/command.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import type { Transport } from '../../transport/transport.ts';
@@ -23,7 +23,7 @@ interface TakingInOptions {
   readonly replica: Replica;
   readonly leadership: Leadership;
   readonly clock: Clock;
-  readonly wants: Wanted;
+  readonly wants: JoinIntent;
   readonly events: Pick<NodeEvents, 'takenIn' | 'notTakenIn'>;
 }
 
@@ -34,7 +34,7 @@ export class TakingIn {
   readonly #heard = new Map<NodeId, string>();
   /** Since its start. Somebody has removed it if it is none any more, and then it does not call for its cluster. */
   #wasMember = false;
-  #seen: PlacedConfiguration | null = null;
+  #seen: IndexedConfiguration | null = null;
   #changing = false;
   #timer: Timer | null = null;
 
@@ -61,7 +61,7 @@ export class TakingIn {
 
   #belongs(): boolean {
     const { core } = this.#options.replica;
-    return everyoneIn(core.configuration).includes(core.self);
+    return allMemberIds(core.configuration).includes(core.self);
   }
 
   #call(): void {
@@ -87,14 +87,14 @@ export class TakingIn {
   #isHeard(nodeId: NodeId): boolean {
     const { core } = this.#options.replica;
     return core.configuration.members.some((member) => {
-      const progress = member.nodeId === nodeId ? core.leading?.peers.get(idOf(member)) : undefined;
-      return progress !== undefined && isThere(progress, core.monotonicMs, NODE_LOST_MS);
+      const progress = member.nodeId === nodeId ? core.leading?.peers.get(memberIdOf(member)) : undefined;
+      return progress !== undefined && isRecentlyActive(progress, core.monotonicMs, NODE_LOST_MS);
     });
   }
 
   hailed(said: unknown): void {
     const { identity, transport, replica, leadership, events } = this.#options;
-    const hail = readHail(said);
+    const hail = parseDiscoveryMessage(said);
     if (hail === null || hail.nodeId === identity.nodeId) return;
     const { nodeId, instance, clusterId } = identity;
     if (hail.state === 'member') {
@@ -104,7 +104,7 @@ export class TakingIn {
     // A node that belongs to no cluster cannot speak for one.
     if (!this.#belongs()) return;
     transport.hail({ state: 'member', nodeId, instance, clusterId, greeting: this.#greeting });
-    const member = takenIn(replica.core.configuration, hail);
+    const member = memberToAdmit(replica.core.configuration, hail);
     // One node is taken in at a time. The others will call again.
     if (member === null || !leadership.mayDecide || this.#changing) return;
     if (hail.answers === undefined) {

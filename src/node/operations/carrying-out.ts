@@ -112,7 +112,7 @@ export class CarryingOut {
     const { replica, clock } = this.#options;
     for (const untilMs = clock.monotonicMs() + ADDED_HEARD_MAX_MS; ; ) {
       const progress = replica.isLeading ? replica.core.leading?.peers.get(member) : undefined;
-      if (progress === undefined || progress.hasAnswered) return true;
+      if (progress === undefined || progress.hasResponded) return true;
       if (clock.monotonicMs() >= untilMs) return false;
       await new Promise<void>((resolve) => clock.setTimer(ADDED_HEARD_LOOK_MS, resolve));
     }

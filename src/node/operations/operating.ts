@@ -1,5 +1,5 @@
 import { featureLevelOf } from '../../raft/membership.ts';
-import { idOf } from '../../raft/quorum.ts';
+import { memberIdOf } from '../../raft/quorum.ts';
 import type { LogIndex, Member, MemberId } from '../../raft/types.ts';
 import { oldEnoughMs } from '../../tasks/clock-jumps.ts';
 import { type CommandId, keyOfCommand } from '../../tasks/command.ts';
@@ -116,7 +116,7 @@ export class Operating {
       const level = featureLevelOf(replica.core.configuration);
       if (level >= needed) return null;
       if (clock.monotonicMs() >= untilMs)
-        return replica.core.leaderHeard === null ? unavailable('no_leader') : tooLow(level);
+        return replica.core.leaderContact === null ? unavailable('no_leader') : tooLow(level);
       await new Promise<void>((resolve) => clock.setTimer(LEVEL_KNOWN_LOOK_MS, resolve));
     }
   }
@@ -251,7 +251,7 @@ export class Operating {
       const level = Math.max(FIRST_RELEASED, featureLevelOf(configuration));
       if (leading === null) return unavailable('no_leader');
       if (level >= needed) return null;
-      const readBy = (member: Member): number | null | undefined => leading.peers.get(idOf(member))?.featureLevel;
+      const readBy = (member: Member): number | null | undefined => leading.peers.get(memberIdOf(member))?.featureLevel;
       const isOld = configuration.members.some((member) => (readBy(member) ?? needed) < needed);
       if (isOld || clock.monotonicMs() >= untilMs) {
         const unheard = configuration.members.filter((member) => readBy(member) === null).map(({ nodeId }) => nodeId);
@@ -297,15 +297,15 @@ export class Operating {
   #matchIndexOf(nodeId: string): LogIndex {
     const { core } = this.#options.replica;
     const member = core.configuration.members.find((one) => one.nodeId === nodeId && one.kind === 'voter');
-    return (member === undefined ? undefined : core.leading?.peers.get(idOf(member))?.matchIndex) ?? 0;
+    return (member === undefined ? undefined : core.leading?.peers.get(memberIdOf(member))?.matchIndex) ?? 0;
   }
 
   #isAlive(nodeId: string): boolean {
     const { core } = this.#options.replica;
     return core.configuration.members.some((member) => {
-      const id = idOf(member);
+      const id = memberIdOf(member);
       if (member.nodeId !== nodeId) return false;
-      const heardAtMs = core.leading?.peers.get(id)?.heardAtMs;
+      const heardAtMs = core.leading?.peers.get(id)?.lastContactAtMs;
       return id === core.self || (heardAtMs !== undefined && core.monotonicMs - heardAtMs < NODE_LOST_MS);
     });
   }

@@ -1,5 +1,5 @@
 import type { RaftCore } from '../../raft/core.ts';
-import { idOf } from '../../raft/quorum.ts';
+import { memberIdOf } from '../../raft/quorum.ts';
 import type { Configuration, LogIndex, MemberId } from '../../raft/types.ts';
 import { SEND_LEASE_OVER_MS } from '../limits.ts';
 
@@ -70,8 +70,8 @@ export class Acknowledging {
   look(): void {
     const { configuration, monotonicMs } = this.#core;
     if (configuration !== this.#configuration) {
-      const stays = new Set(configuration.members.map(idOf));
-      for (const member of this.#configuration.members.map(idOf)) this.#left.set(member, monotonicMs);
+      const stays = new Set(configuration.members.map(memberIdOf));
+      for (const member of this.#configuration.members.map(memberIdOf)) this.#left.set(member, monotonicMs);
       for (const member of stays) this.#left.delete(member);
       this.#forgetWhoLeft();
       this.#configuration = configuration;
@@ -94,7 +94,7 @@ export class Acknowledging {
     this.#forgetWhoLeft();
     // If the holders are not known, a member that was removed lately may be one of them, and may still have a lease.
     if (holders === null && this.#left.size > 0) return false;
-    const all = holders ?? configuration.members.filter((one) => idOf(one) !== self).map(({ nodeId }) => nodeId);
+    const all = holders ?? configuration.members.filter((one) => memberIdOf(one) !== self).map(({ nodeId }) => nodeId);
     return all.every((nodeId) => this.#isSilent(nodeId, index, sinceMs));
   }
 
@@ -108,7 +108,7 @@ export class Acknowledging {
    * has applied says nothing about it.
    */
   #isSilent(nodeId: string, index: LogIndex, sinceMs: number): boolean {
-    const members = this.#core.configuration.members.filter((one) => one.nodeId === nodeId).map(idOf);
+    const members = this.#core.configuration.members.filter((one) => one.nodeId === nodeId).map(memberIdOf);
     if ([...this.#left.keys()].some((member) => member.startsWith(`${nodeId}/`))) return false;
     if (members.length === 0) return this.#isLeaseOver(this.#membersSinceMs);
     return members.every((member) => this.#isMemberSilent(member, index, sinceMs));

@@ -1,5 +1,5 @@
 import { type Clock, nextTurnOf, type Timer } from '../../clock.ts';
-import { compactableThrough } from '../../raft/compacting.ts';
+import { maxCompactableIndex } from '../../raft/compacting.ts';
 import { configurationAt, featureLevelOf } from '../../raft/membership.ts';
 import type { Configuration, LogIndex, Term } from '../../raft/types.ts';
 import type { LogStore } from '../../store/log/log-store.ts';
@@ -116,7 +116,7 @@ export class Housekeeping {
     const { core } = replica;
     return compact(
       {
-        compactableThrough: (index) => compactableThrough(core, index),
+        compactableThrough: (index) => maxCompactableIndex(core, index),
         configurationAt: (index) => configurationAt(core.configurations, index)?.configuration ?? { members: [] },
         compacted: (index, term) => replica.take({ type: 'compacted', index, term }),
       },

@@ -3,8 +3,8 @@ import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Clock, nextTurnOf } from '../../clock.ts';
 import type { RaftCore } from '../../raft/core.ts';
-import { configurationAt, everyoneIn } from '../../raft/membership.ts';
-import type { SnapshotHead } from '../../raft/messages.ts';
+import { allMemberIds, configurationAt } from '../../raft/membership.ts';
+import type { SnapshotMetadata } from '../../raft/messages.ts';
 import type { LogIndex, MemberId } from '../../raft/types.ts';
 import { isDamage, type LogStore } from '../../store/log/log-store.ts';
 import { inOwnFolder } from '../../store/own-folder.ts';
@@ -55,7 +55,7 @@ export class Mending {
   constructor(options: NodeMendingOptions) {
     this.#options = options;
     const { core } = options.replica;
-    const others = (): readonly MemberId[] => everyoneIn(core.configuration).filter((one) => one !== core.self);
+    const others = (): readonly MemberId[] => allMemberIds(core.configuration).filter((one) => one !== core.self);
     this.#fetching = new FetchingState({ ...options, others });
     this.#lending = new LendingState({ ...options, core });
     options.projection.mendBy((damage) => this.#mend(damage));
@@ -216,7 +216,7 @@ const stopping = (): Error => new Error('the node is stopping: its next start me
  */
 function mayStandAt({ appliedIndex, core }: StateInUse['replica'], index: LogIndex): boolean {
   if (index <= appliedIndex) return true;
-  return index <= core.committedTold && (core.leading === null || core.leading.termStartIndex > index);
+  return index <= core.reportedCommitIndex && (core.leading === null || core.leading.termStartIndex > index);
 }
 
 interface FetchingOptions {
@@ -247,7 +247,7 @@ export class FetchingState {
    * Resolves when a whole state that is at least as new as `fromIndex` is in `paths.partial`, or to null when the node
    * stops.
    */
-  async fetch(paths: GroupPaths, fromIndex: LogIndex): Promise<SnapshotHead | null> {
+  async fetch(paths: GroupPaths, fromIndex: LogIndex): Promise<SnapshotMetadata | null> {
     const { others, isStopping } = this.#options;
     const partial = createSnapshotPartial(paths);
     for (let tries = 0; !isStopping(); tries += 1) {
@@ -262,7 +262,7 @@ export class FetchingState {
   }
 
   /** Resolves to null if that member does not answer for too long. */
-  async #fetchFrom(from: MemberId, partial: SnapshotPartial, fromIndex: LogIndex): Promise<SnapshotHead | null> {
+  async #fetchFrom(from: MemberId, partial: SnapshotPartial, fromIndex: LogIndex): Promise<SnapshotMetadata | null> {
     const { clock, isStopping } = this.#options;
     let snapshotId: string | null = null;
     let offset = 0;
@@ -324,7 +324,7 @@ interface LendingOptions {
 /** Gives a copy of this node's state, one piece at a time, to a member that has no whole one left. */
 class LendingState {
   readonly #options: LendingOptions;
-  #copy: SnapshotHead | null = null;
+  #copy: SnapshotMetadata | null = null;
   #isMaking = false;
   #notBeforeMs = 0;
 
@@ -335,7 +335,7 @@ class LendingState {
   async asked(from: MemberId, { snapshotId, offset, fromIndex }: StateAsked): Promise<void> {
     const { core, snapshots, clock, send } = this.#options;
     // Do not answer. The other member then asks somebody else.
-    if (!everyoneIn(core.configuration).includes(from) || core.appliedIndex < fromIndex) return;
+    if (!allMemberIds(core.configuration).includes(from) || core.appliedIndex < fromIndex) return;
     const head = this.#copy;
     if (head !== null && head.index >= fromIndex) {
       const at = head.snapshotId === snapshotId ? offset : 0;
@@ -366,7 +366,7 @@ class LendingState {
   }
 }
 
-function configurationOf({ configurations }: RaftCore, index: LogIndex): SnapshotHead['configuration'] {
+function configurationOf({ configurations }: RaftCore, index: LogIndex): SnapshotMetadata['configuration'] {
   const placed = configurationAt(configurations, index);
   if (placed === undefined) throw new Error(`the log was compacted past the copy of entry ${index}`);
   return placed.configuration;

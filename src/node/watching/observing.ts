@@ -1,6 +1,6 @@
 import type { Clock } from '../../clock.ts';
 import type { RaftCore } from '../../raft/core.ts';
-import { everyoneIn } from '../../raft/membership.ts';
+import { allMemberIds } from '../../raft/membership.ts';
 import type { Incarnation, LogIndex, MemberId } from '../../raft/types.ts';
 import type { EntryContent, PairResult } from '../../tasks/entry.ts';
 import { AppliedEventFeed } from '../events/event-feed.ts';
@@ -73,7 +73,7 @@ class PeerTraces {
   async of(nodeId: string, place: TracePlace | null, span?: TraceSpan): Promise<TracePage | null> {
     const { core, clock, send } = this.#options;
     if (core.self.startsWith(`${nodeId}/`)) return this.#page(place, TRACE_PAGE_BYTES_MAX, span);
-    const member = everyoneIn(core.configuration).find((one) => one.startsWith(`${nodeId}/`));
+    const member = allMemberIds(core.configuration).find((one) => one.startsWith(`${nodeId}/`));
     if (member === undefined) return null;
     this.#asked += 1;
     const askId = this.#asked;

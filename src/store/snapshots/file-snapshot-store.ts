@@ -3,7 +3,7 @@ import { existsSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Clock, Timer } from '../../clock.ts';
-import type { SnapshotHead } from '../../raft/messages.ts';
+import type { SnapshotMetadata } from '../../raft/messages.ts';
 import type { DataDirectory } from '../data-directory.ts';
 import { syncDirectory, writeFileDurably } from '../durable-file.ts';
 import { type LogStore, StorageRefused } from '../log/log-store.ts';
@@ -196,7 +196,7 @@ export interface SnapshotPartial {
   /** How much of this snapshot has been received. 0 if another one is being received. */
   kept(snapshotId: string): number;
   /** Writes a piece durably, and returns how much is there afterwards. */
-  write(head: SnapshotHead, offset: number, piece: SnapshotPiece): Promise<number>;
+  write(head: SnapshotMetadata, offset: number, piece: SnapshotPiece): Promise<number>;
   discard(): void;
 }
 
@@ -236,7 +236,7 @@ export function createSnapshotPartial(paths: GroupPaths): SnapshotPartial {
 
   /** Pieces may arrive faster than they are written, so they are written one after the other. */
   let writing: Promise<unknown> = Promise.resolve();
-  async function writeNext(head: SnapshotHead, offset: number, piece: SnapshotPiece): Promise<number> {
+  async function writeNext(head: SnapshotMetadata, offset: number, piece: SnapshotPiece): Promise<number> {
     const { snapshotId } = head;
     const at = kept(snapshotId);
     if (offset !== at || offset + piece.data.length > head.bytes || !isWhole(piece)) return at;

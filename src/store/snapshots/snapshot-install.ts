@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { invariant } from '../../invariant.ts';
-import type { SnapshotHead } from '../../raft/messages.ts';
+import type { SnapshotMetadata } from '../../raft/messages.ts';
 import type { Configuration } from '../../raft/types.ts';
 import type { DataDirectory } from '../data-directory.ts';
 import { syncDirectory, writeFileDurably } from '../durable-file.ts';
@@ -83,7 +83,7 @@ function readMark(paths: GroupPaths): LastIncluded | undefined {
  * Checks a snapshot and throws before anything is changed. The state must not go back, and the log must
  * be able to begin at this entry.
  */
-export function assertInstallable(head: SnapshotHead, projection: Projection, log: LogStore): void {
+export function assertInstallable(head: SnapshotMetadata, projection: Projection, log: LogStore): void {
   invariant(
     head.index >= projection.appliedIndex,
     'I4',

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import type { SnapshotHead } from '../../raft/messages.ts';
+import type { SnapshotMetadata } from '../../raft/messages.ts';
 
 /**
  * The interface for snapshots of the state. The leader makes a copy, sends it in pieces, and the receiver
@@ -15,14 +15,14 @@ export interface SnapshotStore {
    * Writes a piece. Resolves to the offset before which everything is kept. That offset does not move if the piece has
    * a wrong checksum or position. A piece with offset 0 of another snapshot starts that one.
    */
-  write(head: SnapshotHead, offset: number, piece: SnapshotPiece): Promise<number>;
+  write(head: SnapshotMetadata, offset: number, piece: SnapshotPiece): Promise<number>;
   /**
    * Replaces state and log, so that both begin at the snapshot. The change is durable when this resolves. The
    * steps are fsync, mark, rename and reopen, and if a crash interrupts them, the next start finishes them.
    * Nothing else may use state or log meanwhile. Rejects with `SnapshotDamaged`, and changes nothing, if the
    * assembled snapshot is not what was copied.
    */
-  install(head: SnapshotHead): Promise<void>;
+  install(head: SnapshotMetadata): Promise<void>;
 }
 
 export interface SnapshotCopy {

@@ -69,13 +69,13 @@ export class Sandbox {
     const file = createTraceFile((line) => {
       if ('what' in line) this.lines.push(line as TraceLine);
     });
-    this.#world = new World({ seed, file, judge: null, shape: SHAPE });
-    this.#world.isWell = true;
+    this.#world = new World({ seed, file, checker: null, shape: SHAPE });
+    this.#world.isHealed = true;
     this.#requests = new TaskRequests(this.#world);
     const nodes = this.#world.hosts.map(({ nodeId }) => nodeId);
     const made = 'the sandbox';
     this.header = { format: 'xcron-trace', version: 1, source: 'sim', clusterId: `seed ${seed}`, nodes, made };
-    this.#world.begin();
+    this.#world.startAll();
     this.#told = this.lines.length;
     this.#say(null, 'Three nodes have just started, and none of them leads.');
   }

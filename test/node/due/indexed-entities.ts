@@ -3,7 +3,7 @@ import { dueAtOf } from '../../../src/store/state/row-columns.ts';
 import { lookAtMs } from '../../../src/tasks/due-times.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
-import { createMemoryReads } from '../../sim/memory/memory-projection-reads.ts';
+import { createMemoryQueries } from '../../sim/memory/memory-projection-reads.ts';
 import { EntitiesInMaps } from '../../tasks/entities-in-maps.ts';
 
 /** The state with an index of due times, so that the 17,000 scans of a virtual day do not read finished runs. */
@@ -44,6 +44,6 @@ export class IndexedEntities extends EntitiesInMaps {
       if (execution !== undefined) executions.set(`${taskId}/${run}`, execution);
     }
     if (tasks.size === 0) return [];
-    return createMemoryReads({ tasks, executions, keys: this.keys }).scanDue(after, untilMs, limit, only);
+    return createMemoryQueries({ tasks, executions, keys: this.keys }).scanDue(after, untilMs, limit, only);
   }
 }

@@ -4,7 +4,7 @@ import { recordInWords } from '../../../src/control/history-verb.ts';
 import { KeepingHistory, type KeepingHistoryOptions } from '../../../src/node/due/keeping-history.ts';
 import { MEMBER_SILENT_MS, PRESENCE_LOOK_MS } from '../../../src/node/limits.ts';
 import type { ProposeOutcome } from '../../../src/node/log/proposal-queue.ts';
-import type { Succession } from '../../../src/raft/core.ts';
+import type { LeaderPredecessor } from '../../../src/raft/core.ts';
 import { createProgress, type Progress } from '../../../src/raft/progress.ts';
 import type { CommandId } from '../../../src/tasks/command.ts';
 import type { Pair } from '../../../src/tasks/entry.ts';
@@ -12,7 +12,7 @@ import { ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
 import type { ClusterOperation } from '../../../src/tasks/operation.ts';
 import { Scenario } from '../../tasks/scenario.ts';
 
-const NOBODY: Succession = { before: null, wasHandedOver: false, isGone: false, silentMs: 0 };
+const NOBODY: LeaderPredecessor = { before: null, wasHandedOver: false, isGone: false, silentMs: 0 };
 
 /** A leader whose log takes everything at once. Time passes when it is told to, and peers are heard when they are there. */
 function leaderWith(...names: readonly string[]) {
@@ -22,11 +22,11 @@ function leaderWith(...names: readonly string[]) {
   const retired = new Set<string>();
   const core = {
     monotonicMs: 0,
-    listensSinceMs: 0,
+    responsiveSinceMs: 0,
     self: 'n1/i',
     commitIndex: 1,
     configurations: [{ index: 1, configuration: { members: [] as object[], featureLevel: ENTRY_VERSION } }],
-    leading: { peers, succeeds: NOBODY },
+    leading: { peers, predecessor: NOBODY },
     role: { context: { term: 1 } },
   };
   const history = new KeepingHistory({
@@ -49,13 +49,13 @@ function leaderWith(...names: readonly string[]) {
       const read = members.map((member) => {
         const [nodeId = '', kind = 'voter', instance = 'i'] = member.split(' ');
         if (!peers.has(`${nodeId}/${instance}`))
-          peers.set(`${nodeId}/${instance}`, { ...createProgress(1, core.monotonicMs), hasAnswered: true });
+          peers.set(`${nodeId}/${instance}`, { ...createProgress(1, core.monotonicMs), hasResponded: true });
         return { nodeId, instance, kind };
       });
       core.configurations = [{ index: 1, configuration: { members: read, featureLevel: ENTRY_VERSION } }];
     },
-    succeeds(succeeds: Partial<Succession>) {
-      core.leading.succeeds = { ...NOBODY, ...succeeds };
+    predecessor(succeeds: Partial<LeaderPredecessor>) {
+      core.leading.predecessor = { ...NOBODY, ...succeeds };
       history.begin();
     },
     asked(operation: ClusterOperation) {
@@ -71,7 +71,8 @@ function leaderWith(...names: readonly string[]) {
       for (let passed = 0; passed <= ms; passed += PRESENCE_LOOK_MS / 2) {
         core.monotonicMs += PRESENCE_LOOK_MS / 2;
         scenario.after(PRESENCE_LOOK_MS / 2);
-        for (const [id, progress] of peers) if (here.has(id.split('/')[0] ?? '')) progress.heardAtMs = core.monotonicMs;
+        for (const [id, progress] of peers)
+          if (here.has(id.split('/')[0] ?? '')) progress.lastContactAtMs = core.monotonicMs;
         history.turned();
         await Promise.resolve();
       }
@@ -137,25 +138,25 @@ test('it is said why another node leads', async () => {
   const leader = leaderWith('n1', 'n2');
   await leader.after(0);
   const before = 'n2/i';
-  leader.succeeds({ before, isGone: true, silentMs: 27_300 });
+  leader.predecessor({ before, isGone: true, silentMs: 27_300 });
   const crashed = 'n1 became the leader: the process of n2 had ended: it crashed, or was killed. Nobody led for 27 s';
   assert.deepEqual(await leader.after(0), [crashed]);
-  leader.succeeds({ before });
+  leader.predecessor({ before });
   assert.match((await leader.after(0)).join(), /^n1 became the leader: n2 was silent for too long/);
   leader.asked({ type: 'transfer-leadership', to: 'n1' });
-  leader.succeeds({ before, wasHandedOver: true });
+  leader.predecessor({ before, wasHandedOver: true });
   assert.deepEqual(await leader.after(0), ['n1 became the leader: n2 handed over, because ann asked for it']);
   leader.retired.add('n2');
-  leader.succeeds({ before, wasHandedOver: true });
+  leader.predecessor({ before, wasHandedOver: true });
   assert.deepEqual(await leader.after(0), ['n1 became the leader: n2 handed over, because it was being stopped']);
-  leader.succeeds({});
+  leader.predecessor({});
   leader.started('n1');
   assert.deepEqual((await leader.after(0)).slice(1), [
     'n1 became the leader: it had just been started, and heard of no leader',
   ]);
   leader.asked({ type: 'remove-member', nodeId: 'n2', acceptLostMajority: false });
   leader.members('n1');
-  leader.succeeds({ before, wasHandedOver: true });
+  leader.predecessor({ before, wasHandedOver: true });
   assert.deepEqual(await leader.after(0), [
     'n1 became the leader: n2 was removed from the cluster by ann',
     'n2 was removed, and voted no more: ann asked for it',

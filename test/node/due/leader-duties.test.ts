@@ -15,7 +15,7 @@ import { Scenario } from '../../tasks/scenario.ts';
 import { until } from '../../whole/serving.ts';
 
 /** The duties of a leader that has no claims itself. `differs` replaces some of its parts. */
-function dutiesOf(differs: Pick<LeaderDutiesOptions, 'projection' | 'replica' | 'firing' | 'begun'>): LeaderDuties {
+function dutiesOf(differs: Pick<LeaderDutiesOptions, 'projection' | 'replica' | 'scheduler' | 'begun'>): LeaderDuties {
   return new LeaderDuties({
     expecting: { lookFirst: async () => {} },
     identity: { nodeId: 'n1', instance: 'i1', incarnation: 1 } as unknown as LeaderDutiesOptions['identity'],

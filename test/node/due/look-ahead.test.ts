@@ -54,11 +54,13 @@ function leading(t: TestContext, featureLevel = LOOK_AHEAD_LEVEL): Leading {
   const core = {
     self: idOf('n1'),
     monotonicMs: 0,
-    listensSinceMs: 0,
+    responsiveSinceMs: 0,
     transfer: null,
     configuration: { members, featureLevel },
     leading: {
-      peers: new Map(['n2', 'n3'].map((nodeId) => [idOf(nodeId), { heardAtMs: 0, hasAnswered: true, matchIndex: 0 }])),
+      peers: new Map(
+        ['n2', 'n3'].map((nodeId) => [idOf(nodeId), { lastContactAtMs: 0, hasResponded: true, matchIndex: 0 }]),
+      ),
     },
     log: { lastIndex: 0 },
     commitIndex: 0,

@@ -19,12 +19,12 @@ const members = ['n1', 'n2'].map((name) => ({
 function leading(limits?: Readonly<Record<string, number>>) {
   const progress: Progress = createProgress(1, 1_000);
   progress.state = 'replicate';
-  progress.hasAnswered = true;
+  progress.hasResponded = true;
   const core = {
     self: memberId('n1' as NodeId, 'i' as InstanceId),
     configuration: { members, featureLevel: 3 },
     monotonicMs: 1_000,
-    listensSinceMs: 0,
+    responsiveSinceMs: 0,
     appliedIndex: 100,
     leading: { peers: new Map<MemberId, Progress>([[memberId('n2' as NodeId, 'i' as InstanceId), progress]]) },
   };
@@ -46,7 +46,7 @@ function leading(limits?: Readonly<Record<string, number>>) {
     for (let passed = 0; passed < passedMs; passed += LAG_SAMPLE_MS) {
       core.monotonicMs += LAG_SAMPLE_MS;
       core.appliedIndex += entries;
-      progress.heardAtMs = core.monotonicMs;
+      progress.lastContactAtMs = core.monotonicMs;
       senders.look();
     }
     senders.look();
@@ -108,18 +108,18 @@ test('a node that is behind for longer than a moment gets no claims, until it ha
 test('a node that has not answered this leader yet is not lost, and gets no claims', () => {
   const { progress, given, senders } = leading();
   const held = { nodeId: 'n2', incarnation: 1, instance: 'i' };
-  progress.hasAnswered = false;
+  progress.hasResponded = false;
   assert.equal(given(), 'n1');
   assert.equal(senders.isLost(held), false);
-  progress.hasAnswered = true;
+  progress.hasResponded = true;
   assert.equal(given(), 'n1 n2');
 });
 
 test('a node that was silent before this one led is lost, and its start is not over', () => {
   const { core, progress, given, senders } = leading();
   const held = { nodeId: 'n2', incarnation: 1, instance: 'i' };
-  progress.hasAnswered = false;
-  progress.heardAtMs = core.monotonicMs - NODE_LOST_MS;
+  progress.hasResponded = false;
+  progress.lastContactAtMs = core.monotonicMs - NODE_LOST_MS;
   assert.deepEqual([senders.isLost(held), senders.isOver(held)], [true, false]);
   assert.deepEqual(
     [senders.isLost({ ...held, incarnation: 0 }), senders.isOver({ ...held, incarnation: 0 })],
@@ -133,7 +133,7 @@ test('after a stall of its own, a leader takes nobody for lost before it has rea
   const held = { nodeId: 'n2', incarnation: 1, instance: 'i' };
   const stalls = (ms: number): void => {
     core.monotonicMs += ms;
-    core.listensSinceMs = core.monotonicMs;
+    core.responsiveSinceMs = core.monotonicMs;
   };
   stalls(2 * NODE_LOST_MS);
   assert.equal(senders.isLost(held), false);
@@ -142,9 +142,9 @@ test('after a stall of its own, a leader takes nobody for lost before it has rea
   assert.equal(senders.isLost(held), false);
   core.monotonicMs += 1;
   assert.equal(senders.isLost(held), true, 'there was nothing to read');
-  progress.heardAtMs = core.monotonicMs;
+  progress.lastContactAtMs = core.monotonicMs;
   stalls(2 * NODE_LOST_MS);
-  progress.heardAtMs = core.monotonicMs;
+  progress.lastContactAtMs = core.monotonicMs;
   core.monotonicMs += PLAN_B_LOOK_MS;
   assert.equal(senders.isLost(held), false);
 });
@@ -190,7 +190,7 @@ test('a limit with a rate stays with its node as long as that is fit and has ans
   };
   assert.deepEqual([steady(), steady('n2'), steady('n1')], ['n2', 'n2', 'n1']);
   assert.deepEqual([steady('n2', true), steady('n1', true)], ['n1', 'n2']);
-  progress.hasAnswered = false;
+  progress.hasResponded = false;
   assert.deepEqual([steady(), steady('n2'), steady('n1', true)], ['n1', 'n1', 'n1']);
 });
 

@@ -12,7 +12,11 @@ import type { EntityRef } from '../../../src/tasks/entry.ts';
 import { encodeEntry } from '../../../src/tasks/entry-text.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
-import { createMemoryDisk, type MemoryDisk, openMemoryProjection } from '../../sim/memory/memory-projection.ts';
+import {
+  createMemoryStateDisk,
+  type MemoryStateDisk,
+  openMemoryProjection,
+} from '../../sim/memory/memory-projection.ts';
 import { answered, Scenario } from '../../tasks/scenario.ts';
 
 /** A member that replays its log. Neither the log nor the state has anything in memory yet. */
@@ -27,12 +31,12 @@ interface Replay {
 }
 
 interface ReplayOptions {
-  readonly disk?: MemoryDisk;
+  readonly disk?: MemoryStateDisk;
   readonly loaded?: (projection: Projection) => Promise<void>;
 }
 
-function replayOf(entries: readonly Entry[], { disk = createMemoryDisk(), loaded }: ReplayOptions = {}): Replay {
-  const projection = openMemoryProjection({ disk, forgetful: true });
+function replayOf(entries: readonly Entry[], { disk = createMemoryStateDisk(), loaded }: ReplayOptions = {}): Replay {
+  const projection = openMemoryProjection({ disk, evictsOnFlush: true });
   const loads: EntityRef[][] = [];
   const counting: Projection = Object.create(projection, {
     load: {
@@ -45,7 +49,7 @@ function replayOf(entries: readonly Entry[], { disk = createMemoryDisk(), loaded
   });
   const core = {
     appliedIndex: projection.appliedIndex,
-    committedTold: projection.appliedIndex,
+    reportedCommitIndex: projection.appliedIndex,
     log: { recent: [], lastIndex: entries.length },
     leading: null,
   };
@@ -74,7 +78,7 @@ function replayOf(entries: readonly Entry[], { disk = createMemoryDisk(), loaded
     failed: (error) => stepped.reject(error),
   });
   async function begin(index: number): Promise<void> {
-    core.committedTold = index;
+    core.reportedCommitIndex = index;
     stepped = Promise.withResolvers<void>();
     applying.apply((entry) => applying.answer(entry));
     while (applying.isWaiting) {
@@ -122,8 +126,8 @@ async function hashOf(entries: readonly Entry[]): Promise<string> {
 }
 
 /** A disk with the state after this entry. */
-async function diskAt(entries: readonly Entry[], index: number): Promise<MemoryDisk> {
-  const disk = createMemoryDisk();
+async function diskAt(entries: readonly Entry[], index: number): Promise<MemoryStateDisk> {
+  const disk = createMemoryStateDisk();
   const { projection, through } = replayOf(entries, { disk });
   await through(index);
   await projection.flush();

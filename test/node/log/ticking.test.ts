@@ -35,13 +35,13 @@ test('a leader whose turns follow each other sends its heartbeats on time', () =
 });
 
 test('who hears its leader is not woken up to look for it, and still tells how late ticks come', () => {
-  const leaderHeard = { leader: 'n1/i', atMs: 0, lookedForAtMs: 0, isGone: false };
+  const leaderContact = { leader: 'n1/i', atMs: 0, probedAtMs: 0, isGone: false };
   const role = { value: 'follower', context: { leader: 'n1/i' } };
-  const { clock, ticks, state, told } = ticking({ leading: null, role, leaderHeard, electionDueAtMs: 600 });
+  const { clock, ticks, state, told } = ticking({ leading: null, role, leaderContact, electionDueAtMs: 600 });
   for (let passed = 0; passed < 2_000; passed += HEARTBEAT_MS) {
     clock.pass(HEARTBEAT_MS);
     state.monotonicMs = clock.monotonicMs();
-    Object.assign(leaderHeard, { atMs: state.monotonicMs, lookedForAtMs: state.monotonicMs });
+    Object.assign(leaderContact, { atMs: state.monotonicMs, probedAtMs: state.monotonicMs });
     Object.assign(state, { electionDueAtMs: state.monotonicMs + 600 });
     told.turned();
   }

@@ -53,7 +53,7 @@ test('off, nothing is kept, and the core says nothing of its moves', () => {
   const { core, tracing, run } = sole();
   run({ type: 'tick', monotonicMs: 1, random: 0 });
   assert.deepEqual(tracing.after(0, 10), { lines: [], dropped: 0, newest: 0 });
-  assert.equal(core.watched, null);
+  assert.equal(core.tracedEvents, null);
 });
 
 test('off, elections are kept all the same, and as much of the rest as costs nothing', () => {

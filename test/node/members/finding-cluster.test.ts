@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../../src/clock.ts';
 import { type Finding, type FoundCluster, findCluster } from '../../../src/node/members/finding-cluster.ts';
-import type { Hail } from '../../../src/raft/forming.ts';
+import type { DiscoveryMessage } from '../../../src/raft/forming.ts';
 import type { ClusterId, InstanceId, NodeId } from '../../../src/raft/types.ts';
 import { memberId } from '../../../src/raft/types.ts';
 import { createMemoryNetwork, type MemoryNetwork } from '../../transport/memory-network.ts';
@@ -50,7 +50,7 @@ test('with one missing nothing is founded, and it is said who is awaited', async
 test('a member that answers tells of the cluster that is there', async () => {
   const network = createMemoryNetwork();
   const member = network.join(memberId('n2' as NodeId, 'i1' as InstanceId));
-  const hail: Hail = {
+  const hail: DiscoveryMessage = {
     state: 'member',
     nodeId: 'n2' as NodeId,
     instance: 'i1' as InstanceId,

@@ -1,20 +1,20 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MembersTold } from '../../../src/node/members/cluster-status.ts';
-import type { Leading } from '../../../src/raft/core.ts';
+import type { LeaderState } from '../../../src/raft/core.ts';
 import type { Configuration, InstanceId, NodeId } from '../../../src/raft/types.ts';
 
 const of = (...names: readonly string[]): Configuration => ({
   members: names.map((name) => ({ nodeId: name as NodeId, instance: 'i' as InstanceId, kind: 'voter' })),
 });
 /** The code only checks whether there is one. */
-const LEADING = {} as Leading;
+const LEADING = {} as LeaderState;
 
 test('a leader says who the members are once that is committed and no longer joint, and a follower says nothing', () => {
   const [first, second, third] = [of('n1'), of('n1', 'n2'), of('n1', 'n3')];
   const core = { configuration: first, configurations: [{ index: 1, configuration: first }], commitIndex: 1 };
   const said: Configuration[] = [];
-  const shown = { ...core, leading: LEADING as Leading | null };
+  const shown = { ...core, leading: LEADING as LeaderState | null };
   const told = new MembersTold({ core: shown, events: { membersChanged: (one) => said.push(one) } });
   const become = (configuration: Configuration, index: number): void => {
     shown.configuration = configuration;

@@ -36,7 +36,12 @@ test('what members tell of themselves and of each other is taken when it is that
 test('a leader that is silent is seen to be, though a follower is told the time only when it may campaign', () => {
   const clock = steppedClock(0);
   const leader = 'n1/a' as MemberId;
-  const core = { self: 'n2/b', monotonicMs: 0, leading: null, leaderHeard: { leader, atMs: 0 } } as unknown as RaftCore;
+  const core = {
+    self: 'n2/b',
+    monotonicMs: 0,
+    leading: null,
+    leaderContact: { leader, atMs: 0 },
+  } as unknown as RaftCore;
   const leadership = { elsewhere: leader } as Leadership;
   const sightings = new Sightings({ core, clock, leadership, httpUrl: () => null, send() {} });
   assert.equal(sightings.of(leader).alive, true);
@@ -49,7 +54,7 @@ test('a node that listens on every address tells the others how all are, and not
   const clock = steppedClock(0);
   const members = ['n1/a', 'n2/b'] as MemberId[];
   const configuration = { members: members.map((id) => ({ nodeId: id.slice(0, 2), instance: id.slice(3) })) };
-  const peers = new Map([['n2/b', { heardAtMs: 0, matchIndex: 4 }]]);
+  const peers = new Map([['n2/b', { lastContactAtMs: 0, matchIndex: 4 }]]);
   const core = { self: 'n1/a', monotonicMs: 0, durableIndex: 4, leading: { peers }, configuration };
   const sent: unknown[] = [];
   const sightings = new Sightings({

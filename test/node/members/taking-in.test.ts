@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TakingIn } from '../../../src/node/members/taking-in.ts';
-import type { Hail } from '../../../src/raft/forming.ts';
+import type { DiscoveryMessage } from '../../../src/raft/forming.ts';
 import { memberId } from '../../../src/raft/types.ts';
 
 const LEADER = { nodeId: 'n1' as never, instance: 'i1' as never, kind: 'voter' as const };
@@ -9,7 +9,7 @@ const LEADER = { nodeId: 'n1' as never, instance: 'i1' as never, kind: 'voter' a
 /** The only member of a cluster in its `incarnation`th start, or a node that wants to join it as a worker. */
 function node(nodeId: string, incarnation: number) {
   const self = memberId(nodeId as never, 'i1' as never);
-  const said: Hail[] = [];
+  const said: DiscoveryMessage[] = [];
   const takenIn: string[] = [];
   const refused: string[] = [];
   const timers: (() => void)[] = [];
@@ -23,7 +23,7 @@ function node(nodeId: string, incarnation: number) {
       instance: 'i1' as never,
       incarnation: incarnation as never,
     },
-    transport: { hail: (hail: Hail) => said.push(structuredClone(hail)) } as never,
+    transport: { hail: (hail: DiscoveryMessage) => said.push(structuredClone(hail)) } as never,
     replica: {
       core,
       changeMembers: async ({ member }: { readonly member: { readonly nodeId: string; readonly kind: string } }) => {
@@ -56,7 +56,7 @@ function node(nodeId: string, incarnation: number) {
 }
 
 /** Delivers the messages of one node to the other. */
-function tell(from: ReturnType<typeof node>, to: ReturnType<typeof node>): readonly Hail[] {
+function tell(from: ReturnType<typeof node>, to: ReturnType<typeof node>): readonly DiscoveryMessage[] {
   const said = from.said.splice(0);
   for (const hail of said) to.own.hailed(hail);
   return said;

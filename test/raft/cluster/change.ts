@@ -1,29 +1,32 @@
 import type { ChangeOutcome, MembershipChange } from '../../../src/raft/ports.ts';
 import type { InstanceId, Member, NodeId } from '../../../src/raft/types.ts';
-import { type Cluster, feed, nodeNamed, passSettling } from './cluster.ts';
+import { getNode, runFor, stepNode, type TestCluster } from './cluster.ts';
 import { effectsOf } from './effects.ts';
 
-/** Changes of the membership, as an operator would request them. */
+/** Builders for membership changes, as an operator would request them. */
 
-export const add = (kind: 'learner' | 'worker', name: string, instance = 1): MembershipChange => {
+export const addMember = (kind: 'learner' | 'worker', name: string, instance = 1): MembershipChange => {
   const member: Member = { nodeId: name as NodeId, instance: `i${instance}` as InstanceId, kind };
   return { type: 'add', member: { ...member, kind } };
 };
-export const remove = (name: string): MembershipChange => ({ type: 'remove', nodeId: name as NodeId });
-export const promote = (name: string): MembershipChange => ({ type: 'promote', nodeId: name as NodeId });
+export const removeMember = (name: string): MembershipChange => ({ type: 'remove', nodeId: name as NodeId });
+export const promoteMember = (name: string): MembershipChange => ({ type: 'promote', nodeId: name as NodeId });
 
-let changes = 0;
+let lastChangeId = 0;
 
-/** Requests a change and lets time pass. Returns the result, or undefined if there is none yet. */
-export function change(
-  cluster: Cluster,
+/**
+ * Requests a membership change and runs the cluster for `passedMs`. Returns the outcome, or undefined if it is still
+ * pending.
+ */
+export function changeMembership(
+  cluster: TestCluster,
   name: string,
-  asked: MembershipChange,
+  request: MembershipChange,
   passedMs = 0,
 ): ChangeOutcome | undefined {
-  changes += 1;
-  const changeId = changes;
-  feed(cluster, nodeNamed(cluster, name), { type: 'change-members', changeId, change: asked });
-  passSettling(cluster, passedMs);
+  lastChangeId += 1;
+  const changeId = lastChangeId;
+  stepNode(cluster, getNode(cluster, name), { type: 'change-members', changeId, change: request });
+  runFor(cluster, passedMs);
   return effectsOf(cluster, name, 'change-settled').find((settled) => settled.changeId === changeId)?.outcome;
 }

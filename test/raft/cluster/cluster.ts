@@ -4,30 +4,31 @@ import type { Effect, Input } from '../../../src/raft/ports.ts';
 import { step } from '../../../src/raft/step.ts';
 import type { Configuration, Member, NodeId } from '../../../src/raft/types.ts';
 import { installSnapshot, writeLog } from './disk.ts';
-import { createNode, type DiskWork, memberOf, running, type TestNode } from './node.ts';
-import { checkCommitted, checkSafety, checkVote, createSafety, type Safety } from './safety.ts';
+import { coreOf, createNode, type DiskWork, memberOf, type TestNode } from './node.ts';
+import { checkCommitted, checkSafety, checkVote, createSafetyState, type SafetyState } from './safety.ts';
 
 /**
- * Several cores with their disks, and a network that delivers only when it is told to. Nothing happens by itself, so a
- * test can insert anything between two steps. After every step, the properties of Figure 3 in the paper are checked.
+ * A deterministic test cluster: several Raft cores with their disks, and a network that delivers only on request.
+ * Nothing happens on its own, so a test can inject anything between two steps. The safety properties of paper Figure 3
+ * are checked after every step.
  */
-export interface Cluster {
+export interface TestCluster {
   readonly nodes: Map<string, TestNode>;
   /** Messages that were sent and not yet delivered, oldest first. */
   inFlight: Message[];
-  /** Connections that are cut, each as `from>to`. */
-  readonly cut: Set<string>;
-  readonly safety: Safety;
-  /** Everything that has happened, oldest first. */
-  happened: Happening[];
+  /** Partitioned links, each as `from>to`. */
+  readonly blockedLinks: Set<string>;
+  readonly safety: SafetyState;
+  /** All effects and messages so far, oldest first. */
+  events: ClusterEvent[];
   snapshotBytes: number;
-  /** Gives each copy of a snapshot a name of its own. */
-  snapshotsMade: number;
-  /** How many of the next pieces of a snapshot are garbled on their way. */
-  garble: number;
+  /** Counter that gives each snapshot a unique id. */
+  snapshotCount: number;
+  /** How many of the next snapshot chunks to corrupt in transit. */
+  chunksToCorrupt: number;
 }
 
-export type Happening =
+export type ClusterEvent =
   | { readonly kind: 'effect'; readonly node: string; readonly effect: Effect }
   | { readonly kind: 'sent' | 'lost'; readonly message: Message };
 
@@ -40,59 +41,59 @@ export const votersNamed = (...names: readonly string[]): Configuration => ({
 
 const RANDOMS = [0.5, 0.7, 0.9, 0.3, 0.1];
 
-export function createCluster(configuration: Configuration): Cluster {
+export function createCluster(configuration: Configuration): TestCluster {
   const nodes = configuration.members.map(({ nodeId }, at) => {
     const node = createNode(nodeId, configuration);
-    // Each node waits for a different time. Otherwise two that begin to wait together would also campaign together.
+    // Each node gets a different election timeout, so that nodes do not campaign simultaneously.
     node.random = RANDOMS[at % RANDOMS.length] ?? 0;
     return [nodeId as string, node] as const;
   });
   return {
     nodes: new Map(nodes),
     inFlight: [],
-    cut: new Set(),
-    safety: createSafety(),
-    happened: [],
+    blockedLinks: new Set(),
+    safety: createSafetyState(),
+    events: [],
     snapshotBytes: 100,
-    snapshotsMade: 0,
-    garble: 0,
+    snapshotCount: 0,
+    chunksToCorrupt: 0,
   };
 }
 
-export function nodeNamed(cluster: Cluster, name: string): TestNode {
+export function getNode(cluster: TestCluster, name: string): TestNode {
   const node = cluster.nodes.get(name);
   if (node === undefined) throw new Error(`no node is called ${name}`);
   return node;
 }
 
-const nodeOf = (cluster: Cluster, id: string): TestNode | undefined =>
+const nodeOf = (cluster: TestCluster, id: string): TestNode | undefined =>
   [...cluster.nodes.values()].find((node) => node.id === id);
 
-/** Lets a node take one step, with everything that follows from it at once. */
-export function feed(cluster: Cluster, node: TestNode, ...inputs: readonly Input[]): readonly Effect[] {
-  const effects = step(running(node), inputs);
+/** Steps a node with the given inputs, and with any inputs that its effects produce immediately. */
+export function stepNode(cluster: TestCluster, node: TestNode, ...inputs: readonly Input[]): readonly Effect[] {
+  const effects = step(coreOf(node), inputs);
   checkSafety(cluster.safety, node);
-  const answers: Input[] = [];
+  const completions: Input[] = [];
   for (const effect of effects) {
     if (effect.type === 'send') effect.messages.forEach((message) => void send(cluster, message));
     else {
-      cluster.happened.push({ kind: 'effect', node: node.name, effect });
-      answers.push(...carryOut(cluster, node, effect));
+      cluster.events.push({ kind: 'effect', node: node.name, effect });
+      completions.push(...executeEffect(cluster, node, effect));
     }
   }
-  return answers.length === 0 ? effects : [...effects, ...feed(cluster, node, ...answers)];
+  return completions.length === 0 ? effects : [...effects, ...stepNode(cluster, node, ...completions)];
 }
 
-function send(cluster: Cluster, message: Message): void {
+function send(cluster: TestCluster, message: Message): void {
   checkVote(cluster.safety, message);
-  const garbled = message.type === 'snapshot-chunk' && cluster.garble > 0;
-  if (garbled) cluster.garble -= 1;
-  const onItsWay = garbled ? { ...message, checksum: message.checksum + 1 } : message;
-  cluster.inFlight.push(onItsWay);
-  cluster.happened.push({ kind: 'sent', message: onItsWay });
+  const isCorrupt = message.type === 'snapshot-chunk' && cluster.chunksToCorrupt > 0;
+  if (isCorrupt) cluster.chunksToCorrupt -= 1;
+  const outgoing = isCorrupt ? { ...message, checksum: message.checksum + 1 } : message;
+  cluster.inFlight.push(outgoing);
+  cluster.events.push({ kind: 'sent', message: outgoing });
 }
 
-function carryOut(cluster: Cluster, node: TestNode, effect: Effect): Input[] {
+function executeEffect(cluster: TestCluster, node: TestNode, effect: Effect): Input[] {
   const { disk } = node;
   switch (effect.type) {
     case 'persist':
@@ -117,36 +118,37 @@ function carryOut(cluster: Cluster, node: TestNode, effect: Effect): Input[] {
   }
 }
 
-/** The checksum of every intact piece. A garbled one has another. */
+/** The checksum of every intact snapshot chunk. A corrupt chunk has a different one. */
 const CHECKSUM = 7;
 
-function makeSnapshot(cluster: Cluster, { name, disk, core }: TestNode) {
+function makeSnapshot(cluster: TestCluster, { name, disk, core }: TestNode) {
   const { appliedIndex: index, base, entries } = disk;
   assert.ok(core !== null);
   const term = index === base.index ? base.term : (entries[index - base.index - 1]?.term ?? 0);
-  cluster.snapshotsMade += 1;
-  return { snapshotId: `${name}-${index}-${cluster.snapshotsMade}`, index, term, bytes: cluster.snapshotBytes };
+  cluster.snapshotCount += 1;
+  return { snapshotId: `${name}-${index}-${cluster.snapshotCount}`, index, term, bytes: cluster.snapshotBytes };
 }
 
-/** The disk does all its work, and the core is told. Returns whether there was any. */
-export function diskWrites(cluster: Cluster, node: TestNode): boolean {
+/** Completes a node's pending disk writes and reports them to its core. Returns whether there were any. */
+export function flushDisk(cluster: TestCluster, node: TestNode): boolean {
   const work = node.diskWork.splice(0);
   if (work.length === 0 || node.core === null) return false;
-  feed(cluster, node, ...work.map((one) => completed(node, one)));
+  stepNode(cluster, node, ...work.map((one) => completeWrite(node, one)));
   return true;
 }
 
-function completed({ disk }: TestNode, work: DiskWork): Input {
+function completeWrite({ disk }: TestNode, work: DiskWork): Input {
   switch (work.type) {
     case 'persist':
       writeLog(disk, work);
       return { type: 'persisted', persistId: work.persistId };
     case 'write-snapshot': {
       const { snapshotId } = work.head;
-      if (work.offset === 0 || disk.arriving?.snapshotId !== snapshotId) disk.arriving = { snapshotId, bytes: 0 };
-      const isWhole = work.checksum === CHECKSUM && work.offset === disk.arriving.bytes;
-      if (isWhole) disk.arriving.bytes += work.data.length;
-      return { type: 'snapshot-written', snapshotId, offset: disk.arriving.bytes };
+      if (work.offset === 0 || disk.partialSnapshot?.snapshotId !== snapshotId)
+        disk.partialSnapshot = { snapshotId, bytes: 0 };
+      const isValid = work.checksum === CHECKSUM && work.offset === disk.partialSnapshot.bytes;
+      if (isValid) disk.partialSnapshot.bytes += work.data.length;
+      return { type: 'snapshot-written', snapshotId, offset: disk.partialSnapshot.bytes };
     }
     case 'install-snapshot':
       installSnapshot(disk, work.head);
@@ -154,76 +156,73 @@ function completed({ disk }: TestNode, work: DiskWork): Input {
   }
 }
 
-/**
- * Delivers the messages that are on their way now and pass the filter, one in each step. Returns whether there were
- * any.
- */
-export function deliver(cluster: Cluster, passes: (message: Message) => boolean = () => true): boolean {
-  const now = cluster.inFlight.filter(passes);
-  cluster.inFlight = cluster.inFlight.filter((message) => !passes(message));
+/** Delivers the in-flight messages that pass the filter, one per step. Returns whether there were any. */
+export function deliver(cluster: TestCluster, filter: (message: Message) => boolean = () => true): boolean {
+  const now = cluster.inFlight.filter(filter);
+  cluster.inFlight = cluster.inFlight.filter((message) => !filter(message));
   for (const message of now) {
     const from = message.from.split('/')[0] ?? '';
     const to = nodeOf(cluster, message.to);
-    if (to === undefined || to.core === null || cluster.cut.has(`${from}>${to.name}`)) {
-      cluster.happened.push({ kind: 'lost', message });
-    } else feed(cluster, to, { type: 'receive', messages: [message] });
+    if (to === undefined || to.core === null || cluster.blockedLinks.has(`${from}>${to.name}`)) {
+      cluster.events.push({ kind: 'lost', message });
+    } else stepNode(cluster, to, { type: 'receive', messages: [message] });
   }
   return now.length > 0;
 }
 
-/** A cluster that is still busy after so many rounds of delivery and disk work would never come to rest. */
+/** A cluster that is still busy after this many rounds of delivery and disk writes is assumed to be in a livelock. */
 const ROUNDS_MAX = 1_000;
 
-export function settle(cluster: Cluster): void {
+export function runUntilIdle(cluster: TestCluster): void {
   for (let round = 0; round < ROUNDS_MAX; round += 1) {
-    const wrote = [...cluster.nodes.values()].filter((node) => !node.diskStalls && diskWrites(cluster, node));
+    const wrote = [...cluster.nodes.values()].filter((node) => !node.isDiskStalled && flushDisk(cluster, node));
     if (!deliver(cluster) && wrote.length === 0) return;
   }
   throw new Error(`not settled after ${ROUNDS_MAX} rounds`);
 }
 
-export function tick(cluster: Cluster, node: TestNode, passedMs: number): void {
+export function tick(cluster: TestCluster, node: TestNode, passedMs: number): void {
   node.monotonicMs += passedMs;
-  feed(cluster, node, { type: 'tick', monotonicMs: node.monotonicMs, random: node.random });
+  stepNode(cluster, node, { type: 'tick', monotonicMs: node.monotonicMs, random: node.random });
 }
 
-/** Lets time pass on all running nodes, in one step. */
-export function pass(cluster: Cluster, passedMs: number): void {
+/** Advances the clocks of all nodes by `passedMs`, with one tick on each running node. */
+export function tickAll(cluster: TestCluster, passedMs: number): void {
   for (const node of cluster.nodes.values()) {
     if (node.core !== null) tick(cluster, node, passedMs);
     else node.monotonicMs += passedMs;
   }
 }
 
-/** Lets time pass in steps of a heartbeat, and waits after each until nothing more happens. */
-export function passSettling(cluster: Cluster, passedMs: number, stepMs = 20): void {
+/** Advances the clocks in steps of `stepMs`, and runs the cluster until it is idle after each step. */
+export function runFor(cluster: TestCluster, passedMs: number, stepMs = 20): void {
   for (let passed = 0; passed < passedMs; passed += stepMs) {
-    pass(cluster, stepMs);
-    settle(cluster);
+    tickAll(cluster, stepMs);
+    runUntilIdle(cluster);
   }
 }
 
-/** Lets the election timeout of this node pass. The clocks of all others stand still. */
-export function timeOut(cluster: Cluster, node: TestNode): void {
-  const core = running(node);
+/** Advances only this node's clock, to its election deadline. */
+export function expireElectionTimer(cluster: TestCluster, node: TestNode): void {
+  const core = coreOf(node);
   if (!core.hasTicked) tick(cluster, node, 0);
   tick(cluster, node, Math.max(0, (core.electionDueAtMs ?? 0) - node.monotonicMs));
 }
 
-export function elect(cluster: Cluster, name: string): void {
-  timeOut(cluster, nodeNamed(cluster, name));
-  settle(cluster);
-  assert.equal(roleNow(cluster, name), 'leader');
+export function elect(cluster: TestCluster, name: string): void {
+  expireElectionTimer(cluster, getNode(cluster, name));
+  runUntilIdle(cluster);
+  assert.equal(currentRole(cluster, name), 'leader');
 }
 
-export const roleNow = (cluster: Cluster, name: string): string =>
-  running(nodeNamed(cluster, name)).role.value as string;
+export const currentRole = (cluster: TestCluster, name: string): string =>
+  coreOf(getNode(cluster, name)).role.value as string;
 
-export function part(cluster: Cluster, ...sides: readonly (readonly string[])[]): void {
+export function partition(cluster: TestCluster, ...sides: readonly (readonly string[])[]): void {
   for (const side of sides) {
     for (const from of side) {
       for (const other of sides) {
-        if (other !== side) for (const to of other) cluster.cut.add(`${from}>${to}`);
+        if (other !== side) for (const to of other) cluster.blockedLinks.add(`${from}>${to}`);
       }
     }
   }

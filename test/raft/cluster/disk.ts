@@ -1,36 +1,36 @@
-import type { SnapshotHead } from '../../../src/raft/messages.ts';
-import type { Effect, LogReader, RaftStart } from '../../../src/raft/ports.ts';
-import type { Configuration, Entry, HardState, MemberId, PlacedConfiguration } from '../../../src/raft/types.ts';
+import type { SnapshotMetadata } from '../../../src/raft/messages.ts';
+import type { Effect, LogReader, RaftInitialState } from '../../../src/raft/ports.ts';
+import type { Configuration, Entry, HardState, IndexedConfiguration, MemberId } from '../../../src/raft/types.ts';
 
-/** The disk of a node. Nothing else survives a crash. */
-export interface Disk {
+/** A test node's simulated disk. It is the only state that survives a crash. */
+export interface TestDisk {
   hardState: HardState;
   base: { readonly index: number; readonly term: number };
-  /** The configuration in force where the log begins. */
-  baseConfiguration: PlacedConfiguration;
+  /** The configuration in effect at the log's base. */
+  baseConfiguration: IndexedConfiguration;
   /** The entries after the base, without gaps. */
   entries: Entry[];
   appliedIndex: number;
-  snapshot: Omit<SnapshotHead, 'configuration'> | null;
-  /** The beginning of a snapshot that is still arriving, piece by piece. */
-  arriving: { readonly snapshotId: string; bytes: number } | null;
+  snapshot: Omit<SnapshotMetadata, 'configuration'> | null;
+  /** A partially received snapshot. */
+  partialSnapshot: { readonly snapshotId: string; bytes: number } | null;
 }
 
-export const emptyDisk = (configuration: Configuration): Disk => ({
+export const emptyDisk = (configuration: Configuration): TestDisk => ({
   hardState: { term: 0, votedFor: null },
   base: { index: 0, term: 0 },
   baseConfiguration: { index: 0, configuration },
   entries: [],
   appliedIndex: 0,
   snapshot: null,
-  arriving: null,
+  partialSnapshot: null,
 });
 
-export const lastIndexOf = (disk: Disk): number => disk.base.index + disk.entries.length;
+export const lastIndexOf = (disk: TestDisk): number => disk.base.index + disk.entries.length;
 
-export const entryAt = (disk: Disk, index: number): Entry | undefined => disk.entries[index - disk.base.index - 1];
+export const entryAt = (disk: TestDisk, index: number): Entry | undefined => disk.entries[index - disk.base.index - 1];
 
-const readerOf = (disk: Disk): LogReader => ({
+const readerOf = (disk: TestDisk): LogReader => ({
   read(fromIndex, maxBytes) {
     const read: Entry[] = [];
     let bytes = 0;
@@ -44,8 +44,13 @@ const readerOf = (disk: Disk): LogReader => ({
   termAt: (index) => (index === disk.base.index ? disk.base.term : entryAt(disk, index)?.term),
 });
 
-/** What a node learns from this disk when it starts. */
-export function startFrom(disk: Disk, self: MemberId, recovering: boolean, featureLevel: number): RaftStart {
+/** The initial Raft state that a node loads from this disk. */
+export function loadInitialState(
+  disk: TestDisk,
+  self: MemberId,
+  recovering: boolean,
+  featureLevel: number,
+): RaftInitialState {
   const configurations = disk.entries
     .filter(({ kind }) => kind === 'configuration')
     .map(({ index, data }) => ({ index, configuration: JSON.parse(data) as Configuration }));
@@ -63,7 +68,7 @@ export function startFrom(disk: Disk, self: MemberId, recovering: boolean, featu
   };
 }
 
-export function writeLog(disk: Disk, { hardState, entries }: Extract<Effect, { type: 'persist' }>): void {
+export function writeLog(disk: TestDisk, { hardState, entries }: Extract<Effect, { type: 'persist' }>): void {
   if (hardState !== undefined) disk.hardState = hardState;
   const first = entries[0];
   if (first === undefined) return;
@@ -71,20 +76,20 @@ export function writeLog(disk: Disk, { hardState, entries }: Extract<Effect, { t
   disk.entries.push(...entries);
 }
 
-/** Removes the end of the log, as if the disk had only claimed that its fsync was done. */
-export function loseLogAfter(disk: Disk, index: number): void {
+/** Drops the log's tail, as if the disk had acknowledged an fsync without performing it. */
+export function loseLogAfter(disk: TestDisk, index: number): void {
   disk.entries.length = Math.max(0, index - disk.base.index);
   disk.appliedIndex = Math.min(disk.appliedIndex, lastIndexOf(disk));
 }
 
-function configurationAtBase(disk: Disk, index: number): PlacedConfiguration {
+function configurationAtBase(disk: TestDisk, index: number): IndexedConfiguration {
   const placed = disk.entries.findLast((entry) => entry.kind === 'configuration' && entry.index <= index);
   return placed === undefined
     ? disk.baseConfiguration
     : { index: placed.index, configuration: JSON.parse(placed.data) as Configuration };
 }
 
-export function compactThrough(disk: Disk, index: number): number {
+export function compactThrough(disk: TestDisk, index: number): number {
   const term = index === disk.base.index ? disk.base.term : entryAt(disk, index)?.term;
   if (term === undefined) throw new Error(`entry ${index} is not in the log`);
   disk.baseConfiguration = configurationAtBase(disk, index);
@@ -93,11 +98,11 @@ export function compactThrough(disk: Disk, index: number): number {
   return term;
 }
 
-export function installSnapshot(disk: Disk, { configuration, ...head }: SnapshotHead): void {
+export function installSnapshot(disk: TestDisk, { configuration, ...head }: SnapshotMetadata): void {
   disk.base = { index: head.index, term: head.term };
   disk.baseConfiguration = { index: head.index, configuration };
   disk.entries = [];
   disk.appliedIndex = head.index;
   disk.snapshot = head;
-  disk.arriving = null;
+  disk.partialSnapshot = null;
 }

@@ -1,12 +1,10 @@
 import type { Effect } from '../../../src/raft/ports.ts';
-import type { Cluster } from './cluster.ts';
+import type { TestCluster } from './cluster.ts';
 
 export type EffectOf<T extends Effect['type']> = Extract<Effect, { readonly type: T }>;
 
-/** What the core of a node has requested since `happened` was last cleared. */
-export const effectsOf = <T extends Effect['type']>(cluster: Cluster, name: string, type: T): EffectOf<T>[] =>
-  cluster.happened.flatMap((happening) =>
-    happening.kind === 'effect' && happening.node === name && happening.effect.type === type
-      ? [happening.effect as EffectOf<T>]
-      : [],
+/** The effects of one type that a node has emitted since `cluster.events` was last cleared. */
+export const effectsOf = <T extends Effect['type']>(cluster: TestCluster, name: string, type: T): EffectOf<T>[] =>
+  cluster.events.flatMap((event) =>
+    event.kind === 'effect' && event.node === name && event.effect.type === type ? [event.effect as EffectOf<T>] : [],
   );

@@ -1,63 +1,64 @@
 import { unreachable } from '../../../src/invariant.ts';
-import type { Message, SnapshotHead } from '../../../src/raft/messages.ts';
+import type { Message, SnapshotMetadata } from '../../../src/raft/messages.ts';
 import type { Effect } from '../../../src/raft/ports.ts';
 import type { Configuration, Entry, Member } from '../../../src/raft/types.ts';
-import type { Happening } from './cluster.ts';
+import type { ClusterEvent } from './cluster.ts';
 
-/** Describes what happened, in the words of the paper. `5@2` is entry 5 of term 2. */
+/** Formats messages and effects in the terminology of the Raft paper. `5@2` is entry 5 of term 2. */
 
-/** A member by the name of its node. If the disk was wiped, the later instance gets a name of its own. */
-export function nameOf(member: string | null): string {
+/** Formats a member as its node id. An instance after a wipe keeps its suffix, such as `n3/i2`. */
+export function formatMemberId(member: string | null): string {
   if (member === null) return 'nobody';
   return member.replace(/\/i1$/, '');
 }
 
-export function happeningInWords(happening: Happening): string | null {
-  if (happening.kind === 'effect') {
-    const words = effectInWords(happening.effect);
-    return words === null ? null : `${happening.node} ${words}`;
+export function formatClusterEvent(event: ClusterEvent): string | null {
+  if (event.kind === 'effect') {
+    const text = formatEffect(event.effect);
+    return text === null ? null : `${event.node} ${text}`;
   }
-  const { from, to } = happening.message;
-  const lost = happening.kind === 'lost' ? 'lost: ' : '';
-  return `${lost}${nameOf(from)} → ${nameOf(to)}  ${messageInWords(happening.message)}`;
+  const { from, to } = event.message;
+  const lost = event.kind === 'lost' ? 'lost: ' : '';
+  return `${lost}${formatMemberId(from)} → ${formatMemberId(to)}  ${formatMessage(event.message)}`;
 }
 
-const LONG = 40;
+const DATA_CHARS_MAX = 40;
 const at = (index: number, term: number): string => `${index}@${term}`;
 
-function entryInWords({ index, term, kind, data }: Entry): string {
-  if (kind === 'events') return `${at(index, term)} ${data.length > LONG ? `${data.length} bytes` : data}`;
-  if (kind === 'configuration') return `${at(index, term)} ${configurationInWords(JSON.parse(data) as Configuration)}`;
+function formatEntry({ index, term, kind, data }: Entry): string {
+  if (kind === 'events') return `${at(index, term)} ${data.length > DATA_CHARS_MAX ? `${data.length} bytes` : data}`;
+  if (kind === 'configuration') return `${at(index, term)} ${formatConfiguration(JSON.parse(data) as Configuration)}`;
   return at(index, term);
 }
 
-const entriesInWords = (entries: readonly Entry[]): string => `[${entries.map(entryInWords).join(', ')}]`;
+const formatEntries = (entries: readonly Entry[]): string => `[${entries.map(formatEntry).join(', ')}]`;
 
-const memberInWords = ({ nodeId, instance, kind }: Member): string =>
-  `${kind === 'voter' ? '' : `${kind} `}${nameOf(`${nodeId}/${instance}`)}`;
+const formatMember = ({ nodeId, instance, kind }: Member): string =>
+  `${kind === 'voter' ? '' : `${kind} `}${formatMemberId(`${nodeId}/${instance}`)}`;
 
-export function configurationInWords({ members, outgoing, featureLevel }: Configuration): string {
-  const incoming = members.map(memberInWords).join(' ');
-  const leaving = outgoing === undefined ? '' : ` leaving {${outgoing.map(memberInWords).join(' ')}}`;
+export function formatConfiguration({ members, outgoing, featureLevel }: Configuration): string {
+  const incoming = members.map(formatMember).join(' ');
+  const leaving = outgoing === undefined ? '' : ` leaving {${outgoing.map(formatMember).join(' ')}}`;
   return `{${incoming}}${leaving}${featureLevel === undefined ? '' : ` level ${featureLevel}`}`;
 }
 
-const headInWords = ({ snapshotId, index, term }: SnapshotHead): string => `${snapshotId} through ${at(index, term)}`;
+const formatSnapshot = ({ snapshotId, index, term }: SnapshotMetadata): string =>
+  `${snapshotId} through ${at(index, term)}`;
 
-function messageInWords(message: Message): string {
+function formatMessage(message: Message): string {
   const { term } = message;
-  const given = (granted: boolean) => (granted ? 'granted' : 'refused');
+  const formatGranted = (granted: boolean) => (granted ? 'granted' : 'refused');
   switch (message.type) {
     case 'pre-vote':
       return `PreVote for term ${message.forTerm}? my log ends at ${at(message.lastIndex, message.lastTerm)}`;
     case 'pre-vote-answer':
-      return `PreVote for term ${message.forTerm} ${given(message.granted)}, I am in term ${term}`;
+      return `PreVote for term ${message.forTerm} ${formatGranted(message.granted)}, I am in term ${term}`;
     case 'vote':
       return `RequestVote term ${term}, my log ends at ${at(message.lastIndex, message.lastTerm)}${message.transfer ? ', the leader asked me to' : ''}`;
     case 'vote-answer':
-      return `RequestVote ${given(message.granted)}, term ${term}`;
+      return `RequestVote ${formatGranted(message.granted)}, term ${term}`;
     case 'append':
-      return `AppendEntries term ${term}, after ${at(message.prevIndex, message.prevTerm)}: ${entriesInWords(message.entries)}, commit ${message.commitIndex}`;
+      return `AppendEntries term ${term}, after ${at(message.prevIndex, message.prevTerm)}: ${formatEntries(message.entries)}, commit ${message.commitIndex}`;
     case 'appended':
       return `AppendEntries done, matches through ${message.matchIndex}, term ${term}`;
     case 'append-refused':
@@ -68,7 +69,7 @@ function messageInWords(message: Message): string {
     case 'heartbeat-answer':
       return `heartbeat ${message.round} heard, term ${term}, log on disk ends at ${message.durableIndex}${message.recovering ? ', recovering' : ''}`;
     case 'snapshot-chunk':
-      return `InstallSnapshot term ${term}, ${headInWords(message.head)}, bytes ${message.offset} to ${message.offset + message.data.length} of ${message.head.bytes}`;
+      return `InstallSnapshot term ${term}, ${formatSnapshot(message.head)}, bytes ${message.offset} to ${message.offset + message.data.length} of ${message.head.bytes}`;
     case 'snapshot-received':
       return `InstallSnapshot ${message.snapshotId}: I have ${message.offset} bytes${message.refused === true ? ', for the whole did not add up' : ''}`;
     case 'timeout-now':
@@ -82,8 +83,8 @@ function messageInWords(message: Message): string {
   }
 }
 
-/** Null if this would not help the reader. */
-export function effectInWords(effect: Effect): string | null {
+/** Formats an effect, or returns null for effects that would not help the reader. */
+export function formatEffect(effect: Effect): string | null {
   switch (effect.type) {
     case 'send':
     case 'read-snapshot':
@@ -91,39 +92,40 @@ export function effectInWords(effect: Effect): string | null {
       return null;
     case 'persist': {
       const { hardState, entries } = effect;
-      const state = hardState === undefined ? [] : [`term ${hardState.term}, vote ${nameOf(hardState.votedFor)}`];
-      return `writes ${[...state, ...(entries.length > 0 ? [entriesInWords(entries)] : [])].join(', ')}`;
+      const state =
+        hardState === undefined ? [] : [`term ${hardState.term}, vote ${formatMemberId(hardState.votedFor)}`];
+      return `writes ${[...state, ...(entries.length > 0 ? [formatEntries(entries)] : [])].join(', ')}`;
     }
     case 'accepted':
       return `appends proposal ${effect.at.map(({ proposalId, index }) => `${proposalId} as ${at(index, effect.term)}`).join(', ')}`;
     case 'refused':
-      return `refuses proposal ${effect.proposalIds.join(', ')}; leader: ${nameOf(effect.leader)}`;
+      return `refuses proposal ${effect.proposalIds.join(', ')}; leader: ${formatMemberId(effect.leader)}`;
     case 'committed':
       return `commits through ${effect.index}`;
     case 'read-ready':
       return `may answer read ${effect.readIds.join(', ')} once ${effect.index} is applied`;
     case 'read-refused':
-      return `refuses read ${effect.readIds.join(', ')}; leader: ${nameOf(effect.leader)}`;
+      return `refuses read ${effect.readIds.join(', ')}; leader: ${formatMemberId(effect.leader)}`;
     case 'role-changed':
-      return `is ${effect.role} in term ${effect.term}${effect.leader === null || effect.role === 'leader' ? '' : `, led by ${nameOf(effect.leader)}`}`;
+      return `is ${effect.role} in term ${effect.term}${effect.leader === null || effect.role === 'leader' ? '' : `, led by ${formatMemberId(effect.leader)}`}`;
     case 'configuration-changed':
-      return `uses ${configurationInWords(effect.placed.configuration)} of entry ${effect.placed.index}`;
+      return `uses ${formatConfiguration(effect.placed.configuration)} of entry ${effect.placed.index}`;
     case 'change-settled':
-      return `change ${effect.changeId}: ${outcomeInWords(effect.outcome)}`;
+      return `change ${effect.changeId}: ${formatOutcome(effect.outcome)}`;
     case 'transfer-settled':
-      return `transfer ${effect.transferId}: ${outcomeInWords(effect.outcome)}`;
+      return `transfer ${effect.transferId}: ${formatOutcome(effect.outcome)}`;
     case 'make-snapshot':
       return 'makes a snapshot';
     case 'write-snapshot':
       return `writes bytes ${effect.offset} to ${effect.offset + effect.data.length} of snapshot ${effect.head.snapshotId}`;
     case 'install-snapshot':
-      return `installs snapshot ${headInWords(effect.head)}`;
+      return `installs snapshot ${formatSnapshot(effect.head)}`;
     case 'dropped':
-      return `drops a message of ${nameOf(effect.from)}: ${effect.cause}`;
+      return `drops a message of ${formatMemberId(effect.from)}: ${effect.cause}`;
     default:
       return unreachable(effect);
   }
 }
 
-const outcomeInWords = (outcome: { readonly kind: string; readonly reason?: string }): string =>
+const formatOutcome = (outcome: { readonly kind: string; readonly reason?: string }): string =>
   outcome.reason === undefined ? outcome.kind : `${outcome.kind}: ${outcome.reason}`;

@@ -1,9 +1,9 @@
 import { createRaftCore, type RaftCore } from '../../../src/raft/core.ts';
 import type { Effect, RaftTimings } from '../../../src/raft/ports.ts';
 import { type Configuration, type InstanceId, type MemberId, memberId, type NodeId } from '../../../src/raft/types.ts';
-import { type Disk, emptyDisk, startFrom } from './disk.ts';
+import { emptyDisk, loadInitialState, type TestDisk } from './disk.ts';
 
-/** The defaults of the product. */
+/** The production defaults. */
 export const TIMINGS: RaftTimings = { heartbeatMs: 80, electionTimeoutMinMs: 400, electionTimeoutMaxMs: 800 };
 
 export type DiskWork = Extract<Effect, { type: 'persist' | 'write-snapshot' | 'install-snapshot' }>;
@@ -12,16 +12,16 @@ export interface TestNode {
   readonly name: string;
   /** Changes when the disk is wiped. */
   id: MemberId;
-  disk: Disk;
+  disk: TestDisk;
   /** Null while the node is down. */
   core: RaftCore | null;
   /** The node's own clock. */
   monotonicMs: number;
   random: number;
-  /** Work that the disk was given and has not done yet, in order. */
+  /** Pending disk writes, in order. */
   diskWork: DiskWork[];
-  diskStalls: boolean;
-  /** How often the node was started. A core ends with its process. */
+  isDiskStalled: boolean;
+  /** How often the node has started. Each start creates a new core. */
   starts: number;
   featureLevel: number;
 }
@@ -38,34 +38,34 @@ export function createNode(name: string, configuration: Configuration): TestNode
     monotonicMs: 0,
     random: 0.5,
     diskWork: [],
-    diskStalls: false,
+    isDiskStalled: false,
     starts: 0,
     featureLevel: 1,
   };
-  start(node);
+  startNode(node);
   return node;
 }
 
-/** `recovering`: the guard file says that the log should have more entries than it has. */
-export function start(node: TestNode, recovering = false): void {
+/** Starts a node from its disk. `recovering` means that the guard file shows that the log has lost entries. */
+export function startNode(node: TestNode, recovering = false): void {
   node.starts += 1;
-  node.core = createRaftCore(startFrom(node.disk, node.id, recovering, node.featureLevel), TIMINGS);
+  node.core = createRaftCore(loadInitialState(node.disk, node.id, recovering, node.featureLevel), TIMINGS);
 }
 
-export function crash(node: TestNode): void {
+export function crashNode(node: TestNode): void {
   node.core = null;
   node.diskWork = [];
 }
 
-/** Gives the node a new data directory under its old name. */
-export function wipe(node: TestNode): void {
-  crash(node);
+/** Gives the node an empty data directory and a new instance id. */
+export function wipeNode(node: TestNode): void {
+  crashNode(node);
   const [, instance = 'i1'] = node.id.split('/');
   node.id = memberOf(node.name, Number(instance.slice(1)) + 1);
   node.disk = emptyDisk({ members: [] });
 }
 
-export function running(node: TestNode): RaftCore {
+export function coreOf(node: TestNode): RaftCore {
   if (node.core === null) throw new Error(`${node.name} is not running`);
   return node.core;
 }

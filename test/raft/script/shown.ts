@@ -1,11 +1,14 @@
-import type { Cluster } from '../cluster/cluster.ts';
+import type { TestCluster } from '../cluster/cluster.ts';
 import { entryAt, lastIndexOf } from '../cluster/disk.ts';
-import { configurationInWords, nameOf } from '../cluster/in-words.ts';
+import { formatConfiguration, formatMemberId } from '../cluster/in-words.ts';
 
-/** Prints the state of the nodes as the figures of the paper show it. */
+/** Prints the state of the nodes in the style of the paper's figures. */
 
-/** Each column is an index, and shows the term of the entry on the disk. Compacted entries are dots. */
-export function logsShown({ nodes }: Cluster): string[] {
+/**
+ * Formats the logs as a table with one column per index, showing the term of the entry on disk. Compacted entries are
+ * dots.
+ */
+export function formatLogs({ nodes }: TestCluster): string[] {
   const ends = [...nodes.values()].map(({ disk }) => lastIndexOf(disk));
   const width = 1 + String(Math.max(0, ...ends)).length;
   const cell = (value: string | number): string => String(value).padStart(width);
@@ -17,14 +20,14 @@ export function logsShown({ nodes }: Cluster): string[] {
   return [`index ${columns.map(cell).join('')}`, ...rows];
 }
 
-export const rolesShown = ({ nodes }: Cluster): string[] =>
+export const formatRoles = ({ nodes }: TestCluster): string[] =>
   [...nodes.values()].map(({ name, core }) => {
     if (core === null) return `${name} crashed`;
     const { term, votedFor, leader } = core.role.context;
-    return `${name} ${core.role.value}, term ${term}, vote ${nameOf(votedFor)}, leader ${nameOf(leader)}`;
+    return `${name} ${core.role.value}, term ${term}, vote ${formatMemberId(votedFor)}, leader ${formatMemberId(leader)}`;
   });
 
-export const membersShown = ({ nodes }: Cluster): string[] =>
+export const formatMembers = ({ nodes }: TestCluster): string[] =>
   [...nodes.values()].map(({ name, core }) =>
-    core === null ? `${name} crashed` : `${name} ${configurationInWords(core.configuration)}`,
+    core === null ? `${name} crashed` : `${name} ${formatConfiguration(core.configuration)}`,
   );

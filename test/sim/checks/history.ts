@@ -1,18 +1,18 @@
 import type { Configuration, LogIndex, MemberId, Term } from '../../../src/raft/types.ts';
-import { emptyImage, type LogImage } from './log-image.ts';
+import { emptyLogImage, type LogImage } from './log-image.ts';
 
 /**
- * Everything that the checkers have seen so far. It is built from the messages and writes of the nodes, not from
- * the internal state of the core.
+ * Everything that the safety checkers have observed. It is built from the nodes' messages and writes, not from the Raft
+ * core's internal state.
  */
-export interface History {
+export interface RaftHistory {
   readonly members: Map<MemberId, MemberHistory>;
   /**
-   * The chain value of each entry that was ever written, by index and term. Two logs with the same entry must be
-   * equal up to it (Log Matching).
+   * The hash chain value of every entry ever written, by index and term. Two logs with the same entry must be identical
+   * up to it (Log Matching).
    */
   readonly chainAt: Map<number, number>;
-  /** The chain values of the committed entries. This list only grows. */
+  /** The hash chain values of the committed entries. Append-only. */
   readonly committed: number[];
   /** The hash of the state after each index. */
   readonly stateHash: (number | undefined)[];
@@ -21,10 +21,10 @@ export interface History {
 
 export interface TermHistory {
   leader: MemberId | null;
-  /** The chain values of the leader's log in this term. This list only grows. */
+  /** The hash chain values of the leader's log in this term. Append-only. */
   chains: number[];
   startIndex: LogIndex;
-  /** The last entry that leaders of this term have committed. */
+  /** The last index that this term's leader committed. */
   committedIndex: LogIndex;
   /** The candidate that each voter has voted for. */
   readonly votes: Map<MemberId, MemberId>;
@@ -41,11 +41,11 @@ export interface MemberHistory {
   term: Term;
   commitIndex: LogIndex;
   appliedIndex: LogIndex;
-  /** The newest acknowledgement: in this term, the log was durable up to this index. */
+  /** The member's latest acknowledgement: in `term`, its log was durable through `index`. */
   acked: { term: Term; index: LogIndex };
 }
 
-export const createHistory = (): History => ({
+export const createRaftHistory = (): RaftHistory => ({
   members: new Map(),
   chainAt: new Map(),
   committed: [0],
@@ -53,13 +53,13 @@ export const createHistory = (): History => ({
   terms: new Map(),
 });
 
-export function memberOf(history: History, id: MemberId): MemberHistory {
-  const known = history.members.get(id);
-  if (known !== undefined) return known;
+export function memberHistoryOf(history: RaftHistory, id: MemberId): MemberHistory {
+  const existing = history.members.get(id);
+  if (existing !== undefined) return existing;
   const member: MemberHistory = {
     id,
-    log: emptyImage(),
-    durable: emptyImage(),
+    log: emptyLogImage(),
+    durable: emptyLogImage(),
     durableTerm: 0,
     durableVote: null,
     role: '',
@@ -72,19 +72,19 @@ export function memberOf(history: History, id: MemberId): MemberHistory {
   return member;
 }
 
-export function termOf(history: History, term: Term): TermHistory {
-  const known = history.terms.get(term);
-  if (known !== undefined) return known;
-  const begun: TermHistory = { leader: null, chains: [], startIndex: 0, committedIndex: 0, votes: new Map() };
-  history.terms.set(term, begun);
-  return begun;
+export function termHistoryOf(history: RaftHistory, term: Term): TermHistory {
+  const existing = history.terms.get(term);
+  if (existing !== undefined) return existing;
+  const created: TermHistory = { leader: null, chains: [], startIndex: 0, committedIndex: 0, votes: new Map() };
+  history.terms.set(term, created);
+  return created;
 }
 
-export const committedThrough = (history: History): LogIndex => history.committed.length - 1;
+export const committedThrough = (history: RaftHistory): LogIndex => history.committed.length - 1;
 
 /**
- * Whether a majority agrees. A joint configuration needs a majority on both sides (paper §6). This repeats the code of
- * the core on purpose, so that a bug there is noticed here.
+ * Whether `has` is true for a majority; a joint configuration needs one in both sets (paper §6). This deliberately
+ * duplicates the core's logic, so that a bug there is caught here.
  */
 export function isMajority(configuration: Configuration, has: (voter: MemberId) => boolean): boolean {
   const sides = [configuration.members, configuration.outgoing ?? configuration.members];

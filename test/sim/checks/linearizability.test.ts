@@ -1,27 +1,36 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { checkLinearizable, type Operation, type Outcome, type SequentialModel } from './linearizability.ts';
-import { type TaskCall, type TaskSeen, taskModel } from './task-model.ts';
+import {
+  checkLinearizable,
+  type HistoryOperation,
+  type OperationOutcome,
+  type SequentialModel,
+} from './linearizability.ts';
+import { type TaskModelCall, type TaskModelState, taskModel } from './task-model.ts';
 
-type TaskOperation = Operation<TaskCall, TaskSeen>;
+type TaskOperation = HistoryOperation<TaskModelCall, TaskModelState>;
 
-const ok = (call: TaskCall, invokedAt: number, returnedAt: number, result: TaskSeen): TaskOperation => ({
+const ok = (call: TaskModelCall, invokedAt: number, returnedAt: number, result: TaskModelState): TaskOperation => ({
   call,
   invokedAt,
   outcome: { kind: 'ok', result, returnedAt },
 });
-const lost = (call: TaskCall, invokedAt: number): TaskOperation => ({ call, invokedAt, outcome: { kind: 'unknown' } });
+const unknownCall = (call: TaskModelCall, invokedAt: number): TaskOperation => ({
+  call,
+  invokedAt,
+  outcome: { kind: 'unknown' },
+});
 const kindOf = (...history: TaskOperation[]): string => checkLinearizable(history, taskModel).kind;
 
-function partOf(...history: TaskOperation[]): readonly TaskOperation[] {
+function counterexampleOf(...history: TaskOperation[]): readonly TaskOperation[] {
   const verdict = checkLinearizable(history, taskModel);
   assert.equal(verdict.kind, 'contradiction');
   return verdict.part;
 }
 
-describe('histories by hand', () => {
-  test('one after the other, each sees what the ones before it did', () => {
+describe('the linearizability checker on handwritten histories', () => {
+  test('a sequential history in which each call sees the earlier ones is linearizable', () => {
     assert.equal(kindOf(), 'linearizable');
     assert.equal(
       kindOf(ok('read', 0, 1, 'absent'), ok('create', 2, 3, 'live'), ok('cancel', 4, 5, 'cancelled')),
@@ -29,44 +38,44 @@ describe('histories by hand', () => {
     );
   });
 
-  test('a read that began after a create was acknowledged has to see it', () => {
+  test('a read that starts after an acknowledged create and misses it is not linearizable', () => {
     assert.equal(kindOf(ok('create', 0, 1, 'live'), ok('read', 2, 3, 'absent')), 'contradiction');
   });
 
-  test('one that overlaps it sees it or does not', () => {
+  test('a read that overlaps a create is linearizable whether or not it sees the create', () => {
     assert.equal(kindOf(ok('create', 0, 5, 'live'), ok('read', 1, 2, 'absent')), 'linearizable');
     assert.equal(kindOf(ok('create', 0, 5, 'live'), ok('read', 1, 2, 'live')), 'linearizable');
   });
 
-  test('times that are equal decide nothing', () => {
+  test('calls with equal return and invocation times count as concurrent', () => {
     assert.equal(kindOf(ok('create', 0, 2, 'live'), ok('read', 2, 3, 'absent')), 'linearizable');
   });
 
-  test('what one reader saw, a later one does not see undone', () => {
+  test('a read that misses what an earlier read saw is not linearizable', () => {
     assert.equal(
       kindOf(ok('create', 0, 9, 'live'), ok('read', 1, 2, 'live'), ok('read', 3, 4, 'absent')),
       'contradiction',
     );
   });
 
-  test('an outcome that nobody knows explains what was seen, at any later time, and may never come', () => {
+  test('a call with an unknown outcome may take effect at any later time, or never', () => {
     const seenLate = [ok('read', 2, 3, 'absent'), ok('read', 50, 51, 'live')];
-    assert.equal(kindOf(lost('create', 0), ...seenLate), 'linearizable');
-    assert.equal(kindOf(lost('create', 0), ok('read', 50, 51, 'absent')), 'linearizable');
+    assert.equal(kindOf(unknownCall('create', 0), ...seenLate), 'linearizable');
+    assert.equal(kindOf(unknownCall('create', 0), ok('read', 50, 51, 'absent')), 'linearizable');
     assert.equal(kindOf(...seenLate), 'contradiction');
   });
 
-  test('it explains nothing that was seen before it was asked for', () => {
-    assert.equal(kindOf(ok('read', 0, 1, 'live'), lost('create', 2)), 'contradiction');
+  test('a call with an unknown outcome cannot explain a read that returned before its invocation', () => {
+    assert.equal(kindOf(ok('read', 0, 1, 'live'), unknownCall('create', 2)), 'contradiction');
   });
 
-  test('what was refused was not done', () => {
+  test('the checker treats a rejected call as having no effect', () => {
     const refused: TaskOperation = { call: 'create', invokedAt: 0, outcome: { kind: 'refused' } };
     assert.equal(kindOf(refused, ok('read', 2, 3, 'absent')), 'linearizable');
     assert.equal(kindOf(refused, ok('read', 2, 3, 'live')), 'contradiction');
   });
 
-  test('a second order of search is found where the first leads nowhere', () => {
+  test('the checker backtracks when the first order that it tries fails', () => {
     assert.equal(
       kindOf(
         ok('create', 0, 10, 'live'),
@@ -79,17 +88,17 @@ describe('histories by hand', () => {
   });
 });
 
-test('a hundred calls that were never answered do not keep it from a verdict', () => {
-  const silent = Array.from({ length: 100 }, (_, at) => lost(at % 2 === 0 ? 'create' : 'cancel', at));
+test('the checker reaches a verdict on a history with a hundred unknown outcomes', () => {
+  const timedOut = Array.from({ length: 100 }, (_, at) => unknownCall(at % 2 === 0 ? 'create' : 'cancel', at));
   const seen = [ok('read', 200, 201, 'absent'), ok('read', 202, 203, 'live'), ok('read', 204, 205, 'cancelled')];
-  assert.equal(kindOf(...silent, ...seen), 'linearizable');
-  assert.equal(kindOf(...silent, ...seen, ok('read', 206, 207, 'live')), 'contradiction');
+  assert.equal(kindOf(...timedOut, ...seen), 'linearizable');
+  assert.equal(kindOf(...timedOut, ...seen, ok('read', 206, 207, 'live')), 'contradiction');
 });
 
-describe('the part that is shown', () => {
-  test('ends where nothing explains it any more, and leaves out the reads that it does not take', () => {
+describe('the counterexample of the linearizability checker', () => {
+  test('the counterexample ends at the first contradiction and omits irrelevant reads', () => {
     const wrong = ok('read', 8, 9, 'absent');
-    const part = partOf(
+    const part = counterexampleOf(
       ok('read', 0, 1, 'absent'),
       ok('create', 2, 3, 'live'),
       ok('read', 4, 5, 'live'),
@@ -104,9 +113,9 @@ describe('the part that is shown', () => {
     assert.equal(part[1], wrong);
   });
 
-  test('keeps what may have changed the task, and what was on its way then counts as not known', () => {
-    const part = partOf(
-      lost('create', 0),
+  test('the counterexample keeps possible writes and marks in-flight calls as unknown', () => {
+    const part = counterexampleOf(
+      unknownCall('create', 0),
       ok('read', 1, 2, 'live'),
       ok('cancel', 3, 20, 'cancelled'),
       ok('read', 4, 5, 'absent'),
@@ -118,8 +127,8 @@ describe('the part that is shown', () => {
   });
 });
 
-test('what would take too long to decide is said to be undecided', () => {
-  // Every subset of the writes gives another state, so earlier attempts never help with later ones.
+test('the checker reports undecided when the search exceeds its step limit', () => {
+  // Every subset of the writes gives a different state, so memoization never helps.
   const sets: SequentialModel<number, number, number> = {
     initial: 0,
     apply: (state, bit) => ({ state: state | bit, result: state | bit }),
@@ -137,11 +146,11 @@ test('what would take too long to decide is said to be undecided', () => {
   assert.equal(checkLinearizable(history, sets).kind, 'undecided');
 });
 
-describe('any history', () => {
-  const calls = fc.constantFrom<TaskCall[]>('create', 'read', 'cancel');
+describe('the linearizability checker on random histories', () => {
+  const calls = fc.constantFrom<TaskModelCall[]>('create', 'read', 'cancel');
   const SPREAD = 10;
 
-  test('of one that was done in some order is right, however long its calls took and whatever was not answered', () => {
+  test('a history generated from a sequential run is linearizable, whatever its latencies and timeouts', () => {
     const steps = fc.array(
       fc.record({
         call: calls,
@@ -160,21 +169,25 @@ describe('any history', () => {
           if (fate === 'refused') return { call, invokedAt, outcome: { kind: 'refused' } };
           const next = taskModel.apply(state, call);
           state = next.state;
-          const answered: Outcome<TaskSeen> = { kind: 'ok', result: next.result, returnedAt: at * SPREAD + after };
-          return { call, invokedAt, outcome: fate === 'ok' ? answered : { kind: 'unknown' } };
+          const completed: OperationOutcome<TaskModelState> = {
+            kind: 'ok',
+            result: next.result,
+            returnedAt: at * SPREAD + after,
+          };
+          return { call, invokedAt, outcome: fate === 'ok' ? completed : { kind: 'unknown' } };
         });
         assert.equal(checkLinearizable(history, taskModel).kind, 'linearizable');
       }),
     );
   });
 
-  test('gets the verdict of a search that tries every order', () => {
+  test('the checker agrees with a brute-force search over all orders', () => {
     const operations = fc.array(
       fc.record({
         call: calls,
         invokedAt: fc.integer({ min: 0, max: 12 }),
         took: fc.integer({ min: 0, max: 6 }),
-        result: fc.constantFrom<TaskSeen[]>('absent', 'live', 'cancelled'),
+        result: fc.constantFrom<TaskModelState[]>('absent', 'live', 'cancelled'),
         kind: fc.constantFrom('ok', 'ok', 'ok', 'unknown'),
       }),
       { minLength: 1, maxLength: 5 },
@@ -202,16 +215,16 @@ describe('any history', () => {
 });
 
 /**
- * The definition taken literally: is there an order of all known operations and some of the unknown ones that respects
- * time and explains every result?
+ * Brute-force oracle: whether some order of all completed operations, plus any subset of those with unknown outcomes,
+ * respects real time and explains every result.
  */
 function anyOrderExplains(history: readonly TaskOperation[], order: readonly TaskOperation[]): boolean {
   const rest = history.filter((operation) => !order.includes(operation));
-  if (rest.every(({ outcome }) => outcome.kind !== 'ok') && isRun(order)) return true;
+  if (rest.every(({ outcome }) => outcome.kind !== 'ok') && isValidOrder(order)) return true;
   return rest.some((next) => anyOrderExplains(history, [...order, next]));
 }
 
-function isRun(order: readonly TaskOperation[]): boolean {
+function isValidOrder(order: readonly TaskOperation[]): boolean {
   let state = taskModel.initial;
   return order.every((operation, at) => {
     const { outcome } = operation;

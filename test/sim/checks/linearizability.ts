@@ -1,76 +1,75 @@
 /**
- * Checks whether the results that clients saw could come from a single copy that handles one call at a time (Herlihy
- * & Wing 1990). Each call must take effect at some moment between its start and its end. A call with an unknown
- * outcome may take effect at any later time, or never. The search is that of Wing & Gong (1993), with Lowe's memory
- * of what was already tried (2017).
+ * Linearizability checker (Herlihy & Wing 1990): could the results that clients saw come from a single copy that
+ * handles one call at a time? Each call must take effect between its invocation and its return. A call with an unknown
+ * outcome may take effect at any later time, or never. The search is that of Wing & Gong (1993), with Lowe's
+ * memoization (2017).
  *
- * A history is linearizable if the history of each object is. So pass the history of one
- * object at a time, here of one task.
+ * A history is linearizable if each object's history is, so pass the history of one object (here, one task) at a time.
  *
- * This file does not depend on the simulator. It also checks histories of real processes.
+ * This file does not depend on the simulator, and also checks histories of real processes.
  */
 
-export interface Operation<Call, Result> {
+export interface HistoryOperation<Call, Result> {
   readonly call: Call;
   /**
-   * Times from any single clock. One call certainly came before another only if it
-   * returned before the other was invoked.
+   * Timestamps may come from any single clock. One call precedes another only if it returned before the other was
+   * invoked.
    */
   readonly invokedAt: number;
-  readonly outcome: Outcome<Result>;
+  readonly outcome: OperationOutcome<Result>;
 }
 
-export type Outcome<Result> =
+export type OperationOutcome<Result> =
   | { readonly kind: 'ok'; readonly result: Result; readonly returnedAt: number }
-  /** The call was certainly not carried out, and its answer tells nothing about the object. */
+  /** The call definitely had no effect, and its response reveals nothing about the object. */
   | { readonly kind: 'refused' }
-  /** There was no answer, or it told nothing. The call may have been carried out, may still be, or never will be. */
+  /** There was no response, or an inconclusive one. The call may have taken effect, may still do so, or never will. */
   | { readonly kind: 'unknown' };
 
-/** The behaviour of a single copy of the object. */
+/** The sequential specification of the object. */
 export interface SequentialModel<State, Call, Result> {
   readonly initial: State;
   apply(state: State, call: Call): { readonly state: State; readonly result: Result };
   isSame(expected: Result, seen: Result): boolean;
   /** Whether the call never changes the state. */
   isRead(call: Call): boolean;
-  /** These return the same text for equal states, and for calls with the same effect. */
+  /** Memoization keys: equal states, and calls with the same effect, must map to the same string. */
   keyOf(state: State): string;
   keyOfCall(call: Call): string;
 }
 
-export type Verdict<Call, Result> =
+export type LinearizabilityVerdict<Call, Result> =
   | { readonly kind: 'linearizable' }
   /**
-   * No order of the calls explains the results. `part` is the shortest beginning of the history that cannot be
-   * explained, ordered by invocation. Reads that are not needed for the contradiction are left out. All calls that may
-   * have changed the object are kept, because without them the rest would look worse than it is.
+   * No order of the calls explains the results. `part` is the shortest non-linearizable prefix of the history, ordered
+   * by invocation. It omits reads that the contradiction does not need, but keeps every call that may have changed the
+   * object, because omitting those would show false anomalies.
    */
-  | { readonly kind: 'contradiction'; readonly part: readonly Operation<Call, Result>[] }
-  /** Too many calls overlapped, so the search was given up. */
+  | { readonly kind: 'contradiction'; readonly part: readonly HistoryOperation<Call, Result>[] }
+  /** Too many calls overlapped, so the search was aborted. */
   | { readonly kind: 'undecided' };
 
-/** Limits the steps of one search. Histories of a task have some dozens of calls and need some hundreds of steps. */
+/** Maximum steps per search. A task's history has a few dozen calls and needs a few hundred steps. */
 const STEPS_MAX = 200_000;
 
 export function checkLinearizable<State, Call, Result>(
-  history: readonly Operation<Call, Result>[],
+  history: readonly HistoryOperation<Call, Result>[],
   model: SequentialModel<State, Call, Result>,
-): Verdict<Call, Result> {
-  const told = history
+): LinearizabilityVerdict<Call, Result> {
+  const relevant = history
     .filter(({ call, outcome }) => outcome.kind === 'ok' || (outcome.kind === 'unknown' && !model.isRead(call)))
     .sort((a, b) => a.invokedAt - b.invokedAt);
-  const found = hasOrder(told, model);
+  const found = hasOrder(relevant, model);
   if (found === null) return { kind: 'undecided' };
-  return found ? { kind: 'linearizable' } : { kind: 'contradiction', part: shortestPart(told, model) };
+  return found ? { kind: 'linearizable' } : { kind: 'contradiction', part: shortestCounterexample(relevant, model) };
 }
 
-const returnOf = ({ outcome }: Operation<unknown, unknown>): number =>
+const returnOf = ({ outcome }: HistoryOperation<unknown, unknown>): number =>
   outcome.kind === 'ok' ? outcome.returnedAt : Number.POSITIVE_INFINITY;
 
-/** `operations` must be ordered by invocation. Returns null if no answer was found within the allowed steps. */
+/** Whether a valid order exists, or null if the step limit was reached. `operations` must be sorted by invocation. */
 function hasOrder<State, Call, Result>(
-  operations: readonly Operation<Call, Result>[],
+  operations: readonly HistoryOperation<Call, Result>[],
   model: SequentialModel<State, Call, Result>,
 ): boolean | null {
   const done = operations.map(() => false);
@@ -78,40 +77,41 @@ function hasOrder<State, Call, Result>(
   let steps = 0;
 
   /**
-   * Continues after the operations marked in `done`. `known` is the number of remaining operations with a known result.
+   * Searches on from the operations marked in `done`. `known` is the number of remaining operations with a known
+   * result.
    */
   const search = (state: State, known: number): boolean | null => {
     if (known === 0) return true;
     const key = model.keyOf(state);
-    const place = `${key} ${doneKey(done)}`;
-    if (tried.has(place)) return false;
-    tried.add(place);
+    const memoKey = `${key} ${doneKey(done)}`;
+    if (tried.has(memoKey)) return false;
+    tried.add(memoKey);
     const next: { readonly at: number; readonly state: State; readonly known: number }[] = [];
     const unknown = new Set<string>();
-    for (const at of mayComeNext(operations, done)) {
-      const { call, outcome } = operations[at] as Operation<Call, Result>;
+    for (const at of nextCandidates(operations, done)) {
+      const { call, outcome } = operations[at] as HistoryOperation<Call, Result>;
       const after = model.apply(state, call);
       steps += 1;
       if (outcome.kind === 'ok' && !model.isSame(after.result, outcome.result)) continue;
       const changes = model.keyOf(after.state) !== key;
       const move = { at, state: after.state, known: outcome.kind === 'ok' ? known - 1 : known };
-      // This operation fits here and changes nothing. So if there is any valid order, there is
-      // also one in which it comes next.
-      if (outcome.kind === 'ok' && !changes) return take(move);
-      // If an operation with unknown outcome changes nothing, it can be left out. Of several such operations with the
-      // same effect, only the first needs to be tried.
+      // This operation is valid here and changes nothing, so if any valid order exists, one exists in which it comes
+      // next.
+      if (outcome.kind === 'ok' && !changes) return tryMove(move);
+      // An operation with an unknown outcome that changes nothing can be skipped. Of several with the same effect, only
+      // the first needs to be tried.
       const isNew = outcome.kind === 'ok' || !unknown.has(model.keyOfCall(call));
       if (outcome.kind === 'unknown') unknown.add(model.keyOfCall(call));
       if (changes && isNew) next.push(move);
     }
     if (steps > STEPS_MAX) return null;
     for (const move of next) {
-      const found = take(move);
+      const found = tryMove(move);
       if (found !== false) return found;
     }
     return false;
   };
-  const take = (move: { readonly at: number; readonly state: State; readonly known: number }): boolean | null => {
+  const tryMove = (move: { readonly at: number; readonly state: State; readonly known: number }): boolean | null => {
     done[move.at] = true;
     const found = search(move.state, move.known);
     done[move.at] = false;
@@ -120,8 +120,14 @@ function hasOrder<State, Call, Result>(
   return search(model.initial, operations.filter(({ outcome }) => outcome.kind === 'ok').length);
 }
 
-/** An operation that began after another one had ended cannot come before it. */
-function* mayComeNext(operations: readonly Operation<unknown, unknown>[], done: readonly boolean[]): Generator<number> {
+/**
+ * Yields the operations that can be linearized next. An operation that started after another one returned cannot
+ * precede it.
+ */
+function* nextCandidates(
+  operations: readonly HistoryOperation<unknown, unknown>[],
+  done: readonly boolean[],
+): Generator<number> {
   let firstReturn = Number.POSITIVE_INFINITY;
   for (const [at, operation] of operations.entries()) {
     if (done[at] !== true) firstReturn = Math.min(firstReturn, returnOf(operation));
@@ -132,7 +138,7 @@ function* mayComeNext(operations: readonly Operation<unknown, unknown>[], done: 
   }
 }
 
-/** The finished operations as text. Those before the first unfinished one are left out, because they are implied. */
+/** Encodes the set of linearized operations as a string. Operations before the first pending one are implied. */
 function doneKey(done: readonly boolean[]): string {
   const from = done.indexOf(false);
   let key = `${from}:`;
@@ -140,11 +146,11 @@ function doneKey(done: readonly boolean[]): string {
   return key;
 }
 
-function shortestPart<State, Call, Result>(
-  operations: readonly Operation<Call, Result>[],
+function shortestCounterexample<State, Call, Result>(
+  operations: readonly HistoryOperation<Call, Result>[],
   model: SequentialModel<State, Call, Result>,
-): readonly Operation<Call, Result>[] {
-  // If a history is linearizable, all its beginnings are. So a binary search finds the first beginning that is not.
+): readonly HistoryOperation<Call, Result>[] {
+  // Every prefix of a linearizable history is linearizable, so a binary search finds the shortest prefix that is not.
   const returns = operations
     .map(returnOf)
     .filter(Number.isFinite)
@@ -152,10 +158,10 @@ function shortestPart<State, Call, Result>(
   let [low, high] = [0, returns.length - 1];
   while (low < high) {
     const middle = (low + high) >> 1;
-    if (hasOrder(until(operations, returns[middle] ?? 0, model), model) === false) high = middle;
+    if (hasOrder(prefixAt(operations, returns[middle] ?? 0, model), model) === false) high = middle;
     else low = middle + 1;
   }
-  let part = until(operations, returns[high] ?? 0, model);
+  let part = prefixAt(operations, returns[high] ?? 0, model);
   for (const operation of part.filter(({ call }) => model.isRead(call))) {
     const without = part.filter((other) => other !== operation);
     if (hasOrder(without, model) === false) part = without;
@@ -163,12 +169,12 @@ function shortestPart<State, Call, Result>(
   return part;
 }
 
-/** The history as it was at that time. Operations that had not returned count as unknown. */
-function until<State, Call, Result>(
-  operations: readonly Operation<Call, Result>[],
+/** The prefix of the history at time `endAt`. Operations that had not returned by then count as unknown. */
+function prefixAt<State, Call, Result>(
+  operations: readonly HistoryOperation<Call, Result>[],
   endAt: number,
   model: SequentialModel<State, Call, Result>,
-): readonly Operation<Call, Result>[] {
+): readonly HistoryOperation<Call, Result>[] {
   return operations
     .filter(({ invokedAt }) => invokedAt <= endAt)
     .map((operation) =>

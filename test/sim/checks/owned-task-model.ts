@@ -1,47 +1,47 @@
 import type { SequentialModel } from './linearizability.ts';
 
 /**
- * A model of one task and everything that its owner may do to it. A node's answer must be
- * exactly the state after the call.
+ * A sequential model of one task and every call that a client can make on it. A node's response must equal the state
+ * after the call.
  */
 
-export type OwnerCall =
-  /** `complete` is not a call of anybody: the last run of the task has ended. */
+export type TaskClientCall =
+  /** `complete` is not a client call: it means that the task's last run has finished. */
   | { readonly kind: 'create' | 'read' | 'rename' | 'pause' | 'resume' | 'cancel' | 'run' | 'complete' }
   | { readonly kind: 'update'; readonly body: string };
 
-export type OwnedTask =
+export type ModelTask =
   | { readonly life: 'absent' }
   | { readonly life: 'active' | 'paused' | 'cancelled'; readonly version: number; readonly body: string };
 
 /**
- * A task may also be completed, because its last due time has passed. That is not the owner's doing, and it
- * hides whether the task is paused.
+ * A task as a node returns it. A task can also be completed, because its last due time has passed. That is not caused
+ * by the client, and it hides whether the task was paused.
  */
-export type ShownTask = OwnedTask | { readonly life: 'completed'; readonly version: number; readonly body: string };
+export type ObservedTask = ModelTask | { readonly life: 'completed'; readonly version: number; readonly body: string };
 
-export type OwnerSeen =
-  | { readonly task: ShownTask }
-  /** The call was refused because of the state of the task. */
+export type TaskClientResult =
+  | { readonly task: ObservedTask }
+  /** The call was rejected because of the task's state. */
   | { readonly refused: 'task_paused' | 'task_not_paused' | 'task_finished' | 'task_not_found' };
 
-const ABSENT: OwnedTask = { life: 'absent' };
+const ABSENT: ModelTask = { life: 'absent' };
 
-export const ownedTaskModel: SequentialModel<OwnedTask, OwnerCall, OwnerSeen> = {
+export const taskLifecycleModel: SequentialModel<ModelTask, TaskClientCall, TaskClientResult> = {
   initial: ABSENT,
   apply(state, call) {
-    const after = afterOwner(state, call);
+    const after = applyCall(state, call);
     return 'refused' in after ? { state, result: after } : { state: after.task, result: after };
   },
   isSame,
   isRead: ({ kind }) => kind === 'read',
-  keyOf: shownTask,
-  keyOfCall: shownCall,
+  keyOf: formatTask,
+  keyOfCall: formatClientCall,
 };
 
-type OwnerResult = { readonly task: OwnedTask } | Extract<OwnerSeen, { readonly refused: string }>;
+type ModelResult = { readonly task: ModelTask } | Extract<TaskClientResult, { readonly refused: string }>;
 
-function afterOwner(state: OwnedTask, call: OwnerCall): OwnerResult {
+function applyCall(state: ModelTask, call: TaskClientCall): ModelResult {
   if (call.kind === 'read') return { task: state };
   if (call.kind === 'create')
     return state.life === 'absent' ? { task: { life: 'active', version: 1, body: '0' } } : { task: state };
@@ -60,7 +60,7 @@ function afterOwner(state: OwnedTask, call: OwnerCall): OwnerResult {
     case 'cancel':
       return { task: { ...state, version, life: 'cancelled' } };
     case 'complete':
-      // The task is no longer paused. If it is run again, it is active without having been resumed.
+      // Completion clears the pause. If the task runs again, it is active without having been resumed.
       return { task: { ...state, life: 'active' } };
     case 'run':
       // A run does not change the task itself.
@@ -68,20 +68,21 @@ function afterOwner(state: OwnedTask, call: OwnerCall): OwnerResult {
   }
 }
 
-function isSame(expected: OwnerSeen, seen: OwnerSeen): boolean {
+function isSame(expected: TaskClientResult, seen: TaskClientResult): boolean {
   if (!('task' in expected && 'task' in seen) || seen.task.life !== 'completed')
-    return shownSeen(expected) === shownSeen(seen);
+    return formatClientResult(expected) === formatClientResult(seen);
   const { task } = expected;
   const mayComplete = task.life === 'active' || task.life === 'paused';
-  return mayComplete && shownTask({ ...task, life: 'completed' }) === shownTask(seen.task);
+  return mayComplete && formatTask({ ...task, life: 'completed' }) === formatTask(seen.task);
 }
 
-function shownTask(task: ShownTask): string {
+function formatTask(task: ObservedTask): string {
   return task.life === 'absent' ? 'absent' : `${task.life} v${task.version} ${task.body}`;
 }
 
-export const shownSeen = (seen: OwnerSeen): string => ('refused' in seen ? seen.refused : shownTask(seen.task));
+export const formatClientResult = (seen: TaskClientResult): string =>
+  'refused' in seen ? seen.refused : formatTask(seen.task);
 
-export function shownCall(call: OwnerCall): string {
+export function formatClientCall(call: TaskClientCall): string {
   return call.kind === 'update' ? `update ${call.body}` : call.kind;
 }

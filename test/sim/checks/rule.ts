@@ -1,5 +1,5 @@
-/** The rules that must hold in every run. Those from Figure 3 of the paper have the names used there. */
-export type Rule =
+/** The invariants that every simulation run must satisfy. Those from paper Figure 3 use the paper's names. */
+export type SimulationRule =
   | 'Election Safety'
   | 'Elected By A Quorum'
   | 'Leader Append-Only'
@@ -38,14 +38,14 @@ export type Rule =
   | 'Calm';
 
 export class SafetyBroken extends Error {
-  readonly rule: Rule;
-  constructor(rule: Rule, message: string) {
+  readonly rule: SimulationRule;
+  constructor(rule: SimulationRule, message: string) {
     super(`${rule}: ${message}`);
     this.name = 'SafetyBroken';
     this.rule = rule;
   }
 }
 
-export function holds(condition: boolean, rule: Rule, message: () => string): asserts condition {
+export function assertRule(condition: boolean, rule: SimulationRule, message: () => string): asserts condition {
   if (!condition) throw new SafetyBroken(rule, message());
 }

@@ -1,15 +1,15 @@
 import type { SequentialModel } from './linearizability.ts';
 
-/** A simple model of a task as its clients see it. It can be created once and cancelled once. */
+/** The calls of a minimal sequential task model: a task can be created once and cancelled once. */
 
-export type TaskCall = 'create' | 'read' | 'cancel';
-/** The state of the task after the call. Creating or cancelling it a second time changes nothing. */
-export type TaskSeen = 'absent' | 'live' | 'cancelled';
+export type TaskModelCall = 'create' | 'read' | 'cancel';
+/** The task's state after a call. Creating or cancelling it a second time changes nothing. */
+export type TaskModelState = 'absent' | 'live' | 'cancelled';
 
-export const taskModel: SequentialModel<TaskSeen, TaskCall, TaskSeen> = {
+export const taskModel: SequentialModel<TaskModelState, TaskModelCall, TaskModelState> = {
   initial: 'absent',
   apply(state, call) {
-    const next = afterCall(state, call);
+    const next = applyTaskCall(state, call);
     return { state: next, result: next };
   },
   isSame: (expected, seen) => expected === seen,
@@ -18,7 +18,7 @@ export const taskModel: SequentialModel<TaskSeen, TaskCall, TaskSeen> = {
   keyOfCall: (call) => call,
 };
 
-export function afterCall(state: TaskSeen, call: TaskCall): TaskSeen {
+export function applyTaskCall(state: TaskModelState, call: TaskModelCall): TaskModelState {
   if (call === 'create' && state === 'absent') return 'live';
   if (call === 'cancel' && state === 'live') return 'cancelled';
   return state;

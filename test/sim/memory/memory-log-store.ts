@@ -17,25 +17,25 @@ import type { SqliteLogStoreOptions } from '../../../src/store/log/sqlite-log-st
 import { formatChecksum, parseChecksum } from '../../../src/store/sealed-json.ts';
 
 /**
- * A log store in memory, for tests and the simulator. The disk survives the stores that are opened on it, and can be
- * told to fail in the ways that real disks do.
+ * The disk of an in-memory log store, for tests and the simulator. It outlives the stores that are opened on it, and
+ * can inject the failures of real disks.
  */
 export interface MemoryLogDisk {
-  /** Makes the next write throw. With `written`, its data is on the disk anyway, as can happen with real disks. */
+  /** Makes the next write throw. With `written`, the data reaches the disk anyway, as can happen on real disks. */
   failNextWrite(code: 'ENOSPC' | 'EIO', outcome: 'lost' | 'written'): void;
   /**
-   * Removes the last entries although they were acknowledged. With `guardToo`, the guard record is adapted,
-   * so that nothing shows the loss.
+   * Drops the last `count` entries although they were acknowledged. With `guardToo`, the guard record is updated as
+   * well, so that the loss is undetectable.
    */
   loseTail(count: number, guardToo?: boolean): void;
   /**
-   * Remembers the current content. Calling the result restores it, as when SQLite finds no WAL or
-   * somebody restores a copy of the files.
+   * Saves the current content and returns a function that restores it. This simulates a lost SQLite WAL or a restored
+   * copy of the files.
    */
-  keep(): (guardToo?: boolean) => void;
+  saveForRollback(): (guardToo?: boolean) => void;
   readonly baseIndex: LogIndex;
-  /** Changes one character in the data of an entry. */
-  damage(index: LogIndex): void;
+  /** Corrupts the data of an entry by one character. */
+  corrupt(index: LogIndex): void;
 }
 
 interface StoredEntry {
@@ -72,7 +72,7 @@ export function createMemoryLogDisk(base: LogBase = emptyBase()): MemoryLogDisk 
       state.entries.splice(Math.max(0, state.entries.length - count));
       if (guardToo) state.guard = guardOf(state);
     },
-    keep() {
+    saveForRollback() {
       const { hardState, base, entries, guard, lostTail } = { ...state, entries: [...state.entries] };
       return (guardToo = false) => {
         Object.assign(state, { hardState, base, entries: [...entries], lostTail, ...(guardToo ? { guard } : {}) });
@@ -81,7 +81,7 @@ export function createMemoryLogDisk(base: LogBase = emptyBase()): MemoryLogDisk 
     get baseIndex() {
       return state.base.index;
     },
-    damage(index) {
+    corrupt(index) {
       const at = index - state.base.index - 1;
       const stored = state.entries[at];
       if (stored === undefined) throw new RangeError(`no entry ${index} to damage`);
@@ -98,11 +98,11 @@ export function openMemoryLogStore(disk: MemoryLogDisk, options: MemoryLogStoreO
   const state = states.get(disk);
   if (state === undefined) throw new TypeError('not a disk of createMemoryLogDisk');
   if (options.onLostTail === 'recover') recover(state, options.state ?? { appliedIndex: 0, lastIncluded: null });
-  assertWhole(state);
+  assertIntact(state);
   return new MemoryLog(state);
 }
 
-function assertWhole(state: DiskState): void {
+function assertIntact(state: DiskState): void {
   const last = lastOf(state);
   const { guard } = state;
   if (isBehindGuard(state) || isLater(guard, state.hardState))
@@ -111,10 +111,10 @@ function assertWhole(state: DiskState): void {
       `the log ends at entry ${last.index}, but entry ${guard.lastIndex} was written`,
       'A member of a cluster starts as recovering; a single node needs a backup.',
     );
-  if (state.entries.length > 0) verified(state, last.index);
+  if (state.entries.length > 0) readVerified(state, last.index);
 }
 
-/** Whether the log ends before the entry that the guard remembers, or has another entry there. */
+/** Whether the log ends before the entry in the guard record, or has a different entry at that index. */
 function isBehindGuard(state: DiskState): boolean {
   const { guard, base, entries } = state;
   const at = guard.lastIndex <= base.index ? undefined : entries[guard.lastIndex - base.index - 1];
@@ -123,33 +123,39 @@ function isBehindGuard(state: DiskState): boolean {
 
 /** Recovers the log by the same rules as `log-recovery.ts`. */
 function recover(disk: DiskState, { appliedIndex, lastIncluded }: StateEnd): void {
-  const damagedAt = disk.entries.findIndex((_, at) => !isWhole(disk, at));
-  const whole = damagedAt < 0 ? disk.entries.length : damagedAt;
-  const wholeEnd = disk.base.index + whole;
+  const corruptAt = disk.entries.findIndex((_, at) => !isIntact(disk, at));
+  const intactCount = corruptAt < 0 ? disk.entries.length : corruptAt;
+  const lastIntactIndex = disk.base.index + intactCount;
   const termAt = (index: LogIndex): Term | undefined =>
     index === disk.base.index ? disk.base.term : disk.entries[index - disk.base.index - 1]?.entry.term;
-  const isAhead = !holdsStateEnd(
-    { baseIndex: disk.base.index, lastIndex: wholeEnd, termAt },
+  const isStateAhead = !holdsStateEnd(
+    { baseIndex: disk.base.index, lastIndex: lastIntactIndex, termAt },
     appliedIndex,
     lastIncluded,
   );
-  const lost = whole < disk.entries.length || isBehindGuard(disk) || isAhead || isLater(disk.guard, disk.hardState);
+  const lost =
+    intactCount < disk.entries.length || isBehindGuard(disk) || isStateAhead || isLater(disk.guard, disk.hardState);
   if (!lost) return;
-  const kept = disk.entries.slice(0, whole).findLast(({ entry }) => entry.kind === 'configuration');
-  // Nobody knows who the voters are any more. So the log is left as it is, and opening it fails, as for a single node.
-  if (isAhead ? lastIncluded?.configuration === null : kept === undefined && disk.base.configuration === null) return;
-  if (isAhead && lastIncluded?.index !== appliedIndex)
+  const lastConfiguration = disk.entries.slice(0, intactCount).findLast(({ entry }) => entry.kind === 'configuration');
+  // The voters are no longer known, so leave the log unchanged. Opening it then fails, as it does for a single node.
+  if (
+    isStateAhead
+      ? lastIncluded?.configuration === null
+      : lastConfiguration === undefined && disk.base.configuration === null
+  )
+    return;
+  if (isStateAhead && lastIncluded?.index !== appliedIndex)
     throw new StorageRefused(
       'damaged',
       'where the state ends is not known',
       'Empty the disk: the node then joins anew.',
     );
   const hardState = isLater(disk.guard, disk.hardState) ? disk.guard : disk.hardState;
-  if (isAhead && lastIncluded !== null && lastIncluded.term > hardState.term)
+  if (isStateAhead && lastIncluded !== null && lastIncluded.term > hardState.term)
     throw new StorageRefused('damaged', 'the last vote is not known', 'Empty the disk: the node then joins anew.');
   disk.hardState = { term: hardState.term, votedFor: hardState.votedFor };
-  disk.entries.splice(whole);
-  if (isAhead && lastIncluded !== null) {
+  disk.entries.splice(intactCount);
+  if (isStateAhead && lastIncluded !== null) {
     disk.base = baseOf(lastIncluded);
     disk.entries = [];
   }
@@ -211,7 +217,7 @@ class MemoryLog implements LogStore {
     const entries: Entry[] = [];
     let bytes = 0;
     for (let index = fromIndex; index <= this.lastIndex; index += 1) {
-      const entry = verified(this.#disk, index);
+      const entry = readVerified(this.#disk, index);
       bytes += Buffer.byteLength(entry.data);
       if (entries.length > 0 && bytes > maxBytes) break;
       entries.push(entry);
@@ -296,29 +302,29 @@ class MemoryLog implements LogStore {
   }
 }
 
-interface End {
+interface LogEnd {
   readonly index: LogIndex;
   readonly term: Term;
   readonly checksum: number;
 }
 
-function lastOf({ base, entries }: DiskState): End {
+function lastOf({ base, entries }: DiskState): LogEnd {
   const last = entries.at(-1);
   return last === undefined
     ? { index: base.index, term: base.term, checksum: checksumOf(base) }
     : { index: last.entry.index, term: last.entry.term, checksum: last.checksum };
 }
 
-function isWhole({ base, entries }: DiskState, at: number): boolean {
+function isIntact({ base, entries }: DiskState, at: number): boolean {
   const stored = entries[at];
   const previous = at === 0 ? checksumOf(base) : entries[at - 1]?.checksum;
   return stored !== undefined && previous !== undefined && entryChecksum(previous, stored.entry) === stored.checksum;
 }
 
-function verified(disk: DiskState, index: LogIndex): Entry {
+function readVerified(disk: DiskState, index: LogIndex): Entry {
   const at = index - disk.base.index - 1;
   const stored = disk.entries[at];
-  if (stored === undefined || !isWhole(disk, at))
+  if (stored === undefined || !isIntact(disk, at))
     throw new StorageRefused('damaged', `entry ${index} fails its checksum`, 'Start from a backup.');
   return stored.entry;
 }

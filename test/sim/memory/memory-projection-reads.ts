@@ -24,8 +24,8 @@ import type { IdempotencyRecord } from '../../../src/tasks/entities.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import type { Task } from '../../../src/tasks/task.ts';
 
-type Synchronous<F> = F extends (...question: infer Q) => Promise<infer A> ? (...question: Q) => A : never;
-type MemoryReads = {
+type Synchronous<F> = F extends (...args: infer Q) => Promise<infer A> ? (...args: Q) => A : never;
+type MemoryQueries = {
   readonly [Name in
     | 'listTasks'
     | 'listExecutions'
@@ -51,13 +51,13 @@ interface MemoryState {
 }
 
 /**
- * The simplest way to answer each question: look at everything, sort it, and cut the list. The indexes of the SQLite
- * file must give the same answers.
+ * Naive projection queries that scan everything, sort and slice. They are the oracle for the indexed SQLite queries,
+ * which must return the same results.
  */
-export function createMemoryReads({ tasks, executions, keys }: MemoryState): MemoryReads {
+export function createMemoryQueries({ tasks, executions, keys }: MemoryState): MemoryQueries {
   const openClaims = () =>
     [...executions.values()].filter((execution) => openAttemptOf(execution) !== undefined).sort(compareRuns);
-  /** Looks at all runs once, so that a question about each task does not look at them again and again. */
+  /** Groups all runs by task in one scan, so that per-task queries do not rescan them. */
   const byTask = () => {
     const found = Map.groupBy(executions.values(), ({ taskId }) => taskId);
     return (taskId: Task['taskId']): readonly Execution[] => found.get(taskId) ?? [];

@@ -28,13 +28,13 @@ import type { Entities, IdempotencyRecord, StateMeta } from '../../../src/tasks/
 import type { EntityRef } from '../../../src/tasks/entry.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import type { Task, TaskState } from '../../../src/tasks/task.ts';
-import { createMemoryReads } from './memory-projection-reads.ts';
+import { createMemoryQueries } from './memory-projection-reads.ts';
 
 /**
- * Takes the place of state.db. It survives the projection that wrote it, so that a simulated crash
- * loses only what was not flushed.
+ * An in-memory substitute for state.db. It outlives the projection that wrote it, so a simulated crash loses only
+ * unflushed changes.
  */
-export interface MemoryDisk {
+export interface MemoryStateDisk {
   index: LogIndex;
   meta: StateMeta;
   hash: bigint;
@@ -45,12 +45,12 @@ export interface MemoryDisk {
   readonly executions: Map<string, Execution>;
   readonly keys: Map<string, IdempotencyRecord>;
   /** Copies made by `copyTo`, by file name. Each of them can be opened as a disk. */
-  readonly copies: Map<string, MemoryDisk>;
-  /** If this is set, every write fails. */
+  readonly copies: Map<string, MemoryStateDisk>;
+  /** If set, every write fails with this error. */
   failure: Error | null;
 }
 
-export const createMemoryDisk = (): MemoryDisk => ({
+export const createMemoryStateDisk = (): MemoryStateDisk => ({
   index: 0,
   meta: NO_META,
   hash: rowHash('meta', '', encodeMeta(NO_META)),
@@ -65,18 +65,18 @@ export const createMemoryDisk = (): MemoryDisk => ({
 });
 
 export interface MemoryProjectionOptions {
-  readonly disk?: MemoryDisk;
-  /** Every load, read and flush waits for this, so that a simulator can decide how long the disk takes. */
+  readonly disk?: MemoryStateDisk;
+  /** Every load, read and flush awaits this, so that a simulator controls the disk latency. */
   readonly delay?: () => Promise<void>;
-  /** After a flush, entities must be loaded again before they are used, as with a small cache. */
-  readonly forgetful?: boolean;
+  /** Evicts all entities on each flush, like a small cache, so that they must be loaded again before use. */
+  readonly evictsOnFlush?: boolean;
 }
 
-/** A projection on plain Maps, for tests and the simulator. It has no timers, and flushes only when it is told to. */
+/** Opens a projection backed by Maps, for tests and the simulator. It has no timers and flushes only on request. */
 export function openMemoryProjection(options: MemoryProjectionOptions = {}): Projection & {
   readonly start: ProjectionStart;
 } {
-  const { disk = createMemoryDisk(), delay = async () => undefined, forgetful = false } = options;
+  const { disk = createMemoryStateDisk(), delay = async () => undefined, evictsOnFlush = false } = options;
   const start: ProjectionStart = { appliedIndex: disk.index, meta: disk.meta };
   let { meta } = disk;
   let appliedIndex = disk.index;
@@ -84,13 +84,13 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
   let betweenEntries = true;
   let closed = false;
   let log: LogEnds | undefined;
-  /** Counts the replacements of the whole state. A flush that began before one is given up. */
+  /** Counts full state replacements. A flush that started before a replacement is abandoned. */
   let replacements = 0;
   let failure: Error | undefined;
   const listeners: ((error: Error) => void)[] = [];
-  const tasks = createKind(disk.tasks, forgetful, taskHash);
-  const executions = createKind(disk.executions, forgetful, executionHash);
-  const keys = createKind(disk.keys, forgetful, keyHash);
+  const tasks = createEntityTable(disk.tasks, evictsOnFlush, taskHash);
+  const executions = createEntityTable(disk.executions, evictsOnFlush, executionHash);
+  const keys = createEntityTable(disk.keys, evictsOnFlush, keyHash);
 
   const entities: Entities = {
     task: (taskId) => tasks.get(taskId),
@@ -122,29 +122,29 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
     return openRuns === undefined || openRuns.some((run) => !executions.has(runKey(ref.taskId, run)));
   }
 
-  function bring(refs: readonly EntityRef[]): void {
+  function loadIntoCache(refs: readonly EntityRef[]): void {
     for (const ref of refs) {
-      if (ref.kind === 'key') keys.bring(ref.key);
-      else if (ref.kind === 'execution') executions.bring(runKey(ref.taskId, ref.run));
+      if (ref.kind === 'key') keys.loadIntoCache(ref.key);
+      else if (ref.kind === 'execution') executions.loadIntoCache(runKey(ref.taskId, ref.run));
       else {
-        tasks.bring(ref.taskId);
+        tasks.loadIntoCache(ref.taskId);
         if (ref.kind === 'task') continue;
-        for (const run of tasks.get(ref.taskId)?.openRuns ?? []) executions.bring(runKey(ref.taskId, run));
+        for (const run of tasks.get(ref.taskId)?.openRuns ?? []) executions.loadIntoCache(runKey(ref.taskId, run));
       }
     }
   }
 
-  function failIfDiskDoes(operation: string): void {
+  function throwIfDiskFailed(operation: string): void {
     if (disk.failure === null) return;
     failure ??= new StorageFailed(operation, disk.failure);
-    for (const tell of listeners.splice(0)) tell(failure);
+    for (const listener of listeners.splice(0)) listener(failure);
     throw failure;
   }
 
   async function flush(): Promise<void> {
     if (failure !== undefined) throw failure;
     invariant(betweenEntries, 'I4', `a flush would write half of the entry after ${appliedIndex}`);
-    // The data is frozen now and written after the delay. A crash in between loses it, as with a real disk.
+    // The data is captured now and written after the delay. A crash in between loses it, as with a real disk.
     const frozen = {
       index: appliedIndex,
       meta,
@@ -152,11 +152,11 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
       refused: refused.text(appliedIndex),
     };
     const writes = [tasks.freeze(), executions.freeze(), keys.freeze()];
-    const frozenOf = replacements;
+    const generation = replacements;
     await delay();
-    failIfDiskDoes('flush the projection');
-    if (frozenOf !== replacements) return;
-    // A later flush may have finished first, and it has written everything that this one would.
+    throwIfDiskFailed('flush the projection');
+    if (generation !== replacements) return;
+    // A later flush may have finished first, and has already written everything that this one would.
     if (closed || frozen.index <= disk.index) return;
     for (const write of writes) disk.hash = sumHashes(disk.hash, write());
     const replaced = rowHash('meta', '', encodeMeta(frozen.meta)) - rowHash('meta', '', encodeMeta(disk.meta));
@@ -168,8 +168,8 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
     disk.counts = countsOf(disk);
   }
 
-  const reads = createMemoryReads({ tasks: tasks.all, executions: executions.all, keys: keys.all });
-  const after = async <T>(read: () => T): Promise<T> => {
+  const reads = createMemoryQueries({ tasks: tasks.all, executions: executions.all, keys: keys.all });
+  const afterDelay = async <T>(read: () => T): Promise<T> => {
     await delay();
     return read();
   };
@@ -199,7 +199,7 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
       log = ends;
     },
     missing: (refs) => refs.filter(isMissing),
-    load: (refs) => after(() => bring(refs)),
+    load: (refs) => afterDelay(() => loadIntoCache(refs)),
     applied(index) {
       invariant(index > appliedIndex, 'I4', `entry ${index} is applied after ${appliedIndex}`);
       appliedIndex = index;
@@ -209,30 +209,33 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
     async untilRoom() {
       if (failure !== undefined) throw failure;
     },
-    readTask: (taskId) => after(() => tasks.all.get(taskId)),
-    readExecution: (taskId, run) => after(() => executions.all.get(runKey(taskId, run))),
-    readKey: (key) => after(() => keys.all.get(key)),
-    listTasks: (...question) => after(() => reads.listTasks(...question)),
-    listExecutions: (...question) => after(() => reads.listExecutions(...question)),
-    scanDue: (...range) => after(() => reads.scanDue(...range)),
-    dueAfter: (...question) =>
-      after(() => {
-        const due = reads.dueAfter(...question);
+    readTask: (taskId) => afterDelay(() => tasks.all.get(taskId)),
+    readExecution: (taskId, run) => afterDelay(() => executions.all.get(runKey(taskId, run))),
+    readKey: (key) => afterDelay(() => keys.all.get(key)),
+    listTasks: (...args) => afterDelay(() => reads.listTasks(...args)),
+    listExecutions: (...args) => afterDelay(() => reads.listExecutions(...args)),
+    scanDue: (...range) => afterDelay(() => reads.scanDue(...range)),
+    dueAfter: (...args) =>
+      afterDelay(() => {
+        const due = reads.dueAfter(...args);
         for (const { taskId, run } of due)
-          bring([{ kind: 'task', taskId }, ...(run === 0 ? [] : [{ kind: 'execution' as const, taskId, run }])]);
+          loadIntoCache([
+            { kind: 'task', taskId },
+            ...(run === 0 ? [] : [{ kind: 'execution' as const, taskId, run }]),
+          ]);
         return due;
       }),
-    openClaims: (...question) => after(() => reads.openClaims(...question)),
-    prunable: (...question) => after(() => reads.prunable(...question)),
-    newestDeadLetters: (...question) => after(() => reads.newestDeadLetters(...question)),
-    newestFailures: (...question) => after(() => reads.newestFailures(...question)),
-    newestFailing: (...question) => after(() => reads.newestFailing(...question)),
-    dueSchedules: (...question) => after(() => reads.dueSchedules(...question)),
-    dueMinutes: (...question) => after(() => reads.dueMinutes(...question)),
-    newestMissed: (...question) => after(() => reads.newestMissed(...question)),
-    deadLettersBefore: (...question) => after(() => reads.deadLettersBefore(...question)),
-    finishedTasksBefore: (...question) => after(() => reads.finishedTasksBefore(...question)),
-    keysExpiredBefore: (...question) => after(() => reads.keysExpiredBefore(...question)),
+    openClaims: (...args) => afterDelay(() => reads.openClaims(...args)),
+    prunable: (...args) => afterDelay(() => reads.prunable(...args)),
+    newestDeadLetters: (...args) => afterDelay(() => reads.newestDeadLetters(...args)),
+    newestFailures: (...args) => afterDelay(() => reads.newestFailures(...args)),
+    newestFailing: (...args) => afterDelay(() => reads.newestFailing(...args)),
+    dueSchedules: (...args) => afterDelay(() => reads.dueSchedules(...args)),
+    dueMinutes: (...args) => afterDelay(() => reads.dueMinutes(...args)),
+    newestMissed: (...args) => afterDelay(() => reads.newestMissed(...args)),
+    deadLettersBefore: (...args) => afterDelay(() => reads.deadLettersBefore(...args)),
+    finishedTasksBefore: (...args) => afterDelay(() => reads.finishedTasksBefore(...args)),
+    keysExpiredBefore: (...args) => afterDelay(() => reads.keysExpiredBefore(...args)),
     async stateHash() {
       await flush();
       return { index: disk.index, hash: formatHash(disk.hash) };
@@ -254,50 +257,57 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
       if (failure !== undefined || closed) throw failure ?? new Error('the projection is closed');
       const copy = disk.copies.get(file);
       if (copy === undefined) throw new StorageRefused('damaged', `${file} is no copy of a state`, 'Copy it again.');
-      failIfDiskDoes('replace the state');
+      throwIfDiskFailed('replace the state');
       disk.copies.delete(file);
       ({ index: disk.index, meta: disk.meta, hash: disk.hash, counts: disk.counts } = copy);
       disk.lastIncluded = copy.lastIncluded;
       disk.refused = copy.refused;
       refused = createRefusedPairs(copy.refused, copy.index);
-      tasks.startAnew(copy.tasks);
-      executions.startAnew(copy.executions);
-      keys.startAnew(copy.keys);
+      tasks.replaceAll(copy.tasks);
+      executions.replaceAll(copy.executions);
+      keys.replaceAll(copy.keys);
       ({ index: appliedIndex, meta } = copy);
       betweenEntries = true;
       replacements += 1;
     },
-    // Data in memory does not get damaged, so there is nothing to repair.
+    // In-memory data does not get corrupted, so there is nothing to repair.
     mendBy() {},
     async close({ flush: flushing } = { flush: true }) {
       if (flushing && failure === undefined) await flush();
       closed = true;
     },
-    onFailure(tell) {
-      if (failure === undefined) listeners.push(tell);
-      else tell(failure);
+    onFailure(listener) {
+      if (failure === undefined) listeners.push(listener);
+      else listener(failure);
     },
   };
 }
 
-interface Kind<V> {
+interface EntityTable<V> {
   readonly all: ReadonlyMap<string, V>;
   has(key: string): boolean;
   get(key: string): V | undefined;
   put(key: string, value: V | undefined): void;
-  bring(key: string): void;
+  loadIntoCache(key: string): void;
   changes(): number;
-  /** Replaces everything, on disk and in memory. */
-  startAnew(stored: ReadonlyMap<string, V>): void;
-  /** Freezes the changes so far. The result writes them to the disk and returns how much the hash changes. */
+  /** Replaces all content, on disk and in memory. */
+  replaceAll(stored: ReadonlyMap<string, V>): void;
+  /**
+   * Captures the pending changes. The returned function writes them to the disk and returns the change in the state
+   * hash.
+   */
   freeze(): () => bigint;
 }
 
-function createKind<V>(disk: Map<string, V>, forgetful: boolean, hashOf: (key: string, value: V) => bigint): Kind<V> {
+function createEntityTable<V>(
+  disk: Map<string, V>,
+  evictsOnFlush: boolean,
+  hashOf: (key: string, value: V) => bigint,
+): EntityTable<V> {
   const all = new Map(disk);
   const resident = new Set<string>();
   let changed = new Set<string>();
-  const has = (key: string): boolean => !forgetful || resident.has(key) || changed.has(key);
+  const has = (key: string): boolean => !evictsOnFlush || resident.has(key) || changed.has(key);
   return {
     all,
     has,
@@ -311,11 +321,11 @@ function createKind<V>(disk: Map<string, V>, forgetful: boolean, hashOf: (key: s
       if (value === undefined) all.delete(key);
       else all.set(key, value);
     },
-    bring: (key) => {
+    loadIntoCache: (key) => {
       resident.add(key);
     },
     changes: () => changed.size,
-    startAnew(stored) {
+    replaceAll(stored) {
       for (const map of [disk, all]) {
         map.clear();
         for (const [key, value] of stored) map.set(key, value);
@@ -350,8 +360,8 @@ const executionHash = (key: string, execution: Execution): bigint =>
   rowHash('execution', key, encodeExecution(execution));
 const keyHash = (key: string, record: IdempotencyRecord): bigint => rowHash('key', key, encodeKey(record));
 
-/** Computes hash and counts from the rows, for a disk that a test has filled directly. */
-export function memoryContent(disk: MemoryDisk): Pick<MemoryDisk, 'hash' | 'counts'> {
+/** Computes the hash and counts from the rows, for a disk that a test has filled directly. */
+export function computeHashAndCounts(disk: MemoryStateDisk): Pick<MemoryStateDisk, 'hash' | 'counts'> {
   let hash = rowHash('meta', '', encodeMeta(disk.meta));
   for (const [taskId, task] of disk.tasks) hash = sumHashes(hash, taskHash(taskId, task));
   for (const [key, execution] of disk.executions) hash = sumHashes(hash, executionHash(key, execution));
@@ -359,7 +369,7 @@ export function memoryContent(disk: MemoryDisk): Pick<MemoryDisk, 'hash' | 'coun
   return { hash, counts: countsOf(disk) };
 }
 
-function countsOf({ tasks, executions }: MemoryDisk): ProjectionCounts {
+function countsOf({ tasks, executions }: MemoryStateDisk): ProjectionCounts {
   const byState: Record<TaskState, number> = { ...NO_COUNTS.tasks };
   for (const { state } of tasks.values()) byState[state] += 1;
   return { tasks: byState, executions: executions.size };

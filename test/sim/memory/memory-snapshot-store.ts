@@ -1,4 +1,4 @@
-import type { SnapshotHead } from '../../../src/raft/messages.ts';
+import type { SnapshotMetadata } from '../../../src/raft/messages.ts';
 import type { LogStore } from '../../../src/store/log/log-store.ts';
 import { assertInstallable } from '../../../src/store/snapshots/snapshot-install.ts';
 import {
@@ -10,47 +10,51 @@ import {
   type SnapshotStore,
 } from '../../../src/store/snapshots/snapshot-store.ts';
 import type { Projection } from '../../../src/store/state/projection.ts';
-import type { MemoryDisk } from './memory-projection.ts';
-import { decodeState, encodeState } from './memory-snapshot.ts';
+import type { MemoryStateDisk } from './memory-projection.ts';
+import { decodeMemorySnapshot, encodeMemorySnapshot } from './memory-snapshot.ts';
 
-/** The part that survives a simulated crash. */
+/** The part of the in-memory snapshot store that survives a simulated crash. */
 export interface MemorySnapshotDisk {
-  /** The copy that was read longest ago comes first. */
+  /** In LRU order: the least recently read snapshot comes first. */
   readonly copies: Map<string, { readonly copy: SnapshotCopy; readonly bytes: Uint8Array }>;
-  /** The number of copies made so far. It makes each name unique. */
-  made: number;
-  partial: { readonly snapshotId: string; readonly bytes: Uint8Array; kept: number } | null;
+  /** The number of snapshots created so far, which makes each id unique. */
+  createdCount: number;
+  partial: { readonly snapshotId: string; readonly bytes: Uint8Array; writtenBytes: number } | null;
 }
 
-export const createMemorySnapshotDisk = (): MemorySnapshotDisk => ({ copies: new Map(), made: 0, partial: null });
+export const createMemorySnapshotDisk = (): MemorySnapshotDisk => ({
+  copies: new Map(),
+  createdCount: 0,
+  partial: null,
+});
 
 export interface MemorySnapshotOptions {
   readonly disk: MemorySnapshotDisk;
   /** The disk of the projection. */
-  readonly stateDisk: MemoryDisk;
+  readonly stateDisk: MemoryStateDisk;
   readonly projection: Projection;
   readonly log: LogStore;
-  /** The name of this node, so that the copies of different nodes have different names. */
+  /** The node's name, which keeps the snapshot ids of different nodes distinct. */
   readonly name: string;
 }
 
 /**
- * A snapshot store in memory, for tests and the simulator, without timers and randomness. State and log change in
- * the same turn, so a simulated crash finds both changed or neither. A real crash may happen between the two; that
- * is tested with the file store.
+ * An in-memory snapshot store for tests and the simulator, without timers or randomness. State and log change in the
+ * same turn, so a simulated crash sees both changes or neither. A real crash can happen between the two, which is
+ * tested with the file store.
  */
 export function createMemorySnapshotStore(options: MemorySnapshotOptions): SnapshotStore {
   const { disk, stateDisk, projection, log, name } = options;
   return {
     async make() {
-      const { index } = await projection.copyTo(MADE);
-      const state = stateDisk.copies.get(MADE);
+      const { index } = await projection.copyTo(OUTGOING_FILE);
+      const state = stateDisk.copies.get(OUTGOING_FILE);
       const term = log.termAt(index);
       if (state === undefined || term === undefined) throw new Error(`the log was compacted past the copy at ${index}`);
-      stateDisk.copies.delete(MADE);
-      disk.made += 1;
-      const bytes = encodeState(state);
-      const copy = { snapshotId: `${index}-${term}-${name}-${disk.made}`, index, term, bytes: bytes.length };
+      stateDisk.copies.delete(OUTGOING_FILE);
+      disk.createdCount += 1;
+      const bytes = encodeMemorySnapshot(state);
+      const copy = { snapshotId: `${index}-${term}-${name}-${disk.createdCount}`, index, term, bytes: bytes.length };
       disk.copies.set(copy.snapshotId, { copy, bytes });
       for (const oldest of disk.copies.keys()) if (disk.copies.size > COPIES_MAX) disk.copies.delete(oldest);
       return copy;
@@ -64,28 +68,29 @@ export function createMemorySnapshotStore(options: MemorySnapshotOptions): Snaps
     },
     async write(head, offset, piece) {
       const { snapshotId } = head;
-      const isAnother = disk.partial?.snapshotId !== snapshotId;
-      if (isAnother && (offset > 0 || !isWhole(piece))) return 0;
-      if (isAnother) disk.partial = { snapshotId, bytes: new Uint8Array(head.bytes), kept: 0 };
+      const isNewSnapshot = disk.partial?.snapshotId !== snapshotId;
+      if (isNewSnapshot && (offset > 0 || !isWhole(piece))) return 0;
+      if (isNewSnapshot) disk.partial = { snapshotId, bytes: new Uint8Array(head.bytes), writtenBytes: 0 };
       const { partial } = disk;
       if (partial === null) return 0;
-      if (offset !== partial.kept || offset + piece.data.length > head.bytes || !isWhole(piece)) return partial.kept;
+      if (offset !== partial.writtenBytes || offset + piece.data.length > head.bytes || !isWhole(piece))
+        return partial.writtenBytes;
       partial.bytes.set(piece.data, offset);
-      partial.kept += piece.data.length;
-      return partial.kept;
+      partial.writtenBytes += piece.data.length;
+      return partial.writtenBytes;
     },
-    async install(head: SnapshotHead) {
+    async install(head: SnapshotMetadata) {
       const { partial } = disk;
-      if (partial?.snapshotId !== head.snapshotId || partial.kept < head.bytes)
-        throw new SnapshotDamaged(head, `${partial?.kept ?? 0} of its ${head.bytes} bytes are here`);
-      const state = decodeState(partial.bytes);
+      if (partial?.snapshotId !== head.snapshotId || partial.writtenBytes < head.bytes)
+        throw new SnapshotDamaged(head, `${partial?.writtenBytes ?? 0} of its ${head.bytes} bytes are here`);
+      const state = decodeMemorySnapshot(partial.bytes);
       if (state?.index !== head.index) {
         disk.partial = null;
         throw new SnapshotDamaged(head, 'its pieces do not add up to the state that was copied');
       }
       assertInstallable(head, projection, log);
-      stateDisk.copies.set(RECEIVED, state);
-      await projection.replaceWith(RECEIVED);
+      stateDisk.copies.set(INCOMING_FILE, state);
+      await projection.replaceWith(INCOMING_FILE);
       const { index, term, configuration } = head;
       log.resetTo({ index, term, configuration });
       disk.partial = null;
@@ -93,6 +98,6 @@ export function createMemorySnapshotStore(options: MemorySnapshotOptions): Snaps
   };
 }
 
-/** The names of snapshots among the copies on the projection's disk. */
-const MADE = 'snapshot made';
-const RECEIVED = 'snapshot received';
+/** Temporary file names for snapshots on the projection's disk. */
+const OUTGOING_FILE = 'snapshot made';
+const INCOMING_FILE = 'snapshot received';

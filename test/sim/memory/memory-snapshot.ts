@@ -12,9 +12,9 @@ import {
   encodeTaskStatus,
   parseRunKey,
 } from '../../../src/store/state/rows.ts';
-import { createMemoryDisk, type MemoryDisk, memoryContent } from './memory-projection.ts';
+import { computeHashAndCounts, createMemoryStateDisk, type MemoryStateDisk } from './memory-projection.ts';
 
-/** A state in memory, prepared for conversion to bytes. Equal states always have equal bytes. */
+/** The serializable form of an in-memory state. Equal states always encode to equal bytes. */
 interface EncodedState {
   readonly index: number;
   readonly meta: string;
@@ -25,24 +25,32 @@ interface EncodedState {
   readonly keys: readonly (readonly [key: string, document: string])[];
 }
 
-export function encodeState({ index, meta, hash, lastIncluded, tasks, executions, keys }: MemoryDisk): Uint8Array {
+export function encodeMemorySnapshot({
+  index,
+  meta,
+  hash,
+  lastIncluded,
+  tasks,
+  executions,
+  keys,
+}: MemoryStateDisk): Uint8Array {
   const state: EncodedState = {
     index,
     meta: encodeMeta(meta),
     hash: formatHash(hash),
     lastIncluded,
-    tasks: byKey(tasks).map(([taskId, task]) => [taskId, encodeTaskStatus(task), encodeTaskDefinition(task)]),
-    executions: byKey(executions).map(([key, execution]) => [key, encodeExecution(execution)]),
-    keys: byKey(keys).map(([key, record]) => [key, encodeKey(record)]),
+    tasks: sortByKey(tasks).map(([taskId, task]) => [taskId, encodeTaskStatus(task), encodeTaskDefinition(task)]),
+    executions: sortByKey(executions).map(([key, execution]) => [key, encodeExecution(execution)]),
+    keys: sortByKey(keys).map(([key, record]) => [key, encodeKey(record)]),
   };
   return Buffer.from(JSON.stringify(state));
 }
 
-/** Returns undefined if the bytes are not a state or do not match their hash. */
-export function decodeState(bytes: Uint8Array): MemoryDisk | undefined {
+/** Decodes a snapshot. Returns undefined if the bytes are malformed or do not match their hash. */
+export function decodeMemorySnapshot(bytes: Uint8Array): MemoryStateDisk | undefined {
   try {
     const state = JSON.parse(Buffer.from(bytes).toString()) as EncodedState;
-    const disk = createMemoryDisk();
+    const disk = createMemoryStateDisk();
     disk.index = state.index;
     disk.lastIncluded = state.lastIncluded;
     disk.meta = decodeMeta(state.meta);
@@ -55,12 +63,12 @@ export function decodeState(bytes: Uint8Array): MemoryDisk | undefined {
       disk.executions.set(key, decodeExecution(taskId, run, document));
     }
     for (const [key, document] of state.keys) disk.keys.set(key, decodeKey(key, document));
-    Object.assign(disk, memoryContent(disk));
+    Object.assign(disk, computeHashAndCounts(disk));
     return formatHash(disk.hash) === state.hash ? disk : undefined;
   } catch {
     return undefined;
   }
 }
 
-const byKey = <V>(map: ReadonlyMap<string, V>): (readonly [string, V])[] =>
+const sortByKey = <V>(map: ReadonlyMap<string, V>): (readonly [string, V])[] =>
   [...map].sort(([a], [b]) => (a < b ? -1 : 1));

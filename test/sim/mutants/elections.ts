@@ -1,22 +1,37 @@
 import { type Mutant, mutant } from '../mutant.ts';
-import { HOLDS_BACK, sendsAtOnce } from './held-back.ts';
-import { ELECTION, MEMBERSHIP, QUORUM, REPLICATING, ROLE, STEP, TRANSFERRING, TURN } from './sources.ts';
+import { DURABILITY_WAIT_LINE, skipDurabilityWait } from './held-back.ts';
+import {
+  EFFECTS_FILE,
+  ELECTION_FILE,
+  LEADER_FILE,
+  MEMBERSHIP_FILE,
+  QUORUM_FILE,
+  ROLE_MACHINE_FILE,
+  STEP_FILE,
+  TRANSFER_FILE,
+} from './sources.ts';
 
-/** Bugs in elections. */
+/** Mutants for leader election. */
 
-export const ELECTIONS: readonly Mutant[] = [
-  mutant('a vote is answered before it is durable', 'known bug 2', TURN, HOLDS_BACK, sendsAtOnce('vote-answer')),
+export const ELECTION_MUTANTS: readonly Mutant[] = [
+  mutant(
+    'a vote is granted before it is durable',
+    'known bug 2',
+    EFFECTS_FILE,
+    DURABILITY_WAIT_LINE,
+    skipDurabilityWait('vote-answer'),
+  ),
   mutant(
     'a candidate asks for votes before its own vote is durable',
     'known bug 2',
-    TURN,
-    HOLDS_BACK,
-    sendsAtOnce('vote'),
+    EFFECTS_FILE,
+    DURABILITY_WAIT_LINE,
+    skipDurabilityWait('vote'),
   ),
   mutant(
     'a candidate raises its term and keeps the old vote',
     'known bug 4',
-    ROLE,
+    ROLE_MACHINE_FILE,
     'votedFor: context.self,',
     'votedFor: context.votedFor ?? context.self,',
   ),
@@ -25,97 +40,103 @@ export const ELECTIONS: readonly Mutant[] = [
     from: 'paper §5.2',
     patches: [
       {
-        file: ROLE,
+        file: ROLE_MACHINE_FILE,
         find: "event.type === 'VOTE_GRANTED' && (context.votedFor === null || context.votedFor === event.candidate),",
         put: "event.type === 'VOTE_GRANTED' && (context.votedFor === null || event.candidate !== ''),",
       },
       {
-        file: ELECTION,
-        find: 'turn.leader === null && (votedFor === null || votedFor === message.from)',
-        put: "turn.leader === null && votedFor !== ('' as typeof votedFor)",
+        file: ELECTION_FILE,
+        find: 'ctx.leader === null && (votedFor === null || votedFor === message.from)',
+        put: "ctx.leader === null && votedFor !== ('' as typeof votedFor)",
       },
     ],
   },
   mutant(
     'a vote for a log that lacks entries',
     'paper §5.4.1',
-    ELECTION,
+    ELECTION_FILE,
     'return lastTerm > log.lastTerm || (lastTerm === log.lastTerm && lastIndex >= log.lastIndex);',
     'return lastTerm >= 0 || lastIndex >= log.lastIndex;',
   ),
   mutant(
     'the longer log wins, whatever its term',
     'paper §5.4.1',
-    ELECTION,
+    ELECTION_FILE,
     'return lastTerm > log.lastTerm || (lastTerm === log.lastTerm && lastIndex >= log.lastIndex);',
     'return lastTerm > -1 && lastIndex >= log.lastIndex;',
   ),
   mutant(
     'half is a majority',
     'paper §5.2',
-    QUORUM,
+    QUORUM_FILE,
     'return count * 2 > voters.length;',
     'return count * 2 >= voters.length;',
   ),
   mutant(
     'votes of non-voters are counted',
     'known bug 10',
-    QUORUM,
+    QUORUM_FILE,
     "if (isQuorum(sets, (voter) => votes.get(voter) === true)) return 'won';",
     "if ([...votes.values()].filter(Boolean).length * 2 > sets.incoming.length) return 'won';",
   ),
   mutant(
     'a learner campaigns',
     'known bug 12',
-    ROLE,
+    ROLE_MACHINE_FILE,
     "PROMOTED: 'follower',\n        REMOVED",
     "PROMOTED: 'follower',\n        ELECTION_DUE: 'preCandidate',\n        REMOVED",
   ),
   mutant(
     'no pre-vote',
     'known bug 14',
-    ROLE,
+    ROLE_MACHINE_FILE,
     "ELECTION_DUE: { target: 'preCandidate', actions: 'forgetLeader' },",
     "ELECTION_DUE: { target: 'candidate', actions: 'forgetLeader' },",
   ),
-  mutant('a pre-vote is granted while a leader lives', 'known bug 17', ELECTION, '    !hearsALeader(turn) &&\n', ''),
   mutant(
-    'a pre-vote at a lower term is dropped in silence',
+    'a pre-vote is granted while a leader lives',
+    'known bug 17',
+    ELECTION_FILE,
+    '    !hasLiveLeader(ctx) &&\n',
+    '',
+  ),
+  mutant(
+    'a pre-vote at a lower term is silently dropped',
     'known bug 15',
-    STEP,
-    "if (type === 'pre-vote') onPreVote(turn, message);",
+    STEP_FILE,
+    "if (type === 'pre-vote') onPreVote(ctx, message);",
     "if (type === 'pre-vote') return;",
   ),
   mutant(
-    'a leader does not notice that it has lost its quorum',
+    'a leader does not detect that it has lost its quorum',
     'known bug 14',
-    REPLICATING,
-    "if (!heard) turn.move({ type: 'QUORUM_LOST' });",
-    'if (!heard) return;',
+    LEADER_FILE,
+    "if (!hasQuorum) ctx.transition({ type: 'QUORUM_LOST' });",
+    'if (!hasQuorum) return;',
   ),
   mutant(
-    'the target of a transfer is told to campaign before it has caught up',
+    'timeout-now is sent before the transferee has caught up',
     'known bug 31',
-    TRANSFERRING,
+    TRANSFER_FILE,
     'if (leading.peers.get(core.transfer.to)?.matchIndex !== core.log.lastIndex) return;',
     '',
   ),
   mutant(
     'a learner that does not know of its promotion refuses its vote',
     'known bug 12',
-    ROLE,
-    "LEADER_SEEN: { actions: 'followLeader' },\n        VOTE_GRANTED: voteOnce,\n      },\n    },\n    follower: {",
+    ROLE_MACHINE_FILE,
+    "LEADER_SEEN: { actions: 'followLeader' },\n        VOTE_GRANTED: voteTransition,\n      },\n    },\n    follower: {",
     "LEADER_SEEN: { actions: 'followLeader' },\n      },\n    },\n    follower: {",
   ),
-  // This needs an interrupted change at the last entry of the log, and another voter that is away or has no vote.
-  // Only two of 7,400 seeds had that.
+  // This needs an interrupted change at the last log entry, and another voter that is down or cannot vote. Only two of
+  // 7,400 seeds had that.
   {
     ...mutant(
       'a voter stops campaigning before its removal is committed',
       'thesis §4.2.2',
-      MEMBERSHIP,
-      'if (isCommitted || everyoneIn',
-      'if (isCommitted || placed.length > 0 || everyoneIn',
+      MEMBERSHIP_FILE,
+      'if (isCommitted || allMemberIds',
+      'if (isCommitted || configurations.length > 0 || allMemberIds',
     ),
     script: 'test/raft/scripts.test.ts',
   },
@@ -124,12 +145,12 @@ export const ELECTIONS: readonly Mutant[] = [
     from: 'paper §5.2',
     patches: [
       {
-        file: ROLE,
+        file: ROLE_MACHINE_FILE,
         find: "LEADER_SEEN: { target: 'follower', actions: 'followLeader' },\n      },\n    },\n    leader: {",
         put: "LEADER_SEEN: { target: 'follower', actions: ['followLeader', 'forgetVote'] },\n      },\n    },\n    leader: {",
       },
       {
-        file: ROLE,
+        file: ROLE_MACHINE_FILE,
         find: 'forgetLeader: assign({ leader: null }),',
         put: 'forgetLeader: assign({ leader: null }),\n    forgetVote: assign({ votedFor: null }),',
       },
@@ -138,9 +159,9 @@ export const ELECTIONS: readonly Mutant[] = [
   },
   {
     ...mutant(
-      'the target of a transfer is told to campaign while the configuration is joint',
+      'timeout-now is sent while the configuration is joint',
       'thesis §3.10',
-      TRANSFERRING,
+      TRANSFER_FILE,
       '  if (isJoint(core.configuration)) return;\n',
       '',
     ),
@@ -148,10 +169,10 @@ export const ELECTIONS: readonly Mutant[] = [
   },
   {
     ...mutant(
-      'a removed leader does not hand over',
+      'a removed leader does not transfer leadership',
       'thesis §4.2.2',
-      STEP,
-      'if (core.leading !== null) leaveLeadership(turn, core.leading);',
+      STEP_FILE,
+      'if (core.leading !== null) transferOnRemoval(ctx, core.leading);',
       '',
     ),
     script: 'test/raft/scripts.test.ts',
@@ -159,8 +180,8 @@ export const ELECTIONS: readonly Mutant[] = [
   mutant(
     'a transfer is refused because the quorum was checked a moment ago',
     'known bug 31',
-    TRANSFERRING,
-    '!isThere(progress, turn.nowMs, silentMs)',
+    TRANSFER_FILE,
+    '!isRecentlyActive(progress, ctx.nowMs, contactTimeoutMs)',
     '!progress.active',
   ),
 ];

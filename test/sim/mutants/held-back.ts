@@ -1,7 +1,7 @@
 /**
- * The line in `turn.ts` that holds back messages until the disk has what they promise. `sendsAtOnce` is the same line,
- * but lets one kind of message through.
+ * The source line in `turn.ts` that holds back messages until their writes are durable. `skipDurabilityWait` patches it
+ * to let one message type through.
  */
-export const HOLDS_BACK = 'if (!this.#hasWrites && core.persists.length === 0) this.send(to, body);';
-export const sendsAtOnce = (type: string): string =>
-  `if (body.type === '${type}' || (!this.#hasWrites && core.persists.length === 0)) this.send(to, body);`;
+export const DURABILITY_WAIT_LINE = 'if (!this.#hasWrites && core.pendingWrites.length === 0) this.send(to, body);';
+export const skipDurabilityWait = (type: string): string =>
+  `if (body.type === '${type}' || (!this.#hasWrites && core.pendingWrites.length === 0)) this.send(to, body);`;

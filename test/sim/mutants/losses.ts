@@ -1,35 +1,52 @@
 import { type Mutant, mutant } from '../mutant.ts';
-import { CORE, DISK, FOLLOWING, PIECES, PROCESS, PROGRESS, RECEIVING, REPLICATING, ROLE, SENDING } from './sources.ts';
+import {
+  CORE_FILE,
+  FOLLOWER_FILE,
+  LEADER_FILE,
+  PROGRESS_FILE,
+  ROLE_MACHINE_FILE,
+  SIM_DISK_FILE,
+  SIM_PROCESS_FILE,
+  SIM_SNAPSHOT_CHUNKS_FILE,
+  SNAPSHOT_RECEIVER_FILE,
+  SNAPSHOT_SENDER_FILE,
+} from './sources.ts';
 
-/** Bugs in handling lost data, and in snapshots. */
+/** Mutants for data loss handling and snapshots. */
 
-export const LOSSES: readonly Mutant[] = [
+export const DATA_LOSS_MUTANTS: readonly Mutant[] = [
   mutant(
     'a recovering node votes',
     'known bug 30',
-    ROLE,
+    ROLE_MACHINE_FILE,
     "CAUGHT_UP: 'follower',",
-    "CAUGHT_UP: 'follower',\n        VOTE_GRANTED: voteOnce,",
+    "CAUGHT_UP: 'follower',\n        VOTE_GRANTED: voteTransition,",
   ),
-  mutant('a lost tail is forgotten at the start', 'known bug 30', CORE, "if (recovering) return 'recovering';", ''),
+  mutant(
+    'a lost tail is forgotten at the start',
+    'known bug 30',
+    CORE_FILE,
+    "if (recovering) return 'recovering';",
+    '',
+  ),
   mutant(
     'a leader does not see that a log was lost',
     'known bug 30',
-    REPLICATING,
+    LEADER_FILE,
     'if (message.round > progress.matchRound && message.durableIndex < progress.matchIndex) {',
     'if (message.round < 0) {',
   ),
   mutant(
     'a snapshot is installed over a longer log',
     'paper §7',
-    RECEIVING,
+    SNAPSHOT_RECEIVER_FILE,
     'if (head.index > core.commitIndex && termAt(core.log, head.index) !== head.term) return false;',
     'if (head.index >= 0) return false;',
   ),
   mutant(
     'a peer is not appended to any more after a snapshot',
     'known bug 31',
-    PROGRESS,
+    PROGRESS_FILE,
     "(progress.state === 'snapshot' && matchIndex >= (progress.snapshot?.head.index ?? 0))",
     "(progress.state === 'snapshot' && matchIndex < 0)",
   ),
@@ -37,45 +54,49 @@ export const LOSSES: readonly Mutant[] = [
     ...mutant(
       'a node stops recovering too soon',
       'known bug 30',
-      FOLLOWING,
+      FOLLOWER_FILE,
       'if (core.matched.index < index || core.durableIndex < index) return;',
       'if (core.matched.index + index < 1) return;',
     ),
-    // At most one run in a hundred shows this, because the leader must disappear at exactly the right moment.
+    // At most one run in a hundred catches this, because the leader must disappear at exactly the right moment.
     script: 'test/raft/bugs-recovering.test.ts',
   },
   {
-    name: 'a damaged row is not noticed',
+    name: 'a corrupt row is not detected',
     from: 'known bug 30',
     patches: [
-      { file: DISK, find: '      throw new RowDamaged(index);\n', put: '' },
-      { file: DISK, find: 'if (noticed.length === 0) return null;', put: 'if (noticed.length >= 0) return null;' },
+      { file: SIM_DISK_FILE, find: '      throw new RowDamaged(index);\n', put: '' },
+      {
+        file: SIM_DISK_FILE,
+        find: 'if (noticed.length === 0) return null;',
+        put: 'if (noticed.length >= 0) return null;',
+      },
     ],
   },
   {
-    name: 'neither the pieces nor the whole of a snapshot are checked',
+    name: 'neither the chunks nor the assembled snapshot are verified',
     from: 'paper §7',
     patches: [
       {
-        file: PIECES,
+        file: SIM_SNAPSHOT_CHUNKS_FILE,
         find: 'if (piece.offset !== kept.offset || !isWhole) return kept;',
         put: 'if (piece.offset !== kept.offset) return kept;',
       },
-      { file: PROCESS, find: 'if (state.hash !== made.hash) {', put: 'if (Number.isNaN(state.hash)) {' },
+      { file: SIM_PROCESS_FILE, find: 'if (state.hash !== made.hash) {', put: 'if (Number.isNaN(state.hash)) {' },
     ],
   },
   mutant(
     'a heartbeat commits an entry without comparing its term',
     'found here: a log that went back',
-    FOLLOWING,
-    'commitTo(turn, Math.min(message.commitIndex, matchedIndex(core, turn.term)));',
-    'commitTo(turn, Math.min(message.commitIndex, core.log.lastIndex));',
+    FOLLOWER_FILE,
+    'commitTo(ctx, Math.min(message.commitIndex, matchedIndex(core, ctx.term)));',
+    'commitTo(ctx, Math.min(message.commitIndex, core.log.lastIndex));',
   ),
   {
     ...mutant(
       'a log of the right length is accepted although it does not match the state',
       'found here: a log that went back',
-      DISK,
+      SIM_DISK_FILE,
       'if (this.termAt(this.state.index) !== this.state.term) {',
       'if (this.state.index > this.lastIndex) {',
     ),
@@ -93,19 +114,19 @@ export const LOSSES: readonly Mutant[] = [
     script: 'test/store/log/log-store.test.ts',
   },
   mutant(
-    'a damaged piece of a snapshot is not requested again',
+    'a corrupt snapshot chunk is not requested again',
     'known bug 31',
-    RECEIVING,
+    SNAPSHOT_RECEIVER_FILE,
     '  if (offset <= receiving.writtenOffset) receiving.acceptedOffset = offset;\n  else receiving',
     '  receiving',
   ),
-  // These need a member that was removed, added again, and then lost its log back to the removal. That
-  // hardly ever happens by chance.
+  // These need a member that was removed, re-added, and then lost its log back to the removal, which rarely happens by
+  // chance.
   {
     ...mutant(
       'a recovering node is removed by an old configuration, and votes',
       'known bug 30',
-      ROLE,
+      ROLE_MACHINE_FILE,
       "CAUGHT_UP: 'follower',\n",
       "CAUGHT_UP: 'follower',\n        REMOVED: 'removed',\n",
     ),
@@ -113,9 +134,9 @@ export const LOSSES: readonly Mutant[] = [
   },
   {
     ...mutant(
-      'a removed node does not notice that its log is incomplete',
+      'a removed node does not detect that its log is incomplete',
       'known bug 30',
-      ROLE,
+      ROLE_MACHINE_FILE,
       "READMITTED: 'learner',\n        LOG_LOST: 'recovering',\n",
       "READMITTED: 'learner',\n",
     ),
@@ -125,9 +146,9 @@ export const LOSSES: readonly Mutant[] = [
     ...mutant(
       'a snapshot contains a configuration that is not committed',
       'paper §7',
-      SENDING,
-      'configurationAt(turn.core.configurations, head.index);',
-      'configurationAt(turn.core.configurations, head.index + Number.MAX_SAFE_INTEGER);',
+      SNAPSHOT_SENDER_FILE,
+      'configurationAt(ctx.core.configurations, head.index);',
+      'configurationAt(ctx.core.configurations, head.index + Number.MAX_SAFE_INTEGER);',
     ),
     script: 'test/raft/bugs-unnoticed.test.ts',
   },
@@ -135,7 +156,7 @@ export const LOSSES: readonly Mutant[] = [
     ...mutant(
       'a transfer ends when another copy becomes the newest',
       'known bug 31',
-      SENDING,
+      SNAPSHOT_SENDER_FILE,
       'if (piece === null) {',
       'if (piece === null || leading.snapshot?.snapshotId !== snapshotId) {',
     ),
@@ -143,9 +164,9 @@ export const LOSSES: readonly Mutant[] = [
   },
   {
     ...mutant(
-      'pieces of a snapshot count although the disk has not confirmed them',
+      'snapshot chunks count although the disk has not confirmed them',
       'known bug 31',
-      RECEIVING,
+      SNAPSHOT_RECEIVER_FILE,
       'receiving.acceptedOffset = offset;',
       'receiving.acceptedOffset = receiving.writtenOffset;',
     ),
@@ -155,23 +176,23 @@ export const LOSSES: readonly Mutant[] = [
     ...mutant(
       'a damaged snapshot is sent again and again',
       'known bug 31',
-      RECEIVING,
+      SNAPSHOT_RECEIVER_FILE,
       'offset: 0, refused: true',
       'offset: 0',
     ),
     script: 'test/raft/bugs-snapshots.test.ts',
   },
   mutant(
-    'a node that refused a damaged snapshot waits for ever',
+    'a node that rejected a corrupt snapshot hangs',
     'known bug 31',
-    RECEIVING,
-    '  core.receiving = null;\n  turn.send(receiving.from',
-    '  turn.send(receiving.from',
+    SNAPSHOT_RECEIVER_FILE,
+    '  core.receiving = null;\n  ctx.send(receiving.from',
+    '  ctx.send(receiving.from',
   ),
   mutant(
-    'a late acknowledgement hides that pieces of a snapshot are lost',
+    'a late acknowledgement hides that snapshot chunks are lost',
     'known bug 31',
-    PROGRESS,
+    PROGRESS_FILE,
     "if (progress.state !== 'snapshot') progress.waitingSinceMs =",
     'progress.waitingSinceMs =',
   ),

@@ -1,41 +1,41 @@
 import { type Mutant, mutant } from '../mutant.ts';
-import { PROCESS, READING } from './sources.ts';
+import { READ_INDEX_FILE, SIM_PROCESS_FILE } from './sources.ts';
 
-/** Bugs in reads. */
+/** Mutants for linearizable reads. */
 
-export const READS: readonly Mutant[] = [
+export const READ_MUTANTS: readonly Mutant[] = [
   mutant(
     'a read before the first commit of the term',
     'known bug 18',
-    READING,
+    READ_INDEX_FILE,
     ' || core.commitIndex < leading.termStartIndex) return;',
     ') return;',
   ),
   mutant(
     'a read without a round of heartbeats',
     'known bug 18',
-    READING,
+    READ_INDEX_FILE,
     'if (isSoleVoter(core.voters, core.self)) for',
     'if (core.round >= 0) for',
   ),
   mutant(
-    'a late answer confirms a newer read',
+    'a late response confirms a newer read',
     'known bug 19',
-    READING,
+    READ_INDEX_FILE,
     'ackedRound ?? 0) >= round)',
     'ackedRound ?? 0) > 0)',
   ),
   mutant(
     'a read joins a round that runs',
     'known bug 19',
-    READING,
-    '  else leading.reads.waiting.push(asking);',
-    '  else if (leading.reads.confirming !== null) (leading.reads.confirming.asked as AskedReads[]).push(asking);\n  else leading.reads.waiting.push(asking);',
+    READ_INDEX_FILE,
+    '  else leading.reads.waiting.push(incomingReads);',
+    '  else if (leading.reads.confirming !== null) (leading.reads.confirming.batches as ReadIndexBatch[]).push(incomingReads);\n  else leading.reads.waiting.push(incomingReads);',
   ),
   mutant(
     'a read shows a state that is not there yet',
     'known bug 18',
-    PROCESS,
+    SIM_PROCESS_FILE,
     'this.#readsReady.push({ index: effect.index, settle });',
     'this.#readsReady.push({ index: 0, settle });',
   ),

@@ -3,40 +3,40 @@ import { createRandom, type Random } from '../../../src/sim/random.ts';
 import type { Command, TaskDraft } from '../../../src/tasks/command.ts';
 import type { TaskEvent } from '../../../src/tasks/event.ts';
 import { isLaterTaskId, type Task, type TaskId } from '../../../src/tasks/task.ts';
-import { holds } from '../checks/rule.ts';
+import { assertRule } from '../checks/rule.ts';
 import type { NodeHost } from './node-process.ts';
 import type { NodeWorld } from './node-world.ts';
 
 /**
- * Applications that register their tasks by key each time they start. Several instances start at the same time and use
- * different nodes. Sometimes a person deletes such a task, or creates one with a key that may be taken.
+ * Simulates applications that upsert their tasks by key at every startup. Several instances start at the same time and
+ * use different nodes. Sometimes a user deletes such a task, or creates one with a key that may be in use.
  *
- * This checks that a key never has two living tasks, that the answer to a put contains what was put, and that a later read by
- * key shows that task or a newer one.
+ * Checks that a key never has two live tasks, that the response to a put contains what was put, and that a later read
+ * by key returns that task or a newer one.
  */
 
-/** The share of runs that have such applications. The other runs are not affected. */
+/** The share of runs that include this workload. The other runs are not affected. */
 const SHARE = 0.35;
 const KEYS = ['a', 'b'];
-const EVERY_MS_MAX = 900;
+const INTERVAL_MS_MAX = 900;
 /** How many instances start at the same time. */
 const INSTANCES_MAX = 3;
 
-/** The newest task that an answer has shown for a key. Later reads must not show an older one. */
-interface Known {
+/** The newest task that any response has returned for a key. Later reads must not return an older one. */
+interface SeenVersion {
   readonly taskId: TaskId;
   readonly version: number;
 }
 
-export class Applications {
+export class KeyedTaskWorkload {
   readonly counts = { puts: 0, created: 0, changed: 0, unchanged: 0 };
   readonly #world: NodeWorld;
   readonly #random: Random;
-  /** Every task that was created with a key. */
+  /** All tasks ever created, by key. */
   readonly #tasks = new Map<string, TaskId[]>();
-  readonly #known = new Map<string, Known>();
+  readonly #newest = new Map<string, SeenVersion>();
   #release = 0;
-  #isOver = false;
+  #isStopped = false;
 
   constructor(world: NodeWorld, seed: number) {
     this.#world = world;
@@ -44,16 +44,16 @@ export class Applications {
     const { onCommitted } = world;
     world.onCommitted = (event) => {
       onCommitted(event);
-      this.#follow(event);
+      this.#handleEvent(event);
     };
-    if (this.#random.chance(SHARE)) this.#startLater();
+    if (this.#random.chance(SHARE)) this.#scheduleStartup();
   }
 
-  end(): void {
-    this.#isOver = true;
+  stop(): void {
+    this.#isStopped = true;
   }
 
-  #follow(event: TaskEvent): void {
+  #handleEvent(event: TaskEvent): void {
     if (event.type === 'TaskCreated' && event.definition.key !== undefined) {
       const { key } = event.definition;
       this.#tasks.set(key, [...(this.#tasks.get(key) ?? []), event.taskId]);
@@ -61,31 +61,31 @@ export class Applications {
     if (event.type !== 'TaskCreated' && event.type !== 'ExecutionRequested') return;
     const key = this.#world.committed.task(event.taskId)?.definition.key;
     if (key === undefined) return;
-    const living = (this.#tasks.get(key) ?? []).filter(
+    const live = (this.#tasks.get(key) ?? []).filter(
       (taskId) => this.#world.committed.task(taskId)?.finishedAtMs === null,
     );
-    holds(living.length <= 1, 'One Living Task Per Key', () => `${living.join(' and ')} have the key ${key}`);
+    assertRule(live.length <= 1, 'One Living Task Per Key', () => `${live.join(' and ')} have the key ${key}`);
   }
 
-  #startLater(): void {
-    this.#world.queue.after(this.#random.between(1, EVERY_MS_MAX), () => {
-      if (this.#isOver) return;
-      this.#start();
-      this.#startLater();
+  #scheduleStartup(): void {
+    this.#world.queue.after(this.#random.between(1, INTERVAL_MS_MAX), () => {
+      if (this.#isStopped) return;
+      this.#simulateStartup();
+      this.#scheduleStartup();
     });
   }
 
-  #start(): void {
+  #simulateStartup(): void {
     const running = this.#world.hosts.filter(({ process }) => process !== null);
     if (running.length === 0) return;
     const key = this.#random.pick(KEYS);
-    const known = this.#known.get(key);
+    const newest = this.#newest.get(key);
     const host = this.#random.pick(running);
-    if (known !== undefined && this.#random.chance(0.15))
-      this.#submit(host, { type: 'CancelTask', taskId: known.taskId, version: null }, () => {});
+    if (newest !== undefined && this.#random.chance(0.15))
+      this.#submit(host, { type: 'CancelTask', taskId: newest.taskId, version: null }, () => {});
     else if (this.#random.chance(0.1))
       this.#submit(host, { type: 'CreateTask', draft: this.#draft(key), idempotency: null }, (task) =>
-        this.#learn(key, task),
+        this.#recordSeen(key, task),
       );
     else {
       if (this.#random.chance(0.3)) this.#release += 1;
@@ -115,45 +115,45 @@ export class Applications {
     this.counts.puts += 1;
     this.#submit(host, { type: 'PutTask', draft, version: null }, (task, { put }) => {
       const { body } = task.definition.callback;
-      holds(
+      assertRule(
         task.definition.key === key && body === draft.callback.body && task.finishedAtMs === null,
         'Told What Was Put',
         () => `${key} is put with ${draft.callback.body}, and told as ${task.state} with ${body}`,
       );
       if (put !== undefined) this.counts[put.result] += 1;
-      this.#learn(key, task);
+      this.#recordSeen(key, task);
       this.#read(host, key);
     });
   }
 
-  #learn(key: string, { taskId, version }: Task): void {
-    const known = this.#known.get(key);
+  #recordSeen(key: string, { taskId, version }: Task): void {
+    const newest = this.#newest.get(key);
     const isNewer =
-      known === undefined ||
-      isLaterTaskId(taskId, known.taskId) ||
-      (taskId === known.taskId && version > known.version);
-    if (isNewer) this.#known.set(key, { taskId, version });
+      newest === undefined ||
+      isLaterTaskId(taskId, newest.taskId) ||
+      (taskId === newest.taskId && version > newest.version);
+    if (isNewer) this.#newest.set(key, { taskId, version });
   }
 
   #read({ process }: NodeHost, key: string): void {
-    const known = this.#known.get(key);
-    if (known === undefined) return;
+    const newest = this.#newest.get(key);
+    if (newest === undefined) return;
     process?.node.readTask({ key }).then(
       (read) =>
         this.#world.check(() => {
           if (!read.ok) return;
           const task = read.value;
-          const isThere =
+          const isFresh =
             task !== undefined &&
-            (isLaterTaskId(task.taskId, known.taskId) ||
-              (task.taskId === known.taskId && task.version >= known.version));
-          holds(
-            isThere,
+            (isLaterTaskId(task.taskId, newest.taskId) ||
+              (task.taskId === newest.taskId && task.version >= newest.version));
+          assertRule(
+            isFresh,
             'Linearizable Reads',
-            () => `${key} is ${task?.taskId} v${task?.version}, and was ${known.taskId} v${known.version}`,
+            () => `${key} is ${task?.taskId} v${task?.version}, and was ${newest.taskId} v${newest.version}`,
           );
         }),
-      (error: unknown) => this.#fails(error),
+      (error: unknown) => this.#fail(error),
     );
   }
 
@@ -163,22 +163,22 @@ export class Applications {
     committed: (task: Task, outcome: Extract<SubmitOutcome, { outcome: 'committed' }>) => void,
   ): void {
     const { process, incarnation } = host;
-    const { carriedOut } = this.#world;
-    const by = carriedOut.begin();
+    const { executedOnce } = this.#world;
+    const by = executedOnce.nextRequestName();
     process?.node.submit(command, { by }).then(
       (outcome) => {
         if (incarnation !== host.incarnation) return;
         this.#world.note(host, 'application', 0, 0, () => ({ command, outcome }));
         this.#world.check(() => {
-          carriedOut.answered(by, outcome);
+          executedOnce.recordResponse(by, outcome);
           if (outcome.outcome === 'committed') committed(outcome.task, outcome);
         });
       },
-      (error: unknown) => this.#fails(error),
+      (error: unknown) => this.#fail(error),
     );
   }
 
-  #fails(error: unknown): void {
+  #fail(error: unknown): void {
     this.#world.check(() => {
       throw error;
     });

@@ -9,8 +9,8 @@ const requestId = 'a' as CommandId;
 const DONE: OperationOutcome = { outcome: 'done', changed: true };
 const REFUSED: OperationOutcome = { outcome: 'refused', code: 'operation_refused', message: 'not now' };
 
-const check = (told: OperationOutcome, end: OperationEnd | null): void =>
-  checkAudit(new Map([[requestId, told]]), [
+const check = (response: OperationOutcome, end: OperationEnd | null): void =>
+  checkAudit(new Map([[requestId, response]]), [
     {
       requestId,
       operation: { type: 'promote-member', nodeId: 'n2' },
@@ -20,7 +20,7 @@ const check = (told: OperationOutcome, end: OperationEnd | null): void =>
     },
   ]);
 
-test('an audit that says otherwise than was told is found, one that does not know is not', () => {
+test('the audit checker flags a record that contradicts the response, but not an unknown outcome', () => {
   const refused: OperationEnd = { kind: 'refused', reason: 'not now' };
   assert.throws(() => check(DONE, refused), /Audit As Told/);
   assert.throws(() => check(REFUSED, { kind: 'done' }), /Audit As Told/);

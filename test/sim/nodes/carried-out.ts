@@ -1,35 +1,43 @@
 import type { SubmitOutcome } from '../../../src/node/api.ts';
-import { holds } from '../checks/rule.ts';
+import { assertRule } from '../checks/rule.ts';
 
 /**
- * Checks that no request of a client is carried out twice, or after the client was told that it was not. Each
- * request has its own name, which is stored in the log with the decision. This must hold even if copies of the
- * request are still on their way.
+ * Checks that no client request is executed twice, or executed after the client received a rejection. Each request has
+ * a unique name, which is stored in the log with its decision. This must hold even while duplicates of the request are
+ * in flight.
  */
-export class CarriedOut {
-  readonly #times = new Map<string, number>();
-  readonly #notDone = new Map<string, string>();
-  #asked = 0;
+export class ExecutedOnceChecker {
+  readonly #executionCounts = new Map<string, number>();
+  readonly #rejected = new Map<string, string>();
+  #requestCount = 0;
 
-  /** Returns the name for a new request. */
-  begin(): string {
-    this.#asked += 1;
-    return `client-${this.#asked}`;
+  /** Returns a unique name for a new request. */
+  nextRequestName(): string {
+    this.#requestCount += 1;
+    return `client-${this.#requestCount}`;
   }
 
-  /** A decision with this name has been applied. */
-  committed(name: string): void {
+  /** Records that a decision with this request name was applied. */
+  recordCommit(name: string): void {
     if (!name.startsWith('client-')) return;
-    const times = (this.#times.get(name) ?? 0) + 1;
-    this.#times.set(name, times);
-    holds(times === 1, 'Carried Out Once', () => `what ${name} asked for is carried out ${times} times`);
-    const said = this.#notDone.get(name);
-    holds(said === undefined, 'Acknowledged Is Committed', () => `what ${name} asked for is done, and was ${said}`);
+    const count = (this.#executionCounts.get(name) ?? 0) + 1;
+    this.#executionCounts.set(name, count);
+    assertRule(count === 1, 'Carried Out Once', () => `what ${name} asked for is executed ${count} times`);
+    const rejection = this.#rejected.get(name);
+    assertRule(
+      rejection === undefined,
+      'Acknowledged Is Committed',
+      () => `what ${name} asked for is done, and was ${rejection}`,
+    );
   }
 
-  answered(name: string, { outcome }: SubmitOutcome): void {
+  recordResponse(name: string, { outcome }: SubmitOutcome): void {
     if (outcome !== 'refused' && outcome !== 'unavailable') return;
-    this.#notDone.set(name, outcome);
-    holds(!this.#times.has(name), 'Acknowledged Is Committed', () => `what ${name} asked for is ${outcome}, and done`);
+    this.#rejected.set(name, outcome);
+    assertRule(
+      !this.#executionCounts.has(name),
+      'Acknowledged Is Committed',
+      () => `what ${name} asked for is ${outcome}, and done`,
+    );
   }
 }

@@ -4,62 +4,65 @@ import { isHeld } from '../../../src/tasks/ahead.ts';
 import type { ChangeCommand, Command, TaskDraft } from '../../../src/tasks/command.ts';
 import type { TaskEvent } from '../../../src/tasks/event.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
-import { holds, SafetyBroken } from '../checks/rule.ts';
-import { hasLaterKinds } from '../fault.ts';
-import { Jobs } from './jobs.ts';
+import { assertRule, SafetyBroken } from '../checks/rule.ts';
+import { hasExtendedFaults } from '../fault.ts';
+import { AsyncJobWorkload } from './jobs.ts';
 import type { NodeHost } from './node-process.ts';
 import type { NodeWorld } from './node-world.ts';
-import { type Asking, callOf, OwnerHistories } from './owner-histories.ts';
-import { PROGRAMS } from './simulated-programs.ts';
+import { ClientHistories, type RecordedClientCall, toClientCall } from './owner-histories.ts';
+import { WORKER_NAMES } from './simulated-programs.ts';
 
 /**
- * Simulates people with tasks. They send requests to any node, and their answers are checked
- * against what happens afterwards.
+ * Simulates API clients that manage tasks. They send requests to any node, and each response is checked against what
+ * happens afterwards.
  */
 
-/** What a client knows about its task. It makes one change at a time, but may read at any time. */
-interface Known {
+/** A client's view of its task. The client makes one change at a time, but may read at any time. */
+interface TrackedTask {
   readonly taskId: TaskId;
   readonly draft: TaskDraft;
   isBusy: boolean;
-  /** The newest version that any client has been told. */
+  /** The highest version that any response has returned. */
   version: number;
   state: 'scheduled' | 'paused' | 'cancelled';
   /** True after a change with an unknown outcome, which may still take effect at any time. */
-  isDoubtful: boolean;
+  hasUnknownOutcome: boolean;
   body: number;
 }
 
-/** If there is no answer by then, there never will be one, because the node or the request is gone. */
-const PATIENCE_MS = 14_000;
-const LIVING_MAX = 12;
-const ASK_AGAIN_MS = 400;
+/** Client timeout. A response that has not arrived by then never will, because the node or the request was lost. */
+const TIMEOUT_MS = 14_000;
+const LIVE_TASKS_MAX = 12;
+const RETRY_DELAY_MS = 400;
 const RETRIES_MAX = 3;
 
 const URLS = ['http://target-0.test/', 'http://target-1.test/', 'http://target-2.test/'];
 
-export class Clients {
+export class ClientWorkload {
   readonly counts = { submitted: 0, committed: 0, refused: 0, unavailable: 0, unknown: 0, reads: 0, readsAnswered: 0 };
-  readonly histories = new OwnerHistories();
+  readonly histories = new ClientHistories();
   readonly #world: NodeWorld;
   readonly #random: Random;
-  /** Null where a member of the released version would refuse them, and in seeds that are kept for what they find. */
+  /**
+   * Random source for misfire and overlap policies. Null if a member of the released version would reject them, and in
+   * pinned regression seeds.
+   */
   readonly #policies: Random | null;
-  /** In some of the runs that have policies. The others stay as they were. */
-  readonly jobs: Jobs | null;
-  /** A separate stream of random numbers, so that the rest of the run stays the same for each seed. */
+  /** Set in some of the runs that have policies. The other runs are not affected. */
+  readonly jobs: AsyncJobWorkload | null;
+  /** A separate random stream, so that the rest of each seed's run stays the same. */
   readonly #schedules: Random;
   readonly #others: Random;
-  readonly #everyMs: number;
-  readonly #tasks: Known[] = [];
+  readonly #meanIntervalMs: number;
+  readonly #tasks: TrackedTask[] = [];
   #names = 0;
-  #isOver = false;
-  /** How often a task with this name was created. */
+  #isStopped = false;
+  /** How often a task was created, by name. */
   readonly #created = new Map<string, number>();
-  readonly #notDone = new Set<string>();
+  readonly #rejected = new Set<string>();
   /**
-   * True if some nodes run the released version. Such nodes cannot tell a change that is answered late from a
-   * later change by somebody else.
+   * True if some nodes run the released version. Those nodes cannot distinguish a late response to a change from a
+   * later change by another client.
    */
   readonly #hasOneOwner: boolean;
 
@@ -69,140 +72,149 @@ export class Clients {
     this.#schedules = createRandom(seed, 'other schedules');
     this.#others = createRandom(seed, 'other owners');
     const hasReleased = world.hosts.some(({ isReleased }) => isReleased);
-    this.#policies = hasLaterKinds(seed) && !hasReleased ? createRandom(seed, 'policies') : null;
+    this.#policies = hasExtendedFaults(seed) && !hasReleased ? createRandom(seed, 'policies') : null;
     this.#hasOneOwner = hasReleased;
-    this.jobs = this.#policies === null || seed % 5 === 4 ? null : new Jobs(world, createRandom(seed, 'jobs'));
-    this.#everyMs = this.#random.between(30, 250);
+    this.jobs =
+      this.#policies === null || seed % 5 === 4 ? null : new AsyncJobWorkload(world, createRandom(seed, 'jobs'));
+    this.#meanIntervalMs = this.#random.between(30, 250);
     const { onCommitted } = world;
     world.onCommitted = (event) => {
       onCommitted(event);
-      this.#committed(event);
+      this.#handleEvent(event);
     };
-    this.#actLater();
+    this.#scheduleNext();
   }
 
-  end(): void {
-    this.#isOver = true;
+  stop(): void {
+    this.#isStopped = true;
   }
 
-  #committed(event: TaskEvent): void {
+  #handleEvent(event: TaskEvent): void {
     const task = 'taskId' in event ? this.#world.committed.task(event.taskId) : undefined;
-    if (task?.state === 'completed') this.histories.completed(task);
-    // Those with a key belong to applications.
+    if (task?.state === 'completed') this.histories.recordCompletion(task);
+    // Tasks with a key belong to the keyed-task workload.
     if (event.type !== 'TaskCreated' || event.definition.key !== undefined) return;
     const name = event.definition.name ?? '';
     const times = (this.#created.get(name) ?? 0) + 1;
     this.#created.set(name, times);
-    holds(times === 1, 'Created Once', () => `${name} is created ${times} times`);
-    holds(!this.#notDone.has(name), 'Acknowledged Is Committed', () => `${name} is created, and was said not to be`);
+    assertRule(times === 1, 'Created Once', () => `${name} is created ${times} times`);
+    assertRule(
+      !this.#rejected.has(name),
+      'Acknowledged Is Committed',
+      () => `${name} is created, and was said not to be`,
+    );
   }
 
-  #actLater(): void {
-    this.#world.queue.after(-Math.log(1 - this.#random.next()) * this.#everyMs, () => {
-      if (this.#isOver) return;
+  #scheduleNext(): void {
+    this.#world.queue.after(-Math.log(1 - this.#random.next()) * this.#meanIntervalMs, () => {
+      if (this.#isStopped) return;
       this.#act();
-      this.#actLater();
+      this.#scheduleNext();
     });
   }
 
   #act(): void {
-    const host = this.#someHost();
+    const host = this.#pickHost();
     if (host === null) return;
-    if (!this.#hasOneOwner && this.#others.chance(0.15)) this.#visit();
-    const living = this.#tasks.filter(({ state }) => state !== 'cancelled');
-    const [first] = living;
-    if (first === undefined || (living.length < LIVING_MAX && this.#random.chance(0.25))) {
+    if (!this.#hasOneOwner && this.#others.chance(0.15)) this.#changeAsOtherClient();
+    const live = this.#tasks.filter(({ state }) => state !== 'cancelled');
+    const [first] = live;
+    if (first === undefined || (live.length < LIVE_TASKS_MAX && this.#random.chance(0.25))) {
       this.create(host);
       return;
     }
-    const known = this.#random.pick(living);
-    if (known.isBusy || this.#random.chance(0.4)) this.read(host, known);
-    else this.#change(host, known, living.length);
+    const tracked = this.#random.pick(live);
+    if (tracked.isBusy || this.#random.chance(0.4)) this.read(host, tracked);
+    else this.#change(host, tracked, live.length);
   }
 
   /**
-   * Another person changes the same task at the same time. That person runs a finished task again, or
-   * changes the tags of another one.
+   * Simulates a second client that changes the same task concurrently: it reruns a completed task, or changes the tags
+   * of any other.
    */
-  #visit(): void {
+  #changeAsOtherClient(): void {
     const running = this.#world.hosts.filter(({ process }) => process !== null);
     if (running.length === 0 || this.#tasks.length === 0) return;
     const { taskId } = this.#others.pick(this.#tasks);
-    const order = { taskId, version: null };
+    const target = { taskId, version: null };
     const { state, records = [] } = this.#world.committed.task(taskId) ?? {};
     const isCompleted = state === 'completed';
-    // To its owner, a task that was completed while it was paused is still paused. If somebody ran it again, it would be
-    // active although nobody has resumed it.
-    const lastMove = records.findLast(({ type }) => /^Task(?:Paused|Resumed)/.test(type))?.type ?? 'TaskResumed';
-    if (isCompleted && lastMove !== 'TaskResumed') return;
+    // To its owner, a task that completed while paused is still paused. Rerunning it would make it active without a
+    // resume.
+    const lastTransition = records.findLast(({ type }) => /^Task(?:Paused|Resumed)/.test(type))?.type ?? 'TaskResumed';
+    if (isCompleted && lastTransition !== 'TaskResumed') return;
     const command: ChangeCommand = isCompleted
-      ? { type: 'RunTask', ...order }
-      : { type: 'UpdateTask', ...order, changes: { tags: [`t${this.#others.below(100)}`] } };
-    this.#askedAbout(command);
-    // The answer to this person is not checked, because it may already contain a later change by the owner. The owner's
-    // own answers must still be right.
-    this.#submit(this.#others.pick(running), command, this.histories.asked(callOf(command)), () => {});
+      ? { type: 'RunTask', ...target }
+      : { type: 'UpdateTask', ...target, changes: { tags: [`t${this.#others.below(100)}`] } };
+    this.#recordCall(command);
+    // The second client's response is not checked, because it may already include a later change by the owner. The
+    // owner's responses must still be correct.
+    this.#submit(this.#others.pick(running), command, this.histories.recordCall(toClientCall(command)), () => {});
   }
 
-  #someHost(): NodeHost | null {
+  #pickHost(): NodeHost | null {
     const running = this.#world.hosts.filter(({ process }) => process !== null);
     return running.length === 0 ? null : this.#random.pick(running);
   }
 
-  create(host: NodeHost, settled: (known: Known | null) => void = () => {}): void {
+  create(host: NodeHost, onDone: (tracked: TrackedTask | null) => void = () => {}): void {
     this.#names += 1;
     const name = `c${this.#names}`;
     const draft = this.#draft(name);
     const idempotency = this.#random.chance(0.4) ? { key: name, fingerprint: name } : null;
     const command: Command = { type: 'CreateTask', draft, idempotency };
-    let isMaybe = false;
+    let mayHaveSucceeded = false;
     let retries = 0;
-    const asking = this.histories.asked(callOf(command));
-    const ask = (at: NodeHost): void =>
-      this.#submit(at, command, asking, (outcome) => {
-        if (outcome.outcome === 'committed') settled(this.#acknowledged(outcome.task, draft, asking));
+    const recorded = this.histories.recordCall(toClientCall(command));
+    const send = (at: NodeHost): void =>
+      this.#submit(at, command, recorded, (outcome) => {
+        if (outcome.outcome === 'committed') onDone(this.#trackCreated(outcome.task, draft, recorded));
         else if (outcome.outcome === 'unknown') {
-          isMaybe = true;
+          mayHaveSucceeded = true;
           retries += 1;
-          if (idempotency === null || retries > RETRIES_MAX) settled(null);
-          else this.#world.queue.after(ASK_AGAIN_MS, () => ask(this.#someHost() ?? at));
+          if (idempotency === null || retries > RETRIES_MAX) onDone(null);
+          else this.#world.queue.after(RETRY_DELAY_MS, () => send(this.#pickHost() ?? at));
         } else {
-          if (!isMaybe) this.#saidNotDone(name);
-          settled(null);
+          if (!mayHaveSucceeded) this.#recordRejection(name);
+          onDone(null);
         }
       });
-    ask(host);
+    send(host);
   }
 
-  #saidNotDone(name: string): void {
-    this.#notDone.add(name);
-    holds(!this.#created.has(name), 'Acknowledged Is Committed', () => `${name} is said not to be done, and exists`);
+  #recordRejection(name: string): void {
+    this.#rejected.add(name);
+    assertRule(
+      !this.#created.has(name),
+      'Acknowledged Is Committed',
+      () => `${name} is said not to be done, and exists`,
+    );
   }
 
-  #acknowledged(task: Task, draft: TaskDraft, asking: Asking): Known {
+  #trackCreated(task: Task, draft: TaskDraft, recorded: RecordedClientCall): TrackedTask {
     const { taskId } = task;
-    this.histories.about(taskId, asking);
-    holds(
+    this.histories.addToTask(taskId, recorded);
+    assertRule(
       this.#world.committed.task(taskId)?.definition.name === draft.name,
       'Acknowledged Is Committed',
       () => `${draft.name} is acknowledged as ${taskId}, which is not committed`,
     );
-    const known: Known = {
+    const tracked: TrackedTask = {
       taskId,
       draft,
       isBusy: false,
       version: task.version,
       state: 'scheduled',
-      isDoubtful: false,
+      hasUnknownOutcome: false,
       body: 0,
     };
-    this.#tasks.push(known);
-    return known;
+    this.#tasks.push(tracked);
+    return tracked;
   }
 
-  /** A released node could not call a program without an address. */
+  /** Callback URLs to choose from. A node of the released version cannot call a connected worker. */
   get #urls(): readonly string[] {
-    return this.#world.hosts.some(({ isReleased }) => isReleased) ? URLS : [...URLS, `xcron://${PROGRAMS[0]}/`];
+    return this.#world.hosts.some(({ isReleased }) => isReleased) ? URLS : [...URLS, `xcron://${WORKER_NAMES[0]}/`];
   }
 
   #draft(name: string): TaskDraft {
@@ -224,47 +236,48 @@ export class Clients {
     };
   }
 
-  #change(host: NodeHost, known: Known, living: number): void {
-    const { taskId } = known;
-    const { sendings } = this.#world;
-    const order = { taskId, version: null };
-    const cancels = this.#random.chance(living >= LIVING_MAX ? 0.5 : 0.1);
+  #change(host: NodeHost, tracked: TrackedTask, live: number): void {
+    const { taskId } = tracked;
+    const { deliveries } = this.#world;
+    const target = { taskId, version: null };
+    const cancels = this.#random.chance(live >= LIVE_TASKS_MAX ? 0.5 : 0.1);
     if (cancels) {
       this.cancel(host, taskId);
       return;
     }
-    if (known.state === 'paused') {
-      sendings.maySpeak(taskId);
-      this.#order(host, known, { type: 'ResumeTask', ...order }, () => {
-        known.state = 'scheduled';
+    if (tracked.state === 'paused') {
+      deliveries.allow(taskId);
+      this.#submitChange(host, tracked, { type: 'ResumeTask', ...target }, () => {
+        tracked.state = 'scheduled';
       });
       return;
     }
     const kind = this.#random.pick(['pause', 'update', 'run'] as const);
     if (kind === 'pause') {
-      this.#order(host, known, { type: 'PauseTask', ...order }, () => {
-        known.state = 'paused';
-        if (!known.isDoubtful) sendings.silence(taskId, 'paused');
+      this.#submitChange(host, tracked, { type: 'PauseTask', ...target }, () => {
+        tracked.state = 'paused';
+        if (!tracked.hasUnknownOutcome) deliveries.forbid(taskId, 'paused');
       });
     } else if (kind === 'update') {
-      known.body += 1;
-      const { body } = known;
-      const callback = { ...known.draft.callback, body: String(body) };
-      const changes = { callback, ...this.#otherSchedule() };
-      if (changes.schedule !== undefined) sendings.scheduled(taskId, null, 0);
-      this.#order(host, known, { type: 'UpdateTask', ...order, changes }, ({ definition }) => {
-        if (known.isDoubtful) return;
-        sendings.updated(taskId, body);
-        if (changes.schedule !== undefined) sendings.scheduled(taskId, definition.schedule, this.#world.latestMs);
+      tracked.body += 1;
+      const { body } = tracked;
+      const callback = { ...tracked.draft.callback, body: String(body) };
+      const changes = { callback, ...this.#maybeNewSchedule() };
+      if (changes.schedule !== undefined) deliveries.expectSchedule(taskId, null, 0);
+      this.#submitChange(host, tracked, { type: 'UpdateTask', ...target, changes }, ({ definition }) => {
+        if (tracked.hasUnknownOutcome) return;
+        deliveries.expectBody(taskId, body);
+        if (changes.schedule !== undefined)
+          deliveries.expectSchedule(taskId, definition.schedule, this.#world.latestMs);
       });
-    } else this.#order(host, known, { type: 'RunTask', ...order }, () => {});
+    } else this.#submitChange(host, tracked, { type: 'RunTask', ...target }, () => {});
   }
 
   /**
-   * Sometimes changes the schedule, in runs where nodes claim executions ahead of time. Claims for the old
-   * schedule must then be withdrawn.
+   * Sometimes picks a new schedule, in runs where nodes preclaim executions. The claims for the old schedule must then
+   * be withdrawn.
    */
-  #otherSchedule(): { readonly schedule?: string } {
+  #maybeNewSchedule(): { readonly schedule?: string } {
     if (this.#world.shape.lookAheadMs === 0 || !this.#schedules.chance(0.4)) return {};
     const once = new Date(Math.round(this.#world.nowMs + this.#schedules.between(-500, 4_000))).toISOString();
     return {
@@ -272,81 +285,90 @@ export class Clients {
     };
   }
 
-  #order(host: NodeHost, known: Known, command: ChangeCommand, done: (task: Task) => void): void {
-    known.isBusy = true;
-    this.#submit(host, command, this.#askedAbout(command), (outcome) => {
-      known.isBusy = false;
+  #submitChange(host: NodeHost, tracked: TrackedTask, command: ChangeCommand, done: (task: Task) => void): void {
+    tracked.isBusy = true;
+    this.#submit(host, command, this.#recordCall(command), (outcome) => {
+      tracked.isBusy = false;
       if (outcome.outcome === 'committed') {
-        known.version = Math.max(known.version, outcome.task.version);
+        tracked.version = Math.max(tracked.version, outcome.task.version);
         done(outcome.task);
-      } else if (outcome.outcome === 'unknown') known.isDoubtful = true;
-      else if (outcome.outcome === 'refused' && outcome.refusal.code === 'task_finished') known.state = 'cancelled';
+      } else if (outcome.outcome === 'unknown') tracked.hasUnknownOutcome = true;
+      else if (outcome.outcome === 'refused' && outcome.refusal.code === 'task_finished') tracked.state = 'cancelled';
     });
   }
 
-  #askedAbout(command: ChangeCommand): Asking {
-    return this.histories.about(command.taskId, this.histories.asked(callOf(command)));
+  #recordCall(command: ChangeCommand): RecordedClientCall {
+    return this.histories.addToTask(command.taskId, this.histories.recordCall(toClientCall(command)));
   }
 
-  /** Calls `settled` once, with the answer or with `unknown` if there is none in time. */
-  #submit(host: NodeHost, command: Command, asking: Asking, settled: (outcome: SubmitOutcome) => void): void {
-    const { queue, carriedOut } = this.#world;
+  /** Submits a command and calls `onDone` once: with the response, or with `unknown` on timeout. */
+  #submit(
+    host: NodeHost,
+    command: Command,
+    recorded: RecordedClientCall,
+    onDone: (outcome: SubmitOutcome) => void,
+  ): void {
+    const { queue, executedOnce } = this.#world;
     const { process, incarnation } = host;
     if (process === null) {
       const outcome: SubmitOutcome = { outcome: 'unavailable', reason: 'starting', retryAfterMs: 0 };
-      this.histories.answered(asking, outcome);
-      settled(outcome);
+      this.histories.recordResponse(recorded, outcome);
+      onDone(outcome);
       return;
     }
     this.counts.submitted += 1;
-    let isSettled = false;
-    const settle = (outcome: SubmitOutcome): void => {
-      if (isSettled) return;
-      isSettled = true;
+    let isDone = false;
+    const finish = (outcome: SubmitOutcome): void => {
+      if (isDone) return;
+      isDone = true;
       this.counts[outcome.outcome] += 1;
-      this.histories.answered(asking, outcome);
+      this.histories.recordResponse(recorded, outcome);
       this.#world.note(host, outcome.outcome, 0, 0, () => ({ command, outcome }));
-      this.#world.check(() => settled(outcome));
+      this.#world.check(() => onDone(outcome));
     };
-    const by = carriedOut.begin();
+    const by = executedOnce.nextRequestName();
     process.node.submit(command, { by }).then(
       (outcome) => {
-        // The node has died, so its answer never reaches the client.
+        // The node has crashed, so its response never reaches the client.
         if (incarnation !== host.incarnation) return;
-        this.#world.check(() => carriedOut.answered(by, outcome));
-        settle(outcome);
+        this.#world.check(() => executedOnce.recordResponse(by, outcome));
+        finish(outcome);
       },
       (error) =>
         this.#world.check(() => {
           throw error;
         }),
     );
-    queue.after(PATIENCE_MS, () => settle({ outcome: 'unknown', taskId: null }));
+    queue.after(TIMEOUT_MS, () => finish({ outcome: 'unknown', taskId: null }));
   }
 
-  read(host: NodeHost, known: Known, settled: (outcome: ReadOutcome<Task | undefined>) => void = () => {}): void {
+  read(
+    host: NodeHost,
+    tracked: TrackedTask,
+    onDone: (outcome: ReadOutcome<Task | undefined>) => void = () => {},
+  ): void {
     const { process, incarnation } = host;
     if (process === null) return;
-    const { version, taskId } = known;
+    const { version, taskId } = tracked;
     this.counts.reads += 1;
-    const asking = this.histories.about(taskId, this.histories.asked({ kind: 'read' }));
+    const recorded = this.histories.addToTask(taskId, this.histories.recordCall({ kind: 'read' }));
     process.node.readTask(taskId).then(
       (outcome) => {
         if (incarnation !== host.incarnation) return;
-        this.histories.read(asking, outcome);
+        this.histories.recordRead(recorded, outcome);
         if (outcome.ok) this.counts.readsAnswered += 1;
         this.#world.note(host, 'read', outcome.ok ? (outcome.value?.version ?? 0) : -1, version);
         this.#world.check(() => {
           if (outcome.ok) {
-            holds(
+            assertRule(
               outcome.value !== undefined && outcome.value.version >= version,
               'Linearizable Reads',
               () =>
                 `${host.nodeId} shows task ${taskId} at version ${outcome.value?.version}, and ${version} was known`,
             );
-            known.version = Math.max(known.version, outcome.value.version);
+            tracked.version = Math.max(tracked.version, outcome.value.version);
           }
-          settled(outcome);
+          onDone(outcome);
         });
       },
       (error) =>
@@ -356,11 +378,11 @@ export class Clients {
     );
   }
 
-  /** Claims that wait for their due time on a node, for tasks without an open request. */
-  held(): readonly { readonly taskId: TaskId; readonly holder: NodeHost }[] {
+  /** The preclaimed runs that are waiting for their due time on a node, for tasks without a pending request. */
+  preclaims(): readonly { readonly taskId: TaskId; readonly holder: NodeHost }[] {
     const { committed, hosts, latestMs } = this.#world;
-    return this.#tasks.flatMap(({ taskId, state, isBusy, isDoubtful }) => {
-      if (state !== 'scheduled' || isBusy || isDoubtful) return [];
+    return this.#tasks.flatMap(({ taskId, state, isBusy, hasUnknownOutcome }) => {
+      if (state !== 'scheduled' || isBusy || hasUnknownOutcome) return [];
       const runs = committed.task(taskId)?.openRuns ?? [];
       return runs.flatMap((run) => {
         const execution = committed.execution(taskId, run);
@@ -372,25 +394,23 @@ export class Clients {
   }
 
   cancel(host: NodeHost, taskId: TaskId): void {
-    const known = this.#tasks.find((one) => one.taskId === taskId);
-    if (known === undefined) return;
-    this.#order(host, known, { type: 'CancelTask', taskId, version: null }, () => {
-      known.state = 'cancelled';
-      this.#world.sendings.silence(taskId, 'cancelled');
+    const tracked = this.#tasks.find((one) => one.taskId === taskId);
+    if (tracked === undefined) return;
+    this.#submitChange(host, tracked, { type: 'CancelTask', taskId, version: null }, () => {
+      tracked.state = 'cancelled';
+      this.#world.deliveries.forbid(taskId, 'cancelled');
     });
   }
 
-  /**
-   * Cancels all living tasks, including those whose creation was never answered. Afterwards nothing can fire any more.
-   */
+  /** Cancels all live tasks, including those whose creation got no response. Afterwards no task can fire. */
   cancelAll(host: NodeHost): void {
-    for (const taskId of this.#world.committed.living()) {
+    for (const taskId of this.#world.committed.liveTaskIds()) {
       const command: ChangeCommand = { type: 'CancelTask', taskId, version: null };
-      // What applications did to their tasks is in no history.
+      // The keyed-task workload's calls are not recorded in any history.
       const isKeyed = this.#world.committed.task(taskId)?.definition.key !== undefined;
-      const asking = isKeyed ? this.histories.asked(callOf(command)) : this.#askedAbout(command);
-      this.#submit(host, command, asking, ({ outcome }) => {
-        if (outcome === 'committed') this.#world.sendings.silence(taskId, 'cancelled');
+      const recorded = isKeyed ? this.histories.recordCall(toClientCall(command)) : this.#recordCall(command);
+      this.#submit(host, command, recorded, ({ outcome }) => {
+        if (outcome === 'committed') this.#world.deliveries.forbid(taskId, 'cancelled');
         else if (outcome !== 'refused') throw new SafetyBroken('Liveness', `a cancel of ${taskId} is ${outcome}`);
       });
     }

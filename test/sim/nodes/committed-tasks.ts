@@ -4,29 +4,29 @@ import { decodeEntry } from '../../../src/tasks/entry-text.ts';
 import type { TaskEvent } from '../../../src/tasks/event.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
-import { holds } from '../checks/rule.ts';
+import { assertRule } from '../checks/rule.ts';
 import { openMemoryProjection } from '../memory/memory-projection.ts';
 
-/** Is told everything that the cluster commits. */
-interface Watch {
-  told(event: TaskEvent, atMs: number, by: string): void;
-  /** A decision with this name took effect. Its events follow. */
-  carriedOut(by: string): void;
+/** Receives everything that the cluster commits. */
+interface CommitListener {
+  onEvent(event: TaskEvent, atMs: number, by: string): void;
+  /** Called when a decision with this request name is applied, before its events. */
+  onDecision(by: string): void;
 }
 
 /**
- * The tasks according to the committed log. Each entry is applied once, when the first node applies it. This gives the
- * state that every node must have at that index, and all events in order for the checkers.
+ * The reference state, built from the committed log. Each entry is applied once, when the first node applies it. This
+ * yields the state that every node must have at that index, and all events in order for the checkers.
  */
 export class CommittedTasks {
   readonly #state = openMemoryProjection();
   readonly #entries: Entry[] = [];
-  readonly #known = new Set<TaskId>();
+  readonly #taskIds = new Set<TaskId>();
   readonly #hashes = new Map<LogIndex, string>();
-  readonly #watch: Watch;
+  readonly #listener: CommitListener;
 
-  constructor(watch: Watch) {
-    this.#watch = watch;
+  constructor(listener: CommitListener) {
+    this.#listener = listener;
   }
 
   get index(): LogIndex {
@@ -38,9 +38,9 @@ export class CommittedTasks {
   task(taskId: TaskId): Task | undefined {
     return this.#state.entities.task(taskId);
   }
-  /** The tasks that have not ended. */
-  living(): readonly TaskId[] {
-    return [...this.#known].filter((taskId) => this.task(taskId)?.finishedAtMs === null);
+  /** The tasks that have not finished. */
+  liveTaskIds(): readonly TaskId[] {
+    return [...this.#taskIds].filter((taskId) => this.task(taskId)?.finishedAtMs === null);
   }
   execution(taskId: TaskId, run: number): Execution | undefined {
     return this.#state.entities.execution(taskId, run);
@@ -50,14 +50,18 @@ export class CommittedTasks {
   applied(by: string, index: LogIndex, entry: Entry): void {
     const known = this.#entries[index - 1];
     if (known !== undefined) {
-      holds(
+      assertRule(
         known.term === entry.term && known.data === entry.data,
         'State Machine Safety',
         () => `${by} applies another entry ${index} than was applied elsewhere`,
       );
       return;
     }
-    holds(index === this.index + 1, 'State Machine Safety', () => `${by} applies ${index} before ${this.index + 1}`);
+    assertRule(
+      index === this.index + 1,
+      'State Machine Safety',
+      () => `${by} applies ${index} before ${this.index + 1}`,
+    );
     this.#entries.push(entry);
     if (entry.kind === 'events') this.#fold(entry);
     this.#state.applied(index);
@@ -65,28 +69,32 @@ export class CommittedTasks {
 
   #fold(entry: Entry): void {
     const decoded = decodeEntry(entry.data);
-    holds(decoded.ok, 'State Machine Safety', () => `entry ${entry.index} cannot be read`);
+    assertRule(decoded.ok, 'State Machine Safety', () => `entry ${entry.index} cannot be read`);
     const { pairs, atMs } = decoded.value;
     const results = applyEntry(this.#state.entities, decoded.value);
     for (const [at, { events, by }] of pairs.entries()) {
       if (results[at]?.applied !== true) continue;
-      this.#watch.carriedOut(by);
+      this.#listener.onDecision(by);
       for (const event of events) {
-        if (event.type === 'TaskCreated') this.#known.add(event.taskId);
-        this.#watch.told(event, atMs, by);
+        if (event.type === 'TaskCreated') this.#taskIds.add(event.taskId);
+        this.#listener.onEvent(event, atMs, by);
       }
     }
   }
 
-  /** Computes the hash that every node must have at this index. Must be called between two entries. */
+  /** Records the reference hash that every node must have at this index. Must be called between entries. */
   async hash(): Promise<void> {
     const { index, hash } = await this.#state.stateHash();
-    this.hashed('the fold of the log', index, hash);
+    this.checkHash('the fold of the log', index, hash);
   }
 
-  hashed(by: string, index: LogIndex, hash: string): void {
+  checkHash(by: string, index: LogIndex, hash: string): void {
     const known = this.#hashes.get(index);
-    holds(known === undefined || known === hash, 'State Machine Safety', () => `${by} has another state at ${index}`);
+    assertRule(
+      known === undefined || known === hash,
+      'State Machine Safety',
+      () => `${by} has another state at ${index}`,
+    );
     this.#hashes.set(index, hash);
   }
 }

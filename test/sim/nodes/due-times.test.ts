@@ -3,40 +3,43 @@ import { test } from 'node:test';
 import type { TaskEvent } from '../../../src/tasks/event.ts';
 import { scheduledExecutionId } from '../../../src/tasks/execution.ts';
 import { Scenario, START_MS } from '../../tasks/scenario.ts';
-import { DueTimes } from './due-times.ts';
+import { DueTimeChecker } from './due-times.ts';
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
 
-/** A run each minute. The first one is skipped, and then clocks are set back to before its time. */
+/**
+ * Feeds the checker a task that runs every minute: its first run is skipped by `by`, and then the clocks are corrected
+ * to before that run.
+ */
 function dueAgainAfterSkipBy(by: string): void {
   const { taskId, definition } = new Scenario().create({ schedule: '* * * * *' }).task;
   const dueAtMs = START_MS + MINUTE;
-  const due = new DueTimes();
-  const follow = (event: Parameters<DueTimes['follow']>[0], decidedBy: string): void =>
-    due.follow(event, decidedBy, START_MS, START_MS);
-  follow({ type: 'TaskCreated', taskId, definition, nextAtMs: dueAtMs }, 'client');
+  const due = new DueTimeChecker();
+  const apply = (event: Parameters<DueTimeChecker['apply']>[0], decidedBy: string): void =>
+    due.apply(event, decidedBy, START_MS, START_MS);
+  apply({ type: 'TaskCreated', taskId, definition, nextAtMs: dueAtMs }, 'client');
   const throughMs = by === 'schedule' ? START_MS + HOUR : dueAtMs;
-  follow({ type: 'DueTimesSkipped', taskId, fromMs: dueAtMs, throughMs, nextAtMs: throughMs + MINUTE }, by);
+  apply({ type: 'DueTimesSkipped', taskId, fromMs: dueAtMs, throughMs, nextAtMs: throughMs + MINUTE }, by);
   const setRight = { takenThroughMs: START_MS, sentEarly: [], runs: [], byMs: HOUR };
-  follow({ type: 'TaskReplanned', taskId, nextAtMs: dueAtMs, setRight }, 'schedule');
+  apply({ type: 'TaskReplanned', taskId, nextAtMs: dueAtMs, setRight }, 'schedule');
 }
 
-test('what a policy passed over by a wrong clock is due again when that is set right', () => {
+test('the due time checker expects a run that a policy skipped under a wrong clock to be due again', () => {
   dueAgainAfterSkipBy('schedule');
 });
 
-test('what somebody skipped is not due again when clocks are set back', () => {
+test('the due time checker rejects a manually skipped run that is due again after a clock correction', () => {
   assert.throws(() => dueAgainAfterSkipBy('client'), /No Due Time Lost: .* is its next/);
 });
 
 const minute = (count: number): number => START_MS + count * MINUTE;
 
 /** Feeds the checker the events of one task. All times are minutes after the start. */
-function checkedTask(schedule: string, first: number) {
+function createCheckedTask(schedule: string, first: number) {
   const { taskId, definition } = new Scenario().create({ schedule }).task;
-  const checker = new DueTimes();
-  const apply = (event: TaskEvent): void => checker.follow(event, 'schedule', START_MS, START_MS + HOUR);
+  const checker = new DueTimeChecker();
+  const apply = (event: TaskEvent): void => checker.apply(event, 'schedule', START_MS, START_MS + HOUR);
   const execution = (at: number) => ({ taskId, executionId: scheduledExecutionId(taskId, minute(at)) });
   let run = 0;
   apply({ type: 'TaskCreated', taskId, definition, nextAtMs: minute(first) });
@@ -67,7 +70,7 @@ function checkedTask(schedule: string, first: number) {
 
 /** Minutes 4 and 6 were sent early. After the clock correction, the task changes to every minute. */
 function changedAfterCorrection() {
-  const task = checkedTask('*/2 * * * *', 4);
+  const task = createCheckedTask('*/2 * * * *', 4);
   task.claim(4, 6);
   task.claim(6, 8);
   task.correctClock(2, 4, 6);
@@ -93,7 +96,7 @@ test('a new schedule must not omit due times before or after that range, or repe
 });
 
 test('an unchanged schedule must not omit unsent due times, even if a clock correction records them as sent', () => {
-  const task = checkedTask('* * * * *', 1);
+  const task = createCheckedTask('* * * * *', 1);
   task.correctClock(1, 2, 3);
   task.update('* * * * *', 1);
   assert.throws(() => task.claim(1, 4), /No Due Time Lost/);
@@ -101,7 +104,7 @@ test('an unchanged schedule must not omit unsent due times, even if a clock corr
 
 /** A backfill of minute 2 is cancelled before or after a clock correction that records minutes 2 and 3 as sent. */
 function cancelledBackfill(when: 'before' | 'after') {
-  const task = checkedTask('* * * * *', 10);
+  const task = createCheckedTask('* * * * *', 10);
   task.backfill(2);
   if (when === 'before') task.cancelBackfill();
   task.correctClock(1, 2, 3);
@@ -118,7 +121,7 @@ test('the due time of a backfill may be omitted only if it is cancelled after th
 test('a schedule change takes effect at log time, if that is ahead of the clock', () => {
   const { taskId, definition } = new Scenario().create({ schedule: '* * * * * *' }).task;
   const hourly = new Scenario().create({ schedule: '@hourly' }).task.definition;
-  const checker = new DueTimes();
+  const checker = new DueTimeChecker();
   const created = { type: 'TaskCreated', taskId, definition: hourly, nextAtMs: START_MS + HOUR } as const;
   const updated = {
     type: 'TaskUpdated',
@@ -127,7 +130,7 @@ test('a schedule change takes effect at log time, if that is ahead of the clock'
     nextAtMs: START_MS + 9_000,
     changed: ['schedule'],
   } as const;
-  for (const event of [created, updated]) checker.follow(event, 'client', START_MS, START_MS, START_MS + 8_000);
+  for (const event of [created, updated]) checker.apply(event, 'client', START_MS, START_MS, START_MS + 8_000);
   assert.equal(checker.overdue(START_MS + 9_000), null);
   assert.match(checker.overdue(START_MS + 9_001) ?? '', /has not fired/);
 });

@@ -3,19 +3,19 @@ import { schedulePlanner } from '../../../src/node/due/schedule-planner.ts';
 import type { ExecutionClaimed, SetRight, TaskEvent, TaskReplanned, TaskUpdated } from '../../../src/tasks/event.ts';
 import { scheduledExecutionId } from '../../../src/tasks/execution.ts';
 import type { DueSpan, TaskDefinition, TaskId } from '../../../src/tasks/task.ts';
-import { holds } from '../checks/rule.ts';
+import { assertRule } from '../checks/rule.ts';
 
 /**
- * Checks that no due time of a task is lost. Each due time must be claimed once or listed as skipped, and the
- * next one must follow from the schedule. Also checks that each execution has at most one open claim. All of this
- * uses only the committed events.
+ * Checks, from committed events alone, that no due time of a task is lost: each one must be claimed once or recorded as
+ * skipped, and the next one must follow from the schedule. Also checks that each execution has at most one open claim.
  */
-interface Followed {
+interface TrackedTask {
   definition: TaskDefinition;
   nextAtMs: number | null;
   /**
-   * Only after a change of the schedule: when that was, and the due time before it. Of all that waited then, the latest
-   * stays, and the new schedule has no due times that lie before the change. Older members do not record when it was.
+   * Set after a schedule change: its time, and the next due time before it. Of the due times that were pending then,
+   * only the latest stays, and the new schedule has none before the change. Older members do not record the time of the
+   * change.
    */
   changed?: {
     readonly atMs: number;
@@ -23,10 +23,10 @@ interface Followed {
     readonly nextAtMs: number | null;
     readonly isRecorded: boolean;
   };
-  /** The last skipped due time. Null if the next claim has no skipped ones before it. */
+  /** The last skipped due time. Null if no due times were skipped before the next claim. */
   skippedThroughMs: number | null;
-  /** Due times that a policy passed over. If a wrong clock was the reason, they are due again once it is set right. */
-  readonly passedOver: Set<number>;
+  /** Due times that a policy skipped. If a wrong clock was the cause, they are due again after its correction. */
+  readonly skippedByPolicy: Set<number>;
   /** The ranges that the last clock correction recorded as sent. They exempt nothing while the schedule is the same. */
   sentEarly: readonly DueSpan[];
   /**
@@ -41,55 +41,56 @@ interface Followed {
 interface OpenExecution {
   readonly taskId: TaskId;
   readonly executionId: string;
-  /** It was claimed before its due time. */
-  readonly isAhead: boolean;
+  /** The execution was preclaimed before its due time. */
+  readonly isPreclaimed: boolean;
   readonly scheduledAtMs: number;
-  /** Its target has accepted it, and reports later. */
-  isAtWork?: boolean;
-  /** An attempt has failed. Its node may have sent it before it learned of a pause. */
+  /** The target has accepted the run and will report the outcome later. */
+  isRunning?: boolean;
+  /** An attempt has failed. Its node may have sent the request before it learned of a pause. */
   hasFailed?: boolean;
-  /** A node was lost that may have sent it. */
+  /** A node that may have sent the request was lost. */
   wasLost?: boolean;
-  /** Its task was paused when it fell due. */
-  isOver?: boolean;
+  /** The run became due while its task was paused. */
+  wasDueWhilePaused?: boolean;
   sinceMs: number;
-  /** When the next attempt may begin. Null while an attempt is open. */
+  /** When the next attempt may start. Null while an attempt is open. */
   waitsUntilMs: number | null;
   attempt: number;
-  /** What is left of a backfill after this run. */
+  /** The due times of a backfill that remain after this run. */
   left?: readonly DueSpan[];
-  /** The due time that this run of a backfill is for. */
+  /** The due time that this backfill run covers. */
   backfillAtMs?: number;
 }
 
-/** How far back a schedule is searched for due times that were missed. */
-const LOOKED_AT_MS = 3_000;
-/** The most time between a decision and the entry that contains it. */
-const DECIDED_MS = 100;
+/** How far back a schedule is scanned for missed due times. */
+const SCAN_WINDOW_MS = 3_000;
+/** The maximum delay between a decision and the entry that contains it. */
+const DECISION_DELAY_MS_MAX = 100;
 
-export class DueTimes {
-  readonly #tasks = new Map<TaskId, Followed>();
-  readonly #begun = new Set<string>();
+export class DueTimeChecker {
+  readonly #tasks = new Map<TaskId, TrackedTask>();
+  readonly #started = new Set<string>();
   /** Cancelled runs. A backfill may run their due times again. */
   readonly #withdrawn = new Set<string>();
-  /** Due times that somebody has skipped. They stay skipped, whatever the clocks do. */
+  /** Manually skipped due times. They stay skipped after any clock correction. */
   readonly #skipped = new Set<string>();
   readonly #open = new Map<string, OpenExecution>();
-  /** How many attempts the runs had that failed for good: they may be tried again. */
+  /** The attempt counts of permanently failed runs, which may be retried manually. */
   readonly #failed = new Map<string, number>();
 
   /**
-   * `by` is who decided it, and `latestMs` the latest time that any correct clock can show. `logTimeMs` is later than
-   * `atMs` after a small clock step back. A schedule change takes effect at that time.
+   * Checks a committed event. `by` is the author of the decision, and `latestMs` is the latest time that any correct
+   * clock can show. `logTimeMs` is later than `atMs` after a small backward clock step; a schedule change takes effect
+   * at that time.
    */
-  follow(event: TaskEvent, by: string, atMs: number, latestMs: number, logTimeMs = atMs): void {
+  apply(event: TaskEvent, by: string, atMs: number, latestMs: number, logTimeMs = atMs): void {
     switch (event.type) {
       case 'TaskCreated':
         this.#tasks.set(event.taskId, {
           definition: event.definition,
           nextAtMs: event.nextAtMs,
           skippedThroughMs: null,
-          passedOver: new Set(),
+          skippedByPolicy: new Set(),
           sentEarly: [],
           exempt: [],
           state: 'scheduled',
@@ -97,10 +98,10 @@ export class DueTimes {
         });
         return;
       case 'TaskUpdated':
-        this.#updated(event, atMs, logTimeMs);
+        this.#onUpdated(event, atMs, logTimeMs);
         return;
       case 'TaskReplanned':
-        this.#replanned(event, atMs);
+        this.#onReplanned(event, atMs);
         return;
       case 'TaskPaused':
         Object.assign(this.#task(event.taskId), { state: 'paused', pausedAtMs: atMs });
@@ -116,43 +117,42 @@ export class DueTimes {
       case 'DueTimesSkipped': {
         const task = this.#task(event.taskId);
         const firstId = scheduledExecutionId(event.taskId, event.fromMs);
-        // Somebody skips a run that a node holds already, or a policy leaves out one that was given back. It is withdrawn
+        // A user skips a run that is already preclaimed, or a policy skips one that was released. The run is withdrawn
         // together with this event.
         if ([...this.#open.values()].some(({ executionId }) => executionId === firstId)) {
-          if (by === 'schedule') task.passedOver.add(event.fromMs);
+          if (by === 'schedule') task.skippedByPolicy.add(event.fromMs);
           else this.#skipped.add(firstId);
           return;
         }
         const { changed, nextAtMs } = task;
         if (changed?.atMs === atMs && changed.nextAtMs === event.fromMs && event.throughMs !== nextAtMs) return;
-        holds(
+        assertRule(
           event.fromMs === nextAtMs,
           'No Due Time Lost',
-          () => `task ${event.taskId} passes over due times from ${event.fromMs}, and ${task.nextAtMs} was its next`,
+          () => `task ${event.taskId} skips due times from ${event.fromMs}, and ${task.nextAtMs} was its next`,
         );
         task.skippedThroughMs = event.throughMs;
         if (event.nextAtMs === undefined) return;
-        // Nothing is sent in place of what was passed over.
+        // No run replaces the skipped due times.
         const expectedMs = this.#next(event.taskId, event.throughMs, event.nextAtMs);
-        holds(
+        assertRule(
           event.nextAtMs === expectedMs,
           'No Due Time Lost',
-          () =>
-            `task ${event.taskId} goes on to ${event.nextAtMs} after it passed over some, and ${expectedMs} follows`,
+          () => `task ${event.taskId} advances to ${event.nextAtMs} after a skip, and ${expectedMs} follows`,
         );
         Object.assign(task, { nextAtMs: event.nextAtMs, skippedThroughMs: null });
-        if (by === 'schedule') task.passedOver.add(event.fromMs);
+        if (by === 'schedule') task.skippedByPolicy.add(event.fromMs);
         else this.#skipped.add(firstId);
         return;
       }
       case 'ExecutionClaimed':
-        this.#claimed(event, atMs, latestMs);
+        this.#onClaimed(event, atMs, latestMs);
         return;
       case 'ExecutionRequested':
-        if (this.#withdrawn.delete(event.executionId)) this.#begun.delete(event.executionId);
-        // It was completed while it was paused. A task that is paused cannot be run.
+        if (this.#withdrawn.delete(event.executionId)) this.#started.delete(event.executionId);
+        // The task completed while it was paused: a task that is still paused cannot be run.
         if (this.#task(event.taskId).nextAtMs === null) this.#task(event.taskId).state = 'scheduled';
-        this.#begin(event.taskId, event.run, event.executionId, atMs, 0, null);
+        this.#startExecution(event.taskId, event.run, event.executionId, atMs, 0, null);
         Object.assign(this.#open.get(keyOf(event)) ?? {}, {
           left: event.backfill?.left,
           backfillAtMs: event.backfill?.scheduledAtMs,
@@ -162,7 +162,7 @@ export class DueTimes {
         this.#open.set(keyOf(event), {
           taskId: event.taskId,
           executionId: '',
-          isAhead: false,
+          isPreclaimed: false,
           scheduledAtMs: 0,
           sinceMs: atMs,
           attempt: this.#failed.get(keyOf(event)) ?? 0,
@@ -171,20 +171,20 @@ export class DueTimes {
         return;
       case 'AttemptClaimed': {
         const execution = this.#open.get(keyOf(event));
-        holds(
+        assertRule(
           execution !== undefined && execution.waitsUntilMs !== null,
           'One Live Claim',
           () => `attempt ${event.attempt} of ${keyOf(event)} is claimed while another is open`,
         );
-        holds(
+        assertRule(
           event.attempt === execution.attempt + 1,
           'One Live Claim',
           () => `attempt ${event.attempt} of ${keyOf(event)} follows ${execution.attempt}`,
         );
-        holds(
-          execution.isOver !== true,
+        assertRule(
+          execution.wasDueWhilePaused !== true,
           'Silence Once Acknowledged',
-          () => `${keyOf(event)} fell due while its task was paused, and is claimed again`,
+          () => `${keyOf(event)} became due while its task was paused, and is claimed again`,
         );
         execution.attempt = event.attempt;
         execution.waitsUntilMs = null;
@@ -192,7 +192,7 @@ export class DueTimes {
       }
       case 'JobAwaited': {
         const execution = this.#open.get(keyOf(event));
-        if (execution !== undefined) Object.assign(execution, { waitsUntilMs: event.silentAtMs, isAtWork: true });
+        if (execution !== undefined) Object.assign(execution, { waitsUntilMs: event.silentAtMs, isRunning: true });
         return;
       }
       case 'AttemptFailed':
@@ -200,26 +200,26 @@ export class DueTimes {
       case 'AttemptWithheld': {
         const execution = this.#open.get(keyOf(event));
         if (execution === undefined) return;
-        Object.assign(execution, { waitsUntilMs: event.nextAttemptAtMs, isAtWork: false });
+        Object.assign(execution, { waitsUntilMs: event.nextAttemptAtMs, isRunning: false });
         if (event.type === 'AttemptFailed') execution.hasFailed = true;
         if (event.type === 'AttemptLost') execution.wasLost = true;
         return;
       }
       case 'RunsReplaced':
-        // What is on its way, or at work, goes on.
+        // Runs that are in flight or running at their target continue.
         for (const run of event.runs) {
-          const { waitsUntilMs = null, isAtWork } = this.#open.get(keyOf({ taskId: event.taskId, run })) ?? {};
-          if (waitsUntilMs !== null && isAtWork !== true) this.#open.delete(keyOf({ taskId: event.taskId, run }));
+          const { waitsUntilMs = null, isRunning } = this.#open.get(keyOf({ taskId: event.taskId, run })) ?? {};
+          if (waitsUntilMs !== null && isRunning !== true) this.#open.delete(keyOf({ taskId: event.taskId, run }));
         }
         return;
       case 'ExecutionsWithdrawn':
         for (const run of event.runs) {
           const execution = this.#open.get(keyOf({ taskId: event.taskId, run }));
           if (execution === undefined) continue;
-          const { executionId, isAhead, attempt, waitsUntilMs, isAtWork, hasFailed, wasLost } = execution;
-          const isGivenBack = waitsUntilMs !== null && !(isAtWork || hasFailed || wasLost);
-          // If nothing was sent, the same due time may come again, by a new schedule or when a clock is set right.
-          if (isAhead || attempt === 0 || isGivenBack) this.#begun.delete(executionId);
+          const { executionId, isPreclaimed, attempt, waitsUntilMs, isRunning, hasFailed, wasLost } = execution;
+          const isReleased = waitsUntilMs !== null && !(isRunning || hasFailed || wasLost);
+          // If nothing was sent, the same due time may recur after a schedule change or a clock correction.
+          if (isPreclaimed || attempt === 0 || isReleased) this.#started.delete(executionId);
           else this.#withdrawn.add(executionId);
           this.#open.delete(keyOf({ taskId: event.taskId, run }));
         }
@@ -237,28 +237,28 @@ export class DueTimes {
     }
   }
 
-  #updated({ taskId, definition, nextAtMs, changed }: TaskUpdated, atMs: number, logTimeMs: number): void {
+  #onUpdated({ taskId, definition, nextAtMs, changed }: TaskUpdated, atMs: number, logTimeMs: number): void {
     const task = this.#task(taskId);
     if (!isDeepStrictEqual(task.definition.schedule, definition.schedule)) {
       task.changed = { atMs, logTimeMs, nextAtMs: task.nextAtMs, isRecorded: changed !== undefined };
       task.exempt = [...task.exempt, ...task.sentEarly];
       task.sentEarly = [];
     }
-    // It was completed while it was paused.
-    const isOver = task.nextAtMs === null && ![...this.#open.values()].some((one) => one.taskId === taskId);
-    Object.assign(task, { definition, nextAtMs, ...(isOver ? { state: 'scheduled' } : {}) });
+    // The task completed while it was paused.
+    const isCompleted = task.nextAtMs === null && ![...this.#open.values()].some((one) => one.taskId === taskId);
+    Object.assign(task, { definition, nextAtMs, ...(isCompleted ? { state: 'scheduled' } : {}) });
   }
 
-  /** After a clock was wrong, the due times that were not begun yet are due again, and no others. */
-  #replanned({ taskId, nextAtMs, setRight }: TaskReplanned, atMs: number): void {
+  /** After a clock correction, exactly the due times that have not started are due again. */
+  #onReplanned({ taskId, nextAtMs, setRight }: TaskReplanned, atMs: number): void {
     const task = this.#task(taskId);
     if (setRight === undefined) {
-      // The clock was behind when the task was changed. Only due times that have passed may be left out.
-      const comingMs = this.#next(taskId, atMs) ?? Number.POSITIVE_INFINITY;
-      holds(
-        nextAtMs !== null && nextAtMs <= comingMs,
+      // The clock was behind when the task was updated. Only past due times may be omitted.
+      const upcomingMs = this.#next(taskId, atMs) ?? Number.POSITIVE_INFINITY;
+      assertRule(
+        nextAtMs !== null && nextAtMs <= upcomingMs,
         'No Due Time Lost',
-        () => `task ${taskId} goes on to ${nextAtMs} after a clock was behind, and ${comingMs} is still to come`,
+        () => `task ${taskId} advances to ${nextAtMs} after a clock was behind, and ${upcomingMs} is still to come`,
       );
       Object.assign(task, { nextAtMs, skippedThroughMs: null });
       return;
@@ -268,19 +268,19 @@ export class DueTimes {
       const execution = this.#open.get(keyOf({ taskId, run }));
       if (execution === undefined) continue;
       execution.sinceMs = Math.min(execution.sinceMs, atMs);
-      execution.isOver = false;
+      execution.wasDueWhilePaused = false;
       if ((execution.waitsUntilMs ?? 0) > atMs)
         execution.waitsUntilMs = Math.max(atMs, (execution.waitsUntilMs ?? 0) - setRight.byMs);
     }
-    this.#leaveToBackfills(taskId);
+    this.#excludeBackfilled(taskId);
     this.#updateExemptions(taskId, setRight);
     const expectedMs =
-      task.definition.schedule.kind === 'once' ? task.nextAtMs : this.#unbegun(taskId, setRight, nextAtMs);
-    // If the task's next due time was already claimed ahead of time, that claim is withdrawn together with this event.
-    // If not, the execution would begin twice, which another check finds.
+      task.definition.schedule.kind === 'once' ? task.nextAtMs : this.#firstUnstarted(taskId, setRight, nextAtMs);
+    // If the task's next due time was already preclaimed, that claim is withdrawn together with this event. Otherwise
+    // the execution would start twice, which another check detects.
     const openIds = [...this.#open.values()].map(({ executionId }) => executionId);
     const isOpen = nextAtMs !== null && openIds.includes(scheduledExecutionId(taskId, nextAtMs));
-    holds(
+    assertRule(
       nextAtMs === expectedMs || isOpen || task.state !== 'scheduled' || task.nextAtMs === null,
       'No Due Time Lost',
       () => `task ${taskId} is due at ${nextAtMs} after clocks were set back, and ${expectedMs} is its next`,
@@ -288,8 +288,8 @@ export class DueTimes {
     Object.assign(task, { nextAtMs, skippedThroughMs: null });
   }
 
-  /** What a backfill is going to run is not due again. */
-  #leaveToBackfills(taskId: TaskId): void {
+  /** Marks the due times that a pending backfill will run, so that they are not due again. */
+  #excludeBackfilled(taskId: TaskId): void {
     const { schedule } = this.#task(taskId).definition;
     for (const { left = [], attempt, ...open } of this.#open.values()) {
       if (open.taskId !== taskId || attempt > 0) continue;
@@ -315,9 +315,9 @@ export class DueTimes {
     task.sentEarly = sentEarly;
   }
 
-  #unbegun(taskId: TaskId, { takenThroughMs, anchorMs }: SetRight, chosenMs: number | null): number | null {
+  #firstUnstarted(taskId: TaskId, { takenThroughMs, anchorMs }: SetRight, chosenMs: number | null): number | null {
     const task = this.#task(taskId);
-    for (const dueAtMs of task.passedOver) if (dueAtMs > takenThroughMs) task.passedOver.delete(dueAtMs);
+    for (const dueAtMs of task.skippedByPolicy) if (dueAtMs > takenThroughMs) task.skippedByPolicy.delete(dueAtMs);
     const { schedule } = task.definition;
     if (schedule.kind === 'every' && anchorMs !== undefined)
       task.definition = { ...task.definition, schedule: { ...schedule, anchorMs } };
@@ -341,65 +341,66 @@ export class DueTimes {
     return nextMs;
   }
 
-  /** The first due time after this one for which nothing was sent. */
+  /** The first due time after `afterMs` for which no request was sent. */
   #nextUnsent(taskId: TaskId, afterMs: number): number | null {
-    const { definition, passedOver, changed } = this.#task(taskId);
+    const { definition, skippedByPolicy, changed } = this.#task(taskId);
     let nextMs = schedulePlanner.nextFireMs(
       definition.schedule,
       Math.max(afterMs, changed?.isRecorded === true ? changed.logTimeMs : 0),
     );
-    const isOver = (dueAtMs: number): boolean => {
+    const isConsumed = (dueAtMs: number): boolean => {
       const id = scheduledExecutionId(taskId, dueAtMs);
-      return passedOver.has(dueAtMs) || this.#begun.has(id) || this.#skipped.has(id);
+      return skippedByPolicy.has(dueAtMs) || this.#started.has(id) || this.#skipped.has(id);
     };
-    while (nextMs !== null && isOver(nextMs)) nextMs = schedulePlanner.nextFireMs(definition.schedule, nextMs);
+    while (nextMs !== null && isConsumed(nextMs)) nextMs = schedulePlanner.nextFireMs(definition.schedule, nextMs);
     return nextMs;
   }
 
-  #claimed(event: ExecutionClaimed, atMs: number, latestMs: number): void {
+  #onClaimed(event: ExecutionClaimed, atMs: number, latestMs: number): void {
     const { taskId, scheduledAtMs, nextAtMs } = event;
-    holds(
+    assertRule(
       scheduledAtMs <= latestMs,
       'Not Before Its Time',
       () => `task ${taskId} is claimed ${scheduledAtMs - latestMs} ms too early for ${scheduledAtMs}`,
     );
     const task = this.#task(taskId);
-    holds(
+    assertRule(
       task.state === 'scheduled',
       'Silence Once Acknowledged',
       () => `task ${taskId} is ${task.state}, and fires for ${scheduledAtMs}`,
     );
     const skipped = task.skippedThroughMs;
-    // After an hour's outage, one run fails for all that were missed.
+    // After an hour of downtime, a single failed run stands for all missed due times.
     const isLastMissed = skipped === scheduledAtMs;
     const expectedMs =
       skipped === null || isLastMissed ? (skipped ?? task.nextAtMs) : this.#next(taskId, skipped, scheduledAtMs);
-    holds(
+    assertRule(
       scheduledAtMs === expectedMs,
       'No Due Time Lost',
       () => `task ${taskId} fires for ${scheduledAtMs}, and ${expectedMs} was its next`,
     );
-    const followsMs = this.#next(taskId, scheduledAtMs, nextAtMs);
-    holds(
-      nextAtMs === followsMs,
+    const expectedNextMs = this.#next(taskId, scheduledAtMs, nextAtMs);
+    assertRule(
+      nextAtMs === expectedNextMs,
       'No Due Time Lost',
-      () => `task ${taskId} goes on to ${nextAtMs} after ${scheduledAtMs}, and ${followsMs} follows`,
+      () => `task ${taskId} advances to ${nextAtMs} after ${scheduledAtMs}, and ${expectedNextMs} follows`,
     );
     task.nextAtMs = nextAtMs;
     task.skippedThroughMs = null;
-    this.#begin(taskId, event.run, event.executionId, atMs, 1, scheduledAtMs);
+    this.#startExecution(taskId, event.run, event.executionId, atMs, 1, scheduledAtMs);
   }
 
-  /** Runs that fell due during the pause must not be sent later, even if a node held them when it began. */
+  /** Runs that became due during the pause must not be sent later, even if they were preclaimed before it started. */
   #endPause(taskId: TaskId, atMs: number): void {
     const { pausedAtMs } = this.#task(taskId);
     for (const open of this.#open.values()) {
-      if (open.taskId !== taskId || !open.isAhead || open.hasFailed === true) continue;
-      if (open.scheduledAtMs > pausedAtMs && open.scheduledAtMs < atMs - DECIDED_MS) open.isOver = true;
+      if (open.taskId !== taskId || !open.isPreclaimed || open.hasFailed === true) continue;
+      if (open.scheduledAtMs > pausedAtMs && open.scheduledAtMs < atMs - DECISION_DELAY_MS_MAX)
+        open.wasDueWhilePaused = true;
     }
   }
 
-  #begin(
+  #startExecution(
     taskId: TaskId,
     run: number,
     executionId: string,
@@ -407,29 +408,33 @@ export class DueTimes {
     attempt: number,
     dueAtMs: number | null,
   ): void {
-    holds(!this.#begun.has(executionId), 'One Live Claim', () => `execution ${executionId} is begun twice`);
-    this.#begun.add(executionId);
+    assertRule(!this.#started.has(executionId), 'One Live Claim', () => `execution ${executionId} is begun twice`);
+    this.#started.add(executionId);
     const waitsUntilMs = attempt === 0 ? atMs : null;
     const scheduledAtMs = dueAtMs ?? atMs;
-    const isAhead = atMs < scheduledAtMs;
-    const open = { taskId, executionId, isAhead, scheduledAtMs, sinceMs: atMs, attempt, waitsUntilMs };
+    const isPreclaimed = atMs < scheduledAtMs;
+    const open = { taskId, executionId, isPreclaimed, scheduledAtMs, sinceMs: atMs, attempt, waitsUntilMs };
     this.#open.set(keyOf({ taskId, run }), open);
   }
 
-  #task(taskId: TaskId): Followed {
+  #task(taskId: TaskId): TrackedTask {
     const task = this.#tasks.get(taskId);
-    holds(task !== undefined, 'State Machine Safety', () => `a fact speaks of task ${taskId}, which is not there`);
+    assertRule(
+      task !== undefined,
+      'State Machine Safety',
+      () => `an event refers to task ${taskId}, which is not there`,
+    );
     return task;
   }
 
-  /** Finds a due time before this time that was not claimed. */
+  /** Describes an unclaimed due time before `beforeMs`, or returns null if there is none. */
   overdue(beforeMs: number): string | null {
     for (const [taskId, { state, definition, nextAtMs }] of this.#tasks) {
       if (state !== 'scheduled' || nextAtMs === null) continue;
-      // With this policy, a due time waits until the run before it is over.
+      // With the `queue` overlap policy, a due time waits until the previous run has finished.
       if (definition.overlap === 'queue' && [...this.#open.values()].some((one) => one.taskId === taskId)) continue;
-      // Uses the schedule, not only the stored next time, because a wrong clock may have influenced that.
-      const bySchedule = definition.schedule.kind === 'once' ? null : this.#next(taskId, beforeMs - LOOKED_AT_MS);
+      // Use the schedule as well as the stored next time, which a wrong clock may have affected.
+      const bySchedule = definition.schedule.kind === 'once' ? null : this.#next(taskId, beforeMs - SCAN_WINDOW_MS);
       const dueAtMs = Math.min(nextAtMs, bySchedule ?? nextAtMs);
       if (dueAtMs < beforeMs) return `task ${taskId} was due at ${dueAtMs} and has not fired`;
     }
@@ -437,10 +442,10 @@ export class DueTimes {
   }
 
   /**
-   * Finds an execution that could have continued before this time but has not. Executions of
-   * paused tasks are allowed to wait.
+   * Describes an execution that could have continued before `beforeMs` but has not, or returns null. Executions of
+   * paused tasks may wait.
    */
-  leftBehind(beforeMs: number): string | null {
+  findStuckExecution(beforeMs: number): string | null {
     for (const [key, { taskId, sinceMs, waitsUntilMs, attempt }] of this.#open) {
       if (waitsUntilMs !== null && this.#task(taskId).state !== 'scheduled') continue;
       if (Math.max(sinceMs, waitsUntilMs ?? 0) < beforeMs)

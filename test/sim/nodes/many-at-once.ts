@@ -1,53 +1,57 @@
 import type { OneOfMany } from '../../../src/node/api.ts';
-import { holds } from '../checks/rule.ts';
+import { assertRule } from '../checks/rule.ts';
 import type { NodeWorld } from './node-world.ts';
-import { actNowAndThen, creationOf, type People } from './now-and-then.ts';
+import { buildCreateTask, type RandomActor, startRandomActor } from './now-and-then.ts';
 
 /**
- * People who create many tasks with one request, on any node. What they are told of each task must be so. That none is
- * created twice is checked for all tasks, by their names.
+ * Simulates clients that create tasks in bulk, on any node, and checks that each item's result is true. Duplicate
+ * creation is checked by name for all tasks elsewhere.
  */
 
-/** There should not be so many of them that others have nothing else to pick. */
+/** Keeps bulk requests rare, so that their tasks do not crowd out those of the other workloads. */
 const SHARE = 0.3;
 const TASKS_MAX = 8;
 
-export class ManyAtOnce {
+export class BulkCreateWorkload {
   readonly counts = { togetherAsked: 0, togetherCreated: 0 };
   readonly #world: NodeWorld;
-  readonly #people: People;
-  readonly #notDone = new Set<string>();
+  readonly #actor: RandomActor;
+  readonly #rejected = new Set<string>();
   readonly #created = new Set<string>();
   #requests = 0;
 
   constructor(world: NodeWorld, seed: number) {
     this.#world = world;
-    this.#people = actNowAndThen(world, seed, 'many at once', () => this.#act());
+    this.#actor = startRandomActor(world, seed, 'many at once', () => this.#act());
     const { onCommitted } = world;
     world.onCommitted = (event) => {
       onCommitted(event);
       if (event.type !== 'TaskCreated') return;
       const name = event.definition.name ?? '';
       this.#created.add(name);
-      holds(!this.#notDone.has(name), 'Acknowledged Is Committed', () => `${name} is created, and was said not to be`);
+      assertRule(
+        !this.#rejected.has(name),
+        'Acknowledged Is Committed',
+        () => `${name} is created, and was said not to be`,
+      );
     };
   }
 
-  end(): void {
-    this.#people.end();
+  stop(): void {
+    this.#actor.stop();
   }
 
   #act(): void {
-    const { random } = this.#people;
+    const { random } = this.#actor;
     const running = this.#world.hosts.filter(({ process }) => process !== null);
     if (running.length === 0 || !random.chance(SHARE)) return;
     const host = random.pick(running);
     const { process, incarnation } = host;
     this.#requests += 1;
     const commands = Array.from({ length: random.between(2, TASKS_MAX) }, (_, at) => {
-      // Each runs once, so it is soon over, and it is refused if that is in the past.
+      // Each task runs once, so it finishes soon. A time in the past is rejected.
       const atMs = Math.round(this.#world.nowMs + random.between(-300, 6_000));
-      return creationOf(`m${this.#requests}-${at}`, new Date(atMs).toISOString());
+      return buildCreateTask(`m${this.#requests}-${at}`, new Date(atMs).toISOString());
     });
     this.counts.togetherAsked += commands.length;
     process?.node.submitMany(commands, { by: 'many' }).then(
@@ -55,7 +59,7 @@ export class ManyAtOnce {
         if (incarnation !== host.incarnation) return;
         this.#world.note(host, 'many', outcomes.length, 0, () => ({ commands, outcomes }));
         this.#world.check(() => {
-          for (const [at, outcome] of outcomes.entries()) this.#told(commands[at]?.draft.name ?? '', outcome);
+          for (const [at, outcome] of outcomes.entries()) this.#checkResult(commands[at]?.draft.name ?? '', outcome);
         });
       },
       (error: unknown) =>
@@ -65,16 +69,24 @@ export class ManyAtOnce {
     );
   }
 
-  #told(name: string, outcome: OneOfMany): void {
+  #checkResult(name: string, outcome: OneOfMany): void {
     if (outcome.outcome === 'unknown') return;
     if (outcome.outcome === 'committed') {
       this.counts.togetherCreated += 1;
       const task = this.#world.committed.task(outcome.taskId);
-      const is = task?.definition.name;
-      holds(is === name, 'Acknowledged Is Committed', () => `${name} is told as ${outcome.taskId}, which is ${is}`);
+      const actualName = task?.definition.name;
+      assertRule(
+        actualName === name,
+        'Acknowledged Is Committed',
+        () => `${name} is acknowledged as ${outcome.taskId}, which is ${actualName}`,
+      );
       return;
     }
-    this.#notDone.add(name);
-    holds(!this.#created.has(name), 'Acknowledged Is Committed', () => `${name} is ${outcome.outcome}, and exists`);
+    this.#rejected.add(name);
+    assertRule(
+      !this.#created.has(name),
+      'Acknowledged Is Committed',
+      () => `${name} is ${outcome.outcome}, and exists`,
+    );
   }
 }

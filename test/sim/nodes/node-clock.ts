@@ -6,21 +6,20 @@ import type { HostedProcess } from '../../../src/sim/process.ts';
 import type { Random } from '../../../src/sim/random.ts';
 
 /** 2027-01-01T00:00:00Z, the start time of every run. */
-export const WORLD_BEGINS_MS = Date.UTC(2027, 0, 1);
+export const SIMULATION_START_MS = Date.UTC(2027, 0, 1);
 
 /**
- * How far cluster time may be ahead of the correct time. Nodes continue the clocks of others on their own for a
- * while, at a speed that may be slightly wrong. First the leader does so with the clocks of the others, and
- * then the followers with that of the leader. Also, a clock that was only slightly wrong may still count for a
- * moment after it was corrected.
+ * How far cluster time may run ahead of true time. Nodes extrapolate other nodes' clocks for a while, at a slightly
+ * wrong rate: first the leader extrapolates its peers' clocks, then the followers extrapolate the leader's. A slightly
+ * wrong clock may also still count briefly after its correction.
  */
-export const RAN_ON_MS_MAX = 2 * (CLOCK_KNOWN_MS + 2 * CLOCK_HEARD_MS) * 0.04 + WORD_LATE_MS_MAX;
+export const CLOCK_DRIFT_MS_MAX = 2 * (CLOCK_KNOWN_MS + 2 * CLOCK_HEARD_MS) * 0.04 + WORD_LATE_MS_MAX;
 
 const TURN_MS_MAX = 0.3;
 
 /**
- * The clock interface for a production node, driven by the simulated world. Timers end with their
- * process, and wait while it is paused.
+ * A `Clock` for a production node, driven by simulated time. Timers die with their process, and are delayed while it is
+ * paused.
  */
 export function createNodeClock(
   host: Host<FailingDisk, HostedProcess>,
@@ -29,7 +28,7 @@ export function createNodeClock(
 ): Clock {
   const { clock } = host;
   return {
-    nowMs: () => Math.floor(WORLD_BEGINS_MS + wallOffsetMs() + clock.monotonicMs()),
+    nowMs: () => Math.floor(SIMULATION_START_MS + wallOffsetMs() + clock.monotonicMs()),
     monotonicMs: () => clock.monotonicMs(),
     setTimer(delayMs, run) {
       let cancelled = false;
@@ -45,7 +44,7 @@ export function createNodeClock(
       };
     },
     nextTurn(run) {
-      host.later(random.next() * TURN_MS_MAX, run);
+      host.schedule(random.next() * TURN_MS_MAX, run);
     },
   };
 }

@@ -6,7 +6,7 @@ import type { NodeHost } from './node-process.ts';
 
 const members = ['n1', 'n2'].map((nodeId) => ({ nodeId, kind: 'voter' }));
 
-/** What a node says about itself and the cluster, as far as the check asks. */
+/** A stub host that reports only the health and status fields that the check reads. */
 const hostOf = (nodeId: string, leaderId: string): NodeHost =>
   ({
     nodeId,
@@ -16,16 +16,16 @@ const hostOf = (nodeId: string, leaderId: string): NodeHost =>
 const shape = {
   nodes: 2,
   voters: 2,
-  forgetful: false,
+  evictsOnFlush: false,
   slowDisk: false,
   compacts: false,
   lookAheadMs: 0,
-  others: 'learner',
+  nonVoterKind: 'learner',
   queueLimits: QUEUE_LIMITS,
   maxInFlight: 512,
 } as const;
 
-test('a cluster is not well while one that led and was cut off has not heard of the next leader (seed 714343872)', () => {
+test('the liveness check fails while a deposed leader has not learned of its successor (seed 714343872)', () => {
   const leader = hostOf('n1', 'n1');
   const deposed = hostOf('n2', 'n2');
   assert.match(

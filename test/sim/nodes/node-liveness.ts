@@ -1,130 +1,134 @@
 import { ELECTION_TIMEOUT_MAX_MS } from '../../../src/node/limits.ts';
 import { SafetyBroken } from '../checks/rule.ts';
-import { heal, until, waits } from '../healing.ts';
-import type { Clients } from './clients.ts';
+import { healFaults, waitFor, waitUntil } from '../healing.ts';
+import type { ClientWorkload } from './clients.ts';
 import type { NodeHost } from './node-process.ts';
 import type { NodeWorld } from './node-world.ts';
-import type { Operator } from './operator.ts';
+import type { SimulatedOperator } from './operator.ts';
 
 /**
- * Checks that a healed cluster recovers: every node serves, every request is answered, and
- * everything that was due is sent.
+ * Liveness check for full nodes: once all faults have ended, every node must serve, every request must get a response,
+ * and every due run must be sent.
  */
 
-const SERVES_MS_MAX = 25_000;
-const ANSWERS_MS_MAX = 6_000;
-/** By then, missing nodes have been declared lost. After that, no other node may be. */
+const RECOVERY_MS_MAX = 25_000;
+const RESPONSE_MS_MAX = 6_000;
+/** By then, missing nodes have been declared lost. No node may be declared lost after that. */
 const LOST_MS = 2_000;
-/** By then, the last bad answer of the target and the retry after it are over. */
-const SETTLES_MS = 14_000;
-/** Everything that is due must be claimed within this time. */
+/** By then, the target's last error response and its retry have finished. */
+const RETRIES_DONE_MS = 14_000;
+/** Every due run must be claimed within this time. */
 const DUE_MS_MAX = 3_000;
 const HASHES_MS = 50;
 
 export function healNodes(world: NodeWorld): void {
-  world.target.isWell = true;
+  world.target.isHealthy = true;
   world.wallOffsetMs.fill(0);
   for (const { disk } of world.hosts) disk.state.failure = null;
-  heal(world);
+  healFaults(world);
 }
 
-/** Each `yield` is one event of the world. */
-export function* servesAgain(world: NodeWorld, clients: Clients, operator: Operator): Generator<void, void> {
-  // A leader may seem fine at first and step down a moment later, because it had not heard
-  // the others before the healing.
-  yield* waits(world, ELECTION_TIMEOUT_MAX_MS);
-  yield* until(world, SERVES_MS_MAX, () => whyNotLed(world), 'is not led');
-  // Removed nodes that do not know about their removal get an empty disk and join again.
-  for (const host of world.strangers()) {
+/** Checks that the cluster recovers and serves again. Each `yield` runs one simulation event. */
+export function* checkNodesRecover(
+  world: NodeWorld,
+  clients: ClientWorkload,
+  operator: SimulatedOperator,
+): Generator<void, void> {
+  // A leader may look healthy and step down a moment later, because it had lost contact with its peers before the
+  // faults ended.
+  yield* waitFor(world, ELECTION_TIMEOUT_MAX_MS);
+  yield* waitUntil(world, RECOVERY_MS_MAX, () => whyNoLeader(world), 'has no stable leader');
+  // Wipe removed nodes that do not know of their removal, so that they rejoin.
+  for (const host of world.nonMembers()) {
     if (host.process?.isStopping !== false || host.process.node.status().members.length === 0) continue;
     world.wipe(host);
     world.start(host);
   }
-  // A removed node may have been taken in again before anybody installed the new version on it. The others may write by
-  // now what the old one cannot read.
+  // A removed node may have rejoined before it was upgraded. The other nodes may by now write entries that the old
+  // version cannot read.
   for (const host of world.hosts.filter(({ isReleased, process }) => isReleased && process?.role === 'learner')) {
     world.stop(host);
     host.isReleased = false;
     world.start(host);
   }
-  yield* until(world, SERVES_MS_MAX, () => whyNotServing(world), 'does not serve');
-  // A request to pause all scheduling may still wait for a leader. If it were carried out after the request to resume,
-  // which another node gets, everything would stay paused.
-  yield* until(
+  yield* waitUntil(world, RECOVERY_MS_MAX, () => whyNotServing(world), 'does not serve');
+  // A request to pause all scheduling may still be waiting for a leader. If it ran after the resume request, which goes
+  // to another node, scheduling would stay paused.
+  yield* waitUntil(
     world,
-    SERVES_MS_MAX,
-    () => (operator.waitsForAnswers ? 'an operator is not answered' : null),
-    'does not answer',
+    RECOVERY_MS_MAX,
+    () => (operator.hasPendingRequests ? 'an operator request is pending' : null),
+    'does not respond',
   );
   operator.restore();
-  yield* until(
+  yield* waitUntil(
     world,
-    SERVES_MS_MAX,
-    () => (operator.isBusy ? 'something is not taken back' : null),
-    'is not as it was',
+    RECOVERY_MS_MAX,
+    () => (operator.isBusy ? 'an operator change is not reverted' : null),
+    'is not restored',
   );
-  yield* everyoneAnswers(world, clients);
-  yield* waits(world, LOST_MS);
-  world.isCalm = true;
+  yield* checkAllRespond(world, clients);
+  yield* waitFor(world, LOST_MS);
+  world.isStable = true;
   const healedMs = world.nowMs;
-  yield* waits(world, SETTLES_MS);
-  yield* until(
+  yield* waitFor(world, RETRIES_DONE_MS);
+  yield* waitUntil(
     world,
-    ANSWERS_MS_MAX,
-    () => world.dueTimes.leftBehind(Math.max(healedMs, world.nowMs - SETTLES_MS)),
-    'leaves something behind',
+    RESPONSE_MS_MAX,
+    () => world.dueTimes.findStuckExecution(Math.max(healedMs, world.nowMs - RETRIES_DONE_MS)),
+    'has a stuck execution',
   );
-  yield* until(world, ANSWERS_MS_MAX, () => world.dueTimes.overdue(world.nowMs - DUE_MS_MAX), 'is late');
+  yield* waitUntil(world, RESPONSE_MS_MAX, () => world.dueTimes.overdue(world.nowMs - DUE_MS_MAX), 'is late');
 }
 
-function whyNotLed(world: NodeWorld): string | null {
-  if (world.removing !== null) return 'a member is being led out';
-  return world.leader === null ? 'nobody leads' : null;
+function whyNoLeader(world: NodeWorld): string | null {
+  if (world.removing !== null) return 'a member is being removed';
+  return world.leader === null ? 'there is no leader' : null;
 }
 
-/** Checks that all nodes reach the same state and hold nothing back, once there is nothing left to fire. */
-export function* comesToRest(world: NodeWorld, clients: Clients): Generator<void, void> {
+/** Cancels all tasks, then checks that all nodes reach the same state and leak no work. */
+export function* checkQuiescence(world: NodeWorld, clients: ClientWorkload): Generator<void, void> {
   const leader = world.leader;
   if (leader === null) return;
   clients.cancelAll(leader);
-  yield* waits(world, ANSWERS_MS_MAX);
-  yield* until(world, ANSWERS_MS_MAX, () => whyNotAlike(world), 'does not come to one state');
-  yield* until(world, SETTLES_MS, () => whatIsHeld(world), 'does not come to rest', 'Nothing Left At Rest');
-  for (const { nodeId, process } of running(world)) {
+  yield* waitFor(world, RESPONSE_MS_MAX);
+  yield* waitUntil(world, RESPONSE_MS_MAX, () => whyNotConverged(world), 'does not converge');
+  yield* waitUntil(world, RETRIES_DONE_MS, () => findLeakedWork(world), 'does not become idle', 'Nothing Left At Rest');
+  for (const { nodeId, process } of activeHosts(world)) {
     process?.projection.stateHash().then(
-      ({ index, hash }) => world.check(() => world.committed.hashed(nodeId, index, hash)),
+      ({ index, hash }) => world.check(() => world.committed.checkHash(nodeId, index, hash)),
       (error: unknown) =>
         world.check(() => {
           throw error;
         }),
     );
   }
-  yield* waits(world, HASHES_MS);
+  yield* waitFor(world, HASHES_MS);
 }
 
-const running = (world: Pick<NodeWorld, 'hosts' | 'keptDown'>): readonly NodeHost[] =>
+const activeHosts = (world: Pick<NodeWorld, 'hosts' | 'keptDown'>): readonly NodeHost[] =>
   world.hosts.filter((host) => host !== world.keptDown);
 
 export function whyNotServing(world: Pick<NodeWorld, 'leader' | 'hosts' | 'keptDown' | 'shape'>): string | null {
   const { leader } = world;
-  if (leader?.process == null) return 'nobody leads';
+  if (leader?.process == null) return 'there is no leader';
   const { members } = leader.process.node.status();
-  for (const { nodeId, process } of running(world)) {
+  for (const { nodeId, process } of activeHosts(world)) {
     const state = process?.node.health().state ?? 'down';
     if (state !== 'serving') return `${nodeId} is ${state}`;
-    // A leader that was cut off still reports that it serves, until it hears of its successor. It would
-    // refuse requests in that moment.
+    // A partitioned leader reports that it is serving until it learns of its successor, although it would reject
+    // requests.
     const leaderId = process?.node.status().leaderId ?? null;
     if (leaderId !== leader.nodeId) return `${nodeId} takes ${leaderId} for its leader, not ${leader.nodeId}`;
     const kind = members.find((member) => member.nodeId === nodeId)?.kind;
-    if (kind !== 'voter' && (kind !== 'worker' || world.shape.others !== 'worker')) return `${nodeId} is ${kind}`;
+    if (kind !== 'voter' && (kind !== 'worker' || world.shape.nonVoterKind !== 'worker')) return `${nodeId} is ${kind}`;
   }
   return null;
 }
 
-function whyNotAlike(world: NodeWorld): string | null {
+function whyNotConverged(world: NodeWorld): string | null {
   const { index } = world.committed;
-  for (const { nodeId, process } of running(world)) {
+  for (const { nodeId, process } of activeHosts(world)) {
     const applied = process?.projection.appliedIndex ?? 0;
     if (applied < index) return `${nodeId} has applied ${applied} of ${index}`;
   }
@@ -132,35 +136,40 @@ function whyNotAlike(world: NodeWorld): string | null {
 }
 
 /**
- * Checks that every execution has ended, and that no node still counts any open work. Work that is counted but does not
- * exist would take up room for ever.
+ * Describes leaked work, or returns null if every execution has finished and no node counts any open work. Work that is
+ * counted but does not exist would occupy a slot forever.
  */
-function whatIsHeld(world: NodeWorld): string | null {
-  for (const { nodeId, process } of running(world)) {
+function findLeakedWork(world: NodeWorld): string | null {
+  for (const { nodeId, process } of activeHosts(world)) {
     const { claimsInHand, requestsInFlight, parked } = process?.node.metrics() ?? {};
-    const held = { claimsInHand, requestsInFlight, parked };
-    if (Object.values(held).some((count) => count !== 0)) return `${nodeId} has ${JSON.stringify(held)}`;
+    const openWork = { claimsInHand, requestsInFlight, parked };
+    if (Object.values(openWork).some((count) => count !== 0)) return `${nodeId} has ${JSON.stringify(openWork)}`;
   }
-  return world.dueTimes.leftBehind(Number.POSITIVE_INFINITY);
+  return world.dueTimes.findStuckExecution(Number.POSITIVE_INFINITY);
 }
 
-function* everyoneAnswers(world: NodeWorld, clients: Clients): Generator<void, void> {
-  const open = new Set<string>();
-  for (const host of running(world)) {
+function* checkAllRespond(world: NodeWorld, clients: ClientWorkload): Generator<void, void> {
+  const pending = new Set<string>();
+  for (const host of activeHosts(world)) {
     const write = `a write at ${host.nodeId}`;
-    open.add(write);
-    clients.create(host, (known) => {
-      if (known === null) throw new SafetyBroken('Liveness', `${write} comes to nothing in a healthy cluster`);
-      open.delete(write);
-      for (const other of running(world)) {
+    pending.add(write);
+    clients.create(host, (tracked) => {
+      if (tracked === null) throw new SafetyBroken('Liveness', `${write} fails in a healthy cluster`);
+      pending.delete(write);
+      for (const other of activeHosts(world)) {
         const read = `a read at ${other.nodeId} of what ${host.nodeId} wrote`;
-        open.add(read);
-        clients.read(other, known, (outcome) => {
+        pending.add(read);
+        clients.read(other, tracked, (outcome) => {
           if (!outcome.ok) throw new SafetyBroken('Liveness', `${read} is refused: ${outcome.reason}`);
-          open.delete(read);
+          pending.delete(read);
         });
       }
     });
   }
-  yield* until(world, ANSWERS_MS_MAX, () => (open.size === 0 ? null : [...open].join(', ')), 'has not answered');
+  yield* waitUntil(
+    world,
+    RESPONSE_MS_MAX,
+    () => (pending.size === 0 ? null : [...pending].join(', ')),
+    'has not responded',
+  );
 }

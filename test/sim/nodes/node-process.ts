@@ -21,22 +21,22 @@ import { createMemorySnapshotStore } from '../memory/memory-snapshot-store.ts';
 import { type NodeDisk, SlowLog } from './node-disk.ts';
 
 /**
- * A complete production node on a simulated host. Its interfaces lead into the simulated world,
- * and do nothing once it is dead.
+ * A simulated host that runs a full production node. The node's I/O goes to the simulation, and does nothing once the
+ * process is dead.
  */
 
 export type NodeHost = Host<NodeDisk, NodeProcess>;
 
-export interface NodeSurroundings {
+export interface NodeProcessDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly queue: ConstructorParameters<typeof SlowLog>[2];
-  /** Entities must be loaded again after a flush, as with a small cache. */
-  readonly forgetful: boolean;
+  /** Evicts all entities on each flush, like a small cache. */
+  readonly evictsOnFlush: boolean;
   /** If true, writes take time. Otherwise each write is durable when the call returns, as in production. */
   readonly slowDisk: boolean;
   readonly compacts: boolean;
-  /** What the node asks to become if no configuration names it. */
+  /** The role that the node requests if it is not in any configuration. */
   readonly wants: 'learner' | 'worker';
   readonly lookAheadMs: number;
   readonly queueLimits?: QueueLimits;
@@ -47,7 +47,7 @@ export interface NodeSurroundings {
   readonly receivers: ProgramsHere;
   readonly applied: (index: LogIndex, entry: Entry, process: NodeProcess) => void;
   readonly events: NodeEvents;
-  readonly wrote: (entries: readonly Entry[]) => void;
+  readonly onWrite: (entries: readonly Entry[]) => void;
 }
 
 const LOAD_MS_MAX = 3;
@@ -63,19 +63,19 @@ export class NodeProcess implements HostedProcess {
   #isAlive = true;
   isStopping = false;
 
-  constructor(host: NodeHost, world: NodeSurroundings) {
+  constructor(host: NodeHost, world: NodeProcessDeps) {
     const { disk } = host;
     disk.starts += 1;
-    disk.latestStart = Math.max(disk.latestStart, disk.starts);
+    disk.highestIncarnation = Math.max(disk.highestIncarnation, disk.starts);
     const opened = openMemoryProjection({
       disk: disk.state,
-      forgetful: world.forgetful,
-      delay: inOrder(host, world.random),
+      evictsOnFlush: world.evictsOnFlush,
+      delay: createDiskDelay(host, world.random),
     });
     const log = openMemoryLogStore(disk.log, { onLostTail: 'recover', state: opened });
     opened.standOn(log);
     this.#log = log;
-    this.projection = this.#watched(opened, world);
+    this.projection = this.#observe(opened, world);
     this.#slow = new SlowLog(disk, log, world.queue, world.random, (run) => {
       if (this.#isAlive) host.now(run);
     });
@@ -95,10 +95,10 @@ export class NodeProcess implements HostedProcess {
       log,
       write: (write, durable, failed) => {
         if (!this.#isAlive) return;
-        world.wrote(write.entries);
+        world.onWrite(write.entries);
         if (world.slowDisk) this.#slow.write(write, durable, failed);
         else {
-          this.#failing(disk);
+          this.#armWriteFailure(disk);
           log.persist(write);
           durable();
         }
@@ -139,12 +139,12 @@ export class NodeProcess implements HostedProcess {
     });
   }
 
-  /** This is not part of the constructor, because the host must know the process first. */
+  /** Separate from the constructor, because the host must know the process first. */
   start(): void {
     this.node.start();
   }
 
-  /** Stops in order: requests in flight may end, and the node's claims go to others. */
+  /** Graceful shutdown: in-flight requests may finish, and the node's claims move to other nodes. */
   stop(): Promise<void> {
     this.isStopping = true;
     return this.node.stop();
@@ -163,7 +163,7 @@ export class NodeProcess implements HostedProcess {
     this.#listener?.absent(peer);
   }
 
-  /** Ends the process at once. The first `surviving` of its unfinished writes are on the disk anyway. */
+  /** Kills the process. The first `surviving` of its pending writes still reach the disk. */
   kill(surviving: number): void {
     this.#isAlive = false;
     this.#slow.crash(surviving);
@@ -171,12 +171,12 @@ export class NodeProcess implements HostedProcess {
     void this.projection.close({ flush: false });
   }
 
-  #failing(disk: NodeDisk): void {
+  #armWriteFailure(disk: NodeDisk): void {
     if (disk.failing !== null) disk.log.failNextWrite('EIO', disk.failing);
     disk.failing = null;
   }
 
-  #transport(world: NodeSurroundings): Transport {
+  #transport(world: NodeProcessDeps): Transport {
     return {
       ...noTransport,
       send: (to, batch) => {
@@ -185,8 +185,8 @@ export class NodeProcess implements HostedProcess {
       lookFor: (peer, batch) => {
         if (this.#isAlive) world.send.lookFor(peer, batch);
       },
-      hail: (hail) => {
-        if (this.#isAlive) world.send.hail(hail);
+      hail: (broadcast) => {
+        if (this.#isAlive) world.send.hail(broadcast);
       },
       listen: (listener) => {
         this.#listener = listener;
@@ -195,10 +195,10 @@ export class NodeProcess implements HostedProcess {
   }
 
   /**
-   * Wraps the projection so that the checkers see every applied entry, in order. The projection itself is not changed.
+   * Wraps the projection so that the checkers see every applied entry, in order. The projection itself is not modified.
    */
-  #watched(projection: Projection, world: NodeSurroundings): Projection {
-    const watched: Projection = Object.create(projection, {
+  #observe(projection: Projection, world: NodeProcessDeps): Projection {
+    const observed: Projection = Object.create(projection, {
       applied: {
         value: (index: LogIndex): void => {
           projection.applied(index);
@@ -207,19 +207,19 @@ export class NodeProcess implements HostedProcess {
         },
       },
     });
-    return watched;
+    return observed;
   }
 }
 
-/** The disk of the state sometimes takes a while to answer. It answers in the order of the questions. */
-function inOrder(host: NodeHost, random: Random): () => Promise<void> {
+/** Simulates occasional latency of the state's disk. Operations complete in FIFO order. */
+function createDiskDelay(host: NodeHost, random: Random): () => Promise<void> {
   let before = Promise.resolve();
   let waiting = 0;
   return () => {
     if (waiting === 0 && random.chance(0.7)) return Promise.resolve();
     waiting += 1;
     const { promise, resolve } = Promise.withResolvers<void>();
-    host.later(random.next() * LOAD_MS_MAX, resolve);
+    host.schedule(random.next() * LOAD_MS_MAX, resolve);
     before = before
       .then(() => promise)
       .then(() => {

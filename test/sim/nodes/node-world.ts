@@ -1,6 +1,6 @@
 import type { CallbackRequest } from '../../../src/dispatch/callback.ts';
 import type { NodeEvents } from '../../../src/node/node-parts.ts';
-import { everyoneIn } from '../../../src/raft/membership.ts';
+import { allMemberIds } from '../../../src/raft/membership.ts';
 import type { Configuration, Entry, InstanceId, LogIndex, MemberId } from '../../../src/raft/types.ts';
 import { createSimulatedClock } from '../../../src/sim/clock.ts';
 import type { DiskPart } from '../../../src/sim/disk.ts';
@@ -8,107 +8,106 @@ import { createEventQueue, type EventQueue } from '../../../src/sim/event-queue.
 import type { FaultyWorld } from '../../../src/sim/faulty-world.ts';
 import { hashText } from '../../../src/sim/hash.ts';
 import { Host } from '../../../src/sim/host.ts';
-import { lookFor } from '../../../src/sim/looking-for.ts';
+import { pingPeer } from '../../../src/sim/looking-for.ts';
 import { createNetwork, type Network } from '../../../src/sim/network.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
-import { createTrace, type Trace } from '../../../src/sim/trace.ts';
+import { createSimulationTrace, type SimulationTrace } from '../../../src/sim/trace.ts';
 import type { TraceFile } from '../../../src/sim/trace-file.ts';
 import { StorageRefused } from '../../../src/store/log/log-store.ts';
 import type { TaskEvent } from '../../../src/tasks/event.ts';
 import type { PeerBatch } from '../../../src/transport/transport.ts';
 import { IGNORED_EVENTS } from '../../node/ignored-events.ts';
-import { holds, SafetyBroken } from '../checks/rule.ts';
-import { CarriedOut } from './carried-out.ts';
+import { assertRule, SafetyBroken } from '../checks/rule.ts';
+import { ExecutedOnceChecker } from './carried-out.ts';
 import { CommittedTasks } from './committed-tasks.ts';
-import { DueTimes } from './due-times.ts';
-import { createNodeClock, RAN_ON_MS_MAX, WORLD_BEGINS_MS } from './node-clock.ts';
+import { DueTimeChecker } from './due-times.ts';
+import { CLOCK_DRIFT_MS_MAX, createNodeClock, SIMULATION_START_MS } from './node-clock.ts';
 import { NodeDisk } from './node-disk.ts';
 import { type NodeHost, NodeProcess } from './node-process.ts';
-import { type NodeShape, shapeOf } from './node-shape.ts';
-import { Sendings } from './sendings.ts';
-import { SimulatedPrograms } from './simulated-programs.ts';
+import { type ClusterShape, clusterShapeOf } from './node-shape.ts';
+import { DeliveryChecker } from './sendings.ts';
+import { SimulatedWorkers } from './simulated-programs.ts';
 import { SimulatedTarget } from './simulated-target.ts';
-import { drawVersions, featureLevelOf, firstEntry, ofItsVersion } from './versions.ts';
+import { assignVersions, createBootstrapEntry, hostFeatureLevel, toHostVersion } from './versions.ts';
 
-/** A simulated world of production nodes, with the network, a target for callbacks, and the checkers. */
+/** Options for a simulation of production nodes, which includes the network, a callback target and the checkers. */
 
 export interface NodeWorldOptions {
   readonly seed: number;
   readonly file: TraceFile | null;
 }
 
-type Passing =
+type NetworkMessage =
   | { readonly kind: 'batch'; readonly from: MemberId; readonly to: MemberId; readonly batch: PeerBatch }
-  | { readonly kind: 'hail'; readonly said: unknown };
+  | { readonly kind: 'hail'; readonly payload: unknown };
 
-/** A process that stopped because of a failure is restarted after this time. */
+/** Delay before a process that exited on a failure is restarted. */
 const RESTART_MS = 1_500;
-/** Each node reports the hash of its state after this many entries. */
-const COMPARE_EVERY_ENTRIES = 12;
+/** Each node's state hash is compared after this many entries. */
+const COMPARE_INTERVAL_ENTRIES = 12;
 const COMPARE_MS_MAX = 200;
 
 export class NodeWorld implements FaultyWorld {
   readonly queue: EventQueue = createEventQueue();
-  readonly network: Network<Passing>;
+  readonly network: Network<NetworkMessage>;
   readonly hosts: readonly NodeHost[];
-  readonly trace: Trace;
-  readonly shape: NodeShape;
+  readonly trace: SimulationTrace;
+  readonly shape: ClusterShape;
   readonly target: SimulatedTarget;
   readonly committed: CommittedTasks;
-  readonly dueTimes = new DueTimes();
-  readonly carriedOut = new CarriedOut();
-  readonly sendings: Sendings;
+  readonly dueTimes = new DueTimeChecker();
+  readonly executedOnce = new ExecutedOnceChecker();
+  readonly deliveries: DeliveryChecker;
   removing: FaultyWorld['removing'] = null;
   keptDown: NodeHost | null = null;
-  isWell = false;
-  /** All nodes are healthy, so none of them may be declared lost. */
-  isCalm = false;
+  isHealed = false;
+  /** All nodes are healthy, so none may be declared lost. */
+  isStable = false;
   /**
-   * The first error that a checker found. It is thrown between two events, because a node
-   * would treat it as its own failure.
+   * The first error that a checker found. It is thrown between two events, because a node would treat it as its own
+   * failure.
    */
-  broken: unknown = null;
+  violation: unknown = null;
   readonly counts = { removed: 0, stopped: 0, elections: 0, batches: 0, compared: 0, failStops: 0 };
-  /** How far the wall clock of each node is wrong. */
+  /** The error of each node's wall clock. */
   readonly wallOffsetMs: number[];
   /**
-   * The furthest that all clocks were ahead together. Tasks that were claimed at that time may
-   * be sent later, even repeatedly.
+   * The furthest that all clocks were ahead together. Runs that were claimed then may be sent later, even repeatedly.
    */
   aheadMs = 0;
   readonly #random: Random;
   readonly #file: TraceFile | null;
   readonly #configurations = new Map<MemberId, Configuration[]>();
-  readonly #heard = new Map<string, number>();
+  readonly #latestIncarnations = new Map<string, number>();
 
   constructor({ seed, file }: NodeWorldOptions) {
     this.#file = file;
-    this.trace = createTrace(file);
-    this.shape = shapeOf(seed);
+    this.trace = createSimulationTrace(file);
+    this.shape = clusterShapeOf(seed);
     this.#random = createRandom(seed, 'node');
     const { nodes, voters } = this.shape;
     this.wallOffsetMs = Array.from({ length: nodes }, () => 0);
-    this.network = createNetwork(nodes, this.queue, createRandom(seed, 'network'), (to, incarnation, passing) =>
-      this.#deliver(to, incarnation, passing),
+    this.network = createNetwork(nodes, this.queue, createRandom(seed, 'network'), (to, incarnation, message) =>
+      this.#deliver(to, incarnation, message),
     );
     this.committed = new CommittedTasks({
-      carriedOut: (by) => this.carriedOut.committed(by),
-      told: (event, atMs, by) => this.#told(event, atMs, by),
+      onDecision: (by) => this.executedOnce.recordCommit(by),
+      onEvent: (event, atMs, by) => this.#onCommittedEvent(event, atMs, by),
     });
-    this.sendings = new Sendings(this.committed);
+    this.deliveries = new DeliveryChecker(this.committed);
     this.target = new SimulatedTarget(createRandom(seed, 'target'), (nodeId, incarnation, request, status) =>
-      this.#arrived(nodeId, incarnation, request, status),
+      this.#onRequestArrived(nodeId, incarnation, request, status),
     );
     this.hosts = Array.from(
       { length: nodes },
       (_, number): NodeHost =>
         new Host(number, this.queue, createSimulatedClock(this.queue), new NodeDisk('i1' as InstanceId)),
     );
-    drawVersions(this.hosts.slice(0, voters), seed);
-    const entry = firstEntry(this.hosts, voters);
+    assignVersions(this.hosts.slice(0, voters), seed);
+    const entry = createBootstrapEntry(this.hosts, voters);
     for (const host of this.hosts.slice(0, voters)) {
-      this.#wrote(host, [entry]);
-      host.disk.form(entry);
+      this.#recordConfigurations(host, [entry]);
+      host.disk.bootstrap(entry);
     }
   }
 
@@ -116,22 +115,25 @@ export class NodeWorld implements FaultyWorld {
   /** Called when a request has reached the target. */
   onArrived: (request: CallbackRequest, status: number | null) => void = () => {};
 
-  /** The correct time. */
+  /** True time. */
   get nowMs(): number {
-    return WORLD_BEGINS_MS + this.queue.nowMs;
+    return SIMULATION_START_MS + this.queue.nowMs;
   }
 
   /**
-   * The latest time that a node may use. It allows for the fastest clock that nobody has set wrong, and for a leader
-   * that overestimates such a clock.
+   * The latest time that a node may use. It allows for the fastest clock that has not been stepped, and for a leader
+   * that overestimates that clock.
    */
   get latestMs(): number {
     return (
-      this.aheadMs + WORLD_BEGINS_MS + RAN_ON_MS_MAX + Math.max(...this.hosts.map(({ clock }) => clock.monotonicMs()))
+      this.aheadMs +
+      SIMULATION_START_MS +
+      CLOCK_DRIFT_MS_MAX +
+      Math.max(...this.hosts.map(({ clock }) => clock.monotonicMs()))
     );
   }
 
-  begin(): void {
+  startAll(): void {
     for (const host of this.hosts) this.start(host);
   }
 
@@ -139,12 +141,12 @@ export class NodeWorld implements FaultyWorld {
     if (!this.queue.step()) throw new Error('nothing is left to happen');
   }
 
-  /** Runs a check. Errors are stored, so that they do not disturb the node that is running. */
-  check(look: () => void): void {
+  /** Runs a check and stores any error, so that the error does not propagate into the running node. */
+  check(run: () => void): void {
     try {
-      look();
+      run();
     } catch (error) {
-      this.broken ??= error;
+      this.violation ??= error;
     }
   }
 
@@ -155,13 +157,12 @@ export class NodeWorld implements FaultyWorld {
       process = this.#open(host);
     } catch (error) {
       if (!(error instanceof StorageRefused) || !host.impaired) throw error;
-      // The disk cannot be used any more. As the error message tells the operator, it is
-      // emptied and the node joins again.
+      // The disk is unusable. Do what the error message advises the operator: wipe it and let the node rejoin.
       this.wipe(host);
       process = this.#open(host);
     }
     host.process = process;
-    this.#file?.follow(process.node.tracing, () => this.queue.nowMs);
+    this.#file?.attach(process.node.tracing, () => this.queue.nowMs);
     this.note(host, 'started', host.disk.starts, 0);
     process.start();
   }
@@ -171,13 +172,13 @@ export class NodeWorld implements FaultyWorld {
     const clock = createNodeClock(host, () => this.wallOffsetMs[host.number] ?? 0, this.#random);
     const { nodeId, member } = host;
     const starts = host.disk.starts + 1;
-    const later = (delayMs: number, run: () => void): void => host.later(delayMs, run);
-    const receivers = new SimulatedPrograms(this.#random, later, () => this.target.isWell);
+    const later = (delayMs: number, run: () => void): void => host.schedule(delayMs, run);
+    const receivers = new SimulatedWorkers(this.#random, later, () => this.target.isHealthy);
     return new NodeProcess(host, {
       ...shape,
       receivers,
       wants: this.wants(host),
-      featureLevel: featureLevelOf(host),
+      featureLevel: hostFeatureLevel(host),
       clock,
       random: this.#random,
       queue: this.queue,
@@ -185,17 +186,17 @@ export class NodeWorld implements FaultyWorld {
         send: (to, batch) => this.#send(host, to, { kind: 'batch', from: member, to, batch }),
         lookFor: (peer, batch) => {
           this.#send(host, peer, { kind: 'batch', from: member, to: peer, batch });
-          lookFor(this, host, peer, this.#random);
+          pingPeer(this, host, peer, this.#random);
         },
-        hail: (said) => {
+        hail: (payload) => {
           for (const { number } of this.hosts) {
-            if (number !== host.number) this.network.send(host.number, number, starts, { kind: 'hail', said });
+            if (number !== host.number) this.network.send(host.number, number, starts, { kind: 'hail', payload });
           }
         },
       },
       sender: this.target.sender({ nodeId, incarnation: starts }, later, () => clock.nowMs(), receivers),
       applied: (index, entry, process) => this.#applied(host, index, entry, process),
-      wrote: (entries) => this.#wrote(host, entries),
+      onWrite: (entries) => this.#recordConfigurations(host, entries),
       events: this.#events(host),
     });
   }
@@ -210,7 +211,7 @@ export class NodeWorld implements FaultyWorld {
       },
       otherProcess: () => {
         host.isOutdated = false;
-        this.#startAgain(host, 0);
+        this.#scheduleRestart(host, 0);
       },
       dropped: (from, cause) => this.note(host, 'dropped', hashText(cause), 0, () => ({ from, cause })),
       failed: (kind, error) => this.#failed(host, kind, error),
@@ -220,28 +221,28 @@ export class NodeWorld implements FaultyWorld {
   #failed(host: NodeHost, kind: 'storage' | 'invariant', error: Error): void {
     this.counts.failStops += 1;
     this.note(host, `failed by ${kind}`, hashText(error.message), 0, () => ({ message: error.message }));
-    const isMeant = kind === 'storage' && /EIO|ENOSPC/.test(error.message);
-    if (!isMeant) {
-      const broken = new SafetyBroken('A Healthy Node Stands', `${host.nodeId} halts: ${error.message}`);
-      broken.stack = error.stack ?? '';
-      this.broken ??= broken;
+    const isInjected = kind === 'storage' && /EIO|ENOSPC/.test(error.message);
+    if (!isInjected) {
+      const violation = new SafetyBroken('A Healthy Node Stands', `${host.nodeId} halts: ${error.message}`);
+      violation.stack = error.stack ?? '';
+      this.violation ??= violation;
     }
-    this.#startAgain(host, RESTART_MS);
+    this.#scheduleRestart(host, RESTART_MS);
   }
 
-  #startAgain(host: NodeHost, afterMs: number): void {
+  #scheduleRestart(host: NodeHost, afterMs: number): void {
     const { incarnation } = host;
     this.queue.after(afterMs, () => {
       if (incarnation !== host.incarnation) return;
       this.stop(host);
       this.start(host);
       // The failed process could not record that it is stale, so its peers notify the new one.
-      this.outrun(host);
+      this.fence(host);
     });
   }
 
   wants(host: NodeHost): 'learner' | 'worker' {
-    return host.number < this.shape.voters ? 'learner' : this.shape.others;
+    return host.number < this.shape.voters ? 'learner' : this.shape.nonVoterKind;
   }
 
   stop(host: NodeHost, surviving = 0): void {
@@ -252,8 +253,11 @@ export class NodeWorld implements FaultyWorld {
     this.note(host, 'stopped', surviving, 0);
   }
 
-  /** Stops a node in order, as its supervisor would. Returns false if it is not running or already stopping. */
-  stopInOrder(host: NodeHost, forMs: number): boolean {
+  /**
+   * Shuts a node down gracefully, as its supervisor would, and restarts it after `forMs`. Returns false if it is not
+   * running or already stopping.
+   */
+  stopGracefully(host: NodeHost, forMs: number): boolean {
     const { process, incarnation } = host;
     if (process === null || process.isStopping) return false;
     process.stop().then(
@@ -268,11 +272,11 @@ export class NodeWorld implements FaultyWorld {
     return true;
   }
 
-  /** The hosts whose present instance is not a member according to the leader. */
-  strangers(): readonly NodeHost[] {
+  /** The hosts whose current instance is not a member according to the leader. */
+  nonMembers(): readonly NodeHost[] {
     const known = this.leader === null ? undefined : this.#configurations.get(this.leader.member)?.at(-1);
     if (known === undefined) return [];
-    const members = everyoneIn(known) as readonly string[];
+    const members = allMemberIds(known) as readonly string[];
     return this.hosts.filter((host) => host !== this.keptDown && !members.includes(host.member));
   }
 
@@ -284,12 +288,12 @@ export class NodeWorld implements FaultyWorld {
     this.note(host, 'wiped', 0, 0);
   }
 
-  keepPart(host: NodeHost, part: DiskPart): () => boolean {
-    return host.disk.keepPart(part);
+  capturePart(host: NodeHost, part: DiskPart): () => boolean {
+    return host.disk.capturePart(part);
   }
 
-  outrun(host: NodeHost): void {
-    if (host.isOutdated) host.now(() => host.process?.listener?.outrun?.(host.disk.latestStart));
+  fence(host: NodeHost): void {
+    if (host.isOutdated) host.now(() => host.process?.listener?.outrun?.(host.disk.highestIncarnation));
   }
 
   loseTail(host: NodeHost, count: number): void {
@@ -317,16 +321,16 @@ export class NodeWorld implements FaultyWorld {
     this.trace.note(this.queue.nowMs, host?.number ?? -1, kind, a, b, more);
   }
 
-  #told(event: TaskEvent, atMs: number, by: string): void {
-    this.dueTimes.follow(event, by, atMs, this.latestMs + this.shape.lookAheadMs, this.committed.logTimeMs);
-    this.sendings.follow(event);
+  #onCommittedEvent(event: TaskEvent, atMs: number, by: string): void {
+    this.dueTimes.apply(event, by, atMs, this.latestMs + this.shape.lookAheadMs, this.committed.logTimeMs);
+    this.deliveries.attach(event);
     this.onCommitted(event);
-    if (!this.isCalm) return;
+    if (!this.isStable) return;
     const isLoss = event.type === 'AttemptLost' || (event.type === 'ExecutionDoubted' && event.error === 'node_lost');
-    holds(!isLoss, 'Calm', () => `a healthy cluster gives up ${JSON.stringify(event)}`);
+    assertRule(!isLoss, 'Calm', () => `a healthy cluster gives up ${JSON.stringify(event)}`);
   }
 
-  #wrote(host: NodeHost, entries: readonly Entry[]): void {
+  #recordConfigurations(host: NodeHost, entries: readonly Entry[]): void {
     for (const { kind, data } of entries) {
       if (kind !== 'configuration') continue;
       const known = this.#configurations.get(host.member) ?? [];
@@ -334,30 +338,30 @@ export class NodeWorld implements FaultyWorld {
     }
   }
 
-  #send(host: NodeHost, member: MemberId, passing: Passing & { readonly kind: 'batch' }): void {
+  #send(host: NodeHost, member: MemberId, message: NetworkMessage & { readonly kind: 'batch' }): void {
     if (host.isOutdated) return;
-    const { raft, notes } = passing.batch;
+    const { raft, notes } = message.batch;
     this.counts.batches += 1;
     const types = () => raft.map(({ type }) => type);
     this.note(host, 'batch', raft.length, notes.length, () => ({ to: member, raft: types(), notes }));
     const to = Number(member.slice(1, member.indexOf('/'))) - 1;
-    this.network.send(host.number, to, host.disk.starts, { ...passing, batch: ofItsVersion(host, passing.batch) });
+    this.network.send(host.number, to, host.disk.starts, { ...message, batch: toHostVersion(host, message.batch) });
   }
 
-  #deliver(to: number, incarnation: number, passing: Passing): void {
+  #deliver(to: number, incarnation: number, message: NetworkMessage): void {
     const host = this.hosts[to];
     if (host === undefined || host.process === null) return;
     const { process } = host;
-    if (passing.kind === 'hail') {
-      host.now(() => process.listener?.hailed(passing.said));
+    if (message.kind === 'hail') {
+      host.now(() => process.listener?.hailed(message.payload));
       return;
     }
-    const { from, batch } = passing;
-    if (passing.to !== host.member) return;
-    // The transport drops messages from an earlier start of the sender.
+    const { from, batch } = message;
+    if (message.to !== host.member) return;
+    // The transport drops messages from an earlier incarnation of the sender.
     const key = `${host.member} ${from}`;
-    if (incarnation < (this.#heard.get(key) ?? 0)) return;
-    this.#heard.set(key, incarnation);
+    if (incarnation < (this.#latestIncarnations.get(key) ?? 0)) return;
+    this.#latestIncarnations.set(key, incarnation);
     host.now(() => process.listener?.received(from, batch, incarnation));
   }
 
@@ -366,28 +370,31 @@ export class NodeWorld implements FaultyWorld {
     const isFirst = index > this.committed.index;
     this.check(() => this.committed.applied(host.nodeId, index, entry));
     if (isFirst) this.committed.hash().catch((error) => this.check(() => rethrow(error)));
-    if (index % COMPARE_EVERY_ENTRIES === 0)
-      host.later(this.#random.next() * COMPARE_MS_MAX, () => this.#compare(host, projection));
+    if (index % COMPARE_INTERVAL_ENTRIES === 0)
+      host.schedule(this.#random.next() * COMPARE_MS_MAX, () => this.#compare(host, projection));
   }
 
-  /** Computing the hash also flushes the state, so a crash loses only what came later. */
+  /**
+   * Compares a node's state hash with the reference. Computing the hash also flushes the state, so a crash loses only
+   * later changes.
+   */
   #compare(host: NodeHost, projection: NodeProcess['projection']): void {
     const { incarnation } = host;
     projection.stateHash().then(
       ({ index, hash }) => {
         if (incarnation !== host.incarnation) return;
         this.counts.compared += 1;
-        this.check(() => this.committed.hashed(host.nodeId, index, hash));
+        this.check(() => this.committed.checkHash(host.nodeId, index, hash));
       },
       // The disk has failed, and the node reports that itself.
       () => {},
     );
   }
 
-  #arrived(nodeId: string, incarnation: number, request: CallbackRequest, status: number | null): void {
+  #onRequestArrived(nodeId: string, incarnation: number, request: CallbackRequest, status: number | null): void {
     const host = this.hosts.find((one) => one.nodeId === nodeId) ?? null;
     this.note(host, 'sent', request.attempt, hashText(request.executionId), () => request);
-    this.check(() => this.sendings.arrived(nodeId, incarnation, request, status, this.latestMs));
+    this.check(() => this.deliveries.checkRequest(nodeId, incarnation, request, status, this.latestMs));
     this.onArrived(request, status);
   }
 }

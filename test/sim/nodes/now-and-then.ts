@@ -1,40 +1,43 @@
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 import type { CreateTask, TaskDraft } from '../../../src/tasks/command.ts';
-import { hasLaterKinds } from '../fault.ts';
+import { hasExtendedFaults } from '../fault.ts';
 import type { NodeWorld } from './node-world.ts';
 
-/** The share of runs that have such people. The other runs are not affected. */
+/** The share of runs that enable each optional workload. The other runs are not affected. */
 const SHARE = 0.5;
-const EVERY_MS_MAX = 400;
+const INTERVAL_MS_MAX = 400;
 
-export interface People {
-  /** Their own random numbers, so that the rest of the run stays as it is. */
+export interface RandomActor {
+  /** A separate random stream, so that the rest of the run stays the same. */
   readonly random: Random;
-  end(): void;
+  stop(): void;
 }
 
-/** People who act now and then, and use what the released version does not know. */
-export function actNowAndThen(world: NodeWorld, seed: number, name: string, act: () => void): People {
+/**
+ * Starts an optional workload that calls `act` at random intervals. It runs only if no node has the released version,
+ * because it uses newer features.
+ */
+export function startRandomActor(world: NodeWorld, seed: number, name: string, act: () => void): RandomActor {
   const random = createRandom(seed, name);
-  let isOver = false;
-  const later = (): void =>
-    world.queue.after(random.between(1, EVERY_MS_MAX), () => {
-      if (isOver) return;
+  let isStopped = false;
+  const scheduleNext = (): void =>
+    world.queue.after(random.between(1, INTERVAL_MS_MAX), () => {
+      if (isStopped) return;
       act();
-      later();
+      scheduleNext();
     });
   const hasReleased = world.hosts.some(({ isReleased }) => isReleased);
-  if (hasLaterKinds(seed) && !hasReleased && random.chance(SHARE)) later();
+  if (hasExtendedFaults(seed) && !hasReleased && random.chance(SHARE)) scheduleNext();
   return {
     random,
-    end: () => {
-      isOver = true;
+    stop: () => {
+      isStopped = true;
     },
   };
 }
 
-/** The request for a task of such people. `more` has what is not usual about it. */
-export const creationOf = (name: string, schedule: string, more: Partial<TaskDraft> = {}): CreateTask => ({
+/** Builds a `CreateTask` command for an optional workload. `overrides` replaces default fields. */
+export const buildCreateTask = (name: string, schedule: string, overrides: Partial<TaskDraft> = {}): CreateTask => ({
   type: 'CreateTask',
   draft: {
     name,
@@ -47,7 +50,7 @@ export const creationOf = (name: string, schedule: string, more: Partial<TaskDra
     misfire: 'latest',
     overlap: 'allow',
     delivery: 'at_least_once',
-    ...more,
+    ...overrides,
   },
   idempotency: null,
 });

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Task } from '../../../src/tasks/task.ts';
 import { Scenario } from '../../tasks/scenario.ts';
-import { OwnerHistories } from './owner-histories.ts';
+import { ClientHistories } from './owner-histories.ts';
 
-/** The task that a cancellation returns, in this version. */
+/** A cancelled task at the given version, as a cancellation returns it. */
 function cancelled(version: number): Task {
   const { task } = new Scenario().create();
   const { callback } = task.definition;
@@ -12,34 +12,34 @@ function cancelled(version: number): Task {
   return { ...task, definition, version, state: 'cancelled' };
 }
 
-function afterCancel(task: Task): OwnerHistories {
-  const histories = new OwnerHistories();
-  const asking = histories.about(task.taskId, histories.asked({ kind: 'cancel' }));
-  histories.answered(asking, { outcome: 'committed', task, created: false });
+function afterCancel(task: Task): ClientHistories {
+  const histories = new ClientHistories();
+  const recorded = histories.addToTask(task.taskId, histories.recordCall({ kind: 'cancel' }));
+  histories.recordResponse(recorded, { outcome: 'committed', task, created: false });
   return histories;
 }
 
-test('a run is accepted after a pause only if the task was completed in between', () => {
+test('the history check accepts a run after a pause only if the task completed in between', () => {
   const { task } = new Scenario().create();
-  const ran = (isCompleted: boolean): OwnerHistories => {
-    const histories = new OwnerHistories();
-    const tell = (kind: 'pause' | 'run', told: Task): void => {
-      const asking = histories.about(task.taskId, histories.asked({ kind }));
-      histories.answered(asking, { outcome: 'committed', task: told, created: false });
+  const historyWithRun = (isCompleted: boolean): ClientHistories => {
+    const histories = new ClientHistories();
+    const record = (kind: 'pause' | 'run', returned: Task): void => {
+      const recorded = histories.addToTask(task.taskId, histories.recordCall({ kind }));
+      histories.recordResponse(recorded, { outcome: 'committed', task: returned, created: false });
     };
     const definition = { ...task.definition, callback: { ...task.definition.callback, body: '0' } };
     const paused: Task = { ...task, definition, version: 2, state: 'paused' };
-    tell('pause', paused);
-    if (isCompleted) histories.completed({ ...paused, state: 'completed' });
-    tell('run', { ...paused, state: 'scheduled' });
+    record('pause', paused);
+    if (isCompleted) histories.recordCompletion({ ...paused, state: 'completed' });
+    record('run', { ...paused, state: 'scheduled' });
     return histories;
   };
-  assert.equal(ran(true).check(), 1);
-  assert.throws(() => ran(false).check(), /Linearizable Histories/);
+  assert.equal(historyWithRun(true).check(), 1);
+  assert.throws(() => historyWithRun(false).check(), /Linearizable Histories/);
 });
 
-test('a task whose creation was never answered may be cancelled all the same, once it is there', () => {
+test('the history check accepts the cancellation of a task whose creation got no response', () => {
   assert.equal(afterCancel(cancelled(2)).check(), 1);
-  // As far as anybody was told, nobody can have changed the task before.
+  // Version 3 is impossible: no recorded call could have changed the task before the cancellation.
   assert.throws(() => afterCancel(cancelled(3)).check(), /Linearizable Histories/);
 });

@@ -1,97 +1,102 @@
 import type { ReadOutcome, SubmitOutcome } from '../../../src/node/api.ts';
 import type { Command, PutTask } from '../../../src/tasks/command.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
-import { checkLinearizable, type Operation, type Outcome } from '../checks/linearizability.ts';
+import { checkLinearizable, type HistoryOperation, type OperationOutcome } from '../checks/linearizability.ts';
 import {
-  type OwnerCall,
-  type OwnerSeen,
-  ownedTaskModel,
-  type ShownTask,
-  shownCall,
-  shownSeen,
+  formatClientCall,
+  formatClientResult,
+  type ObservedTask,
+  type TaskClientCall,
+  type TaskClientResult,
+  taskLifecycleModel,
 } from '../checks/owned-task-model.ts';
-import { holds } from '../checks/rule.ts';
+import { assertRule } from '../checks/rule.ts';
 
-/** Records what the owners of tasks asked and were told, to check it against a single copy of each task. */
-/** The creation of a task whose creator got no answer. It happened at some time before. */
-const LOST: Asking = { call: { kind: 'create' }, invokedAt: 0, outcome: { kind: 'unknown' } };
+/** Records each task's client calls and responses, and checks them for linearizability. */
+/** Stands for a creation that got no response. It took effect at some earlier time. */
+const UNACKNOWLEDGED_CREATE: RecordedClientCall = {
+  call: { kind: 'create' },
+  invokedAt: 0,
+  outcome: { kind: 'unknown' },
+};
 
-export class OwnerHistories {
-  readonly #histories = new Map<TaskId, Asking[]>();
-  /** Counts calls and answers in the order in which they happened. */
+export class ClientHistories {
+  readonly #histories = new Map<TaskId, RecordedClientCall[]>();
+  /** A logical clock that orders invocations and responses. */
   #clock = 0;
 
   /**
-   * Records a call. Its outcome is unknown until an answer comes. The id of a new task is only known after that answer,
-   * so `about` is called separately.
+   * Records an invocation, whose outcome is unknown until a response arrives. A new task's id is known only from the
+   * response, so `addToTask` is a separate call.
    */
-  asked(call: OwnerCall): Asking {
+  recordCall(call: TaskClientCall): RecordedClientCall {
     this.#clock += 1;
     return { call, invokedAt: this.#clock, outcome: { kind: 'unknown' } };
   }
 
-  about(taskId: TaskId, asking: Asking): Asking {
+  addToTask(taskId: TaskId, recorded: RecordedClientCall): RecordedClientCall {
     const history = this.#histories.get(taskId);
-    if (history === undefined) this.#histories.set(taskId, asking.call.kind === 'create' ? [asking] : [LOST, asking]);
-    else history.push(asking);
-    return asking;
+    if (history === undefined)
+      this.#histories.set(taskId, recorded.call.kind === 'create' ? [recorded] : [UNACKNOWLEDGED_CREATE, recorded]);
+    else history.push(recorded);
+    return recorded;
   }
 
-  answered(asking: Asking, outcome: SubmitOutcome): void {
+  recordResponse(recorded: RecordedClientCall, outcome: SubmitOutcome): void {
     this.#clock += 1;
-    if (outcome.outcome === 'committed') asking.outcome = this.#told({ task: seen(outcome.task) });
-    else if (outcome.outcome === 'unavailable') asking.outcome = { kind: 'refused' };
+    if (outcome.outcome === 'committed') recorded.outcome = this.#okOutcome({ task: toObservedTask(outcome.task) });
+    else if (outcome.outcome === 'unavailable') recorded.outcome = { kind: 'refused' };
     else if (outcome.outcome === 'refused') {
       const { code } = outcome.refusal;
-      const tells = code === 'task_paused' || code === 'task_not_paused';
-      // Other refusals tell nothing about the owner's calls. A task may be finished because its last due time has
-      // passed, and a schedule may be refused because of the current time.
-      asking.outcome = tells ? this.#told({ refused: code }) : { kind: 'refused' };
+      const revealsState = code === 'task_paused' || code === 'task_not_paused';
+      // Other rejections reveal nothing about the client's calls: a task may be finished because its last due time has
+      // passed, and a schedule may be rejected because of the current time.
+      recorded.outcome = revealsState ? this.#okOutcome({ refused: code }) : { kind: 'refused' };
     }
   }
 
-  read(asking: Asking, outcome: ReadOutcome<Task | undefined>): void {
+  recordRead(recorded: RecordedClientCall, outcome: ReadOutcome<Task | undefined>): void {
     this.#clock += 1;
-    asking.outcome = outcome.ok
-      ? this.#told({ task: outcome.value === undefined ? { life: 'absent' } : seen(outcome.value) })
+    recorded.outcome = outcome.ok
+      ? this.#okOutcome({ task: outcome.value === undefined ? { life: 'absent' } : toObservedTask(outcome.value) })
       : { kind: 'refused' };
   }
 
-  /** The cluster has committed that this task is complete. Tasks that nobody has asked about are left out. */
-  completed(task: Task): void {
+  /** Records that the cluster has committed this task's completion. Tasks without a history are ignored. */
+  recordCompletion(task: Task): void {
     if (!this.#histories.has(task.taskId)) return;
-    const asking = this.about(task.taskId, this.asked({ kind: 'complete' }));
+    const recorded = this.addToTask(task.taskId, this.recordCall({ kind: 'complete' }));
     this.#clock += 1;
-    asking.outcome = this.#told({ task: seen(task) });
+    recorded.outcome = this.#okOutcome({ task: toObservedTask(task) });
   }
 
-  #told(result: OwnerSeen): Outcome<OwnerSeen> {
+  #okOutcome(result: TaskClientResult): OperationOutcome<TaskClientResult> {
     return { kind: 'ok', result, returnedAt: this.#clock };
   }
 
-  /** Returns the number of tasks that were checked. */
+  /** Checks every history, and returns the number of tasks checked. */
   check(): number {
     for (const [taskId, history] of this.#histories) {
-      const verdict = checkLinearizable(history, ownedTaskModel);
-      holds(
+      const verdict = checkLinearizable(history, taskLifecycleModel);
+      assertRule(
         verdict.kind === 'linearizable',
         'Linearizable Histories',
         () =>
-          `task ${taskId} is ${verdict.kind}: ${verdict.kind === 'contradiction' ? verdict.part.map(shown).join('; ') : ''}`,
+          `task ${taskId} is ${verdict.kind}: ${verdict.kind === 'contradiction' ? verdict.part.map(formatOperation).join('; ') : ''}`,
       );
     }
     return this.#histories.size;
   }
 }
 
-/** This can be used as an `Operation` when no more answers can come. */
-export interface Asking {
-  readonly call: OwnerCall;
+/** A recorded call. Its outcome is mutable until no more responses can arrive. */
+export interface RecordedClientCall {
+  readonly call: TaskClientCall;
   readonly invokedAt: number;
-  outcome: Outcome<OwnerSeen>;
+  outcome: OperationOutcome<TaskClientResult>;
 }
 
-export function callOf(command: Exclude<Command, PutTask>): OwnerCall {
+export function toClientCall(command: Exclude<Command, PutTask>): TaskClientCall {
   switch (command.type) {
     case 'CreateTask':
       return { kind: 'create' };
@@ -116,13 +121,13 @@ export function callOf(command: Exclude<Command, PutTask>): OwnerCall {
   }
 }
 
-function seen({ state, version, definition }: Task): ShownTask {
+function toObservedTask({ state, version, definition }: Task): ObservedTask {
   const life = state === 'scheduled' ? 'active' : state;
   return { life, version, body: definition.callback.body ?? '' };
 }
 
-function shown({ call, invokedAt, outcome }: Operation<OwnerCall, OwnerSeen>): string {
+function formatOperation({ call, invokedAt, outcome }: HistoryOperation<TaskClientCall, TaskClientResult>): string {
   return outcome.kind === 'ok'
-    ? `${shownCall(call)} ${invokedAt}–${outcome.returnedAt} → ${shownSeen(outcome.result)}`
-    : `${shownCall(call)} ${invokedAt}– ${outcome.kind}`;
+    ? `${formatClientCall(call)} ${invokedAt}–${outcome.returnedAt} → ${formatClientResult(outcome.result)}`
+    : `${formatClientCall(call)} ${invokedAt}– ${outcome.kind}`;
 }

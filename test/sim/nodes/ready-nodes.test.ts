@@ -26,15 +26,15 @@ function checkWithPauses(pauses: readonly (readonly [fromMs: number, untilMs: nu
   while (queue.nowMs < 15_000) queue.step();
 }
 
-test('a node must catch up after a long pause before it is ready', () => {
+test('the readiness checker fails a node that stays ready after a long pause without catching up', () => {
   assert.throws(() => checkWithPauses([[1_010, 11_010]]), /n1 is ready with 0 of 1 entries/);
 });
 
-test('a long pause also counts if a short one follows before the next poll', () => {
+test('the readiness checker detects a long pause even if a short one follows before the next poll', () => {
   const long = [1_010, 11_010] as const;
   assert.throws(() => checkWithPauses([long, [11_020, 11_400]]), /n1 is ready with 0 of 1 entries/);
 });
 
-test('many short pauses are not a long pause, even if every poll finds the node paused', () => {
+test('the readiness checker does not mistake many short pauses for a long one', () => {
   checkWithPauses(Array.from({ length: 40 }, (_, at) => [1_010 + at * 250, 1_255 + at * 250]));
 });

@@ -5,46 +5,46 @@ import type { ChangeCommand } from '../../../src/tasks/command.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import type { Task } from '../../../src/tasks/task.ts';
 import type { NodeWorld } from './node-world.ts';
-import { actNowAndThen, type People } from './now-and-then.ts';
+import { type RandomActor, startRandomActor } from './now-and-then.ts';
 
 /**
- * Somebody runs due times in the past, skips runs, and stops backfills, while everything else goes on. Ranges overlap on
- * purpose: a due time that is sent twice is found by its execution id (due-times.ts).
+ * Simulates a user who starts backfills, skips runs and stops backfills while the other workloads run. Ranges overlap
+ * on purpose: a due time that is sent twice is detected by its execution id (see `due-times.ts`).
  */
 
 const RANGE_MS_MAX = 15_000;
 const LIMIT = 8;
 
-export class RunsByHand {
+export class ManualRunWorkload {
   readonly counts = { backfills: 0, skips: 0 };
   readonly #world: NodeWorld;
-  readonly #people: People;
+  readonly #actor: RandomActor;
   readonly #random: Random;
 
   constructor(world: NodeWorld, seed: number) {
     this.#world = world;
-    this.#people = actNowAndThen(world, seed, 'runs by hand', () => this.#act());
-    this.#random = this.#people.random;
+    this.#actor = startRandomActor(world, seed, 'runs by hand', () => this.#act());
+    this.#random = this.#actor.random;
   }
 
-  end(): void {
-    this.#people.end();
+  stop(): void {
+    this.#actor.stop();
   }
 
   #act(): void {
     const { committed, hosts } = this.#world;
     const running = hosts.filter(({ process }) => process !== null);
-    const living = committed.living();
-    if (running.length === 0 || living.length === 0) return;
-    const task = committed.task(this.#random.pick(living));
+    const live = committed.liveTaskIds();
+    if (running.length === 0 || live.length === 0) return;
+    const task = committed.task(this.#random.pick(live));
     const { process } = this.#random.pick(running);
     const command = task === undefined ? null : this.#commandFor(task);
     if (command === null) return;
-    const by = this.#world.carriedOut.begin();
+    const by = this.#world.executedOnce.nextRequestName();
     process?.node.submit(command, { by }).then(
       (outcome) =>
         this.#world.check(() => {
-          this.#world.carriedOut.answered(by, outcome);
+          this.#world.executedOnce.recordResponse(by, outcome);
           if (outcome.outcome !== 'committed') return;
           if (command.type === 'BackfillTask') this.counts.backfills += 1;
           if (command.type === 'SkipRun') this.counts.skips += 1;
@@ -58,20 +58,20 @@ export class RunsByHand {
 
   #commandFor(task: Task): ChangeCommand | null {
     const { taskId, nextAtMs, backfills } = task;
-    const order = { taskId, version: null };
-    if (backfills !== undefined && this.#random.chance(0.2)) return { type: 'StopBackfill', ...order };
-    if (this.#random.chance(0.3)) return nextAtMs === null ? null : { type: 'SkipRun', ...order, dueAtMs: nextAtMs };
+    const target = { taskId, version: null };
+    if (backfills !== undefined && this.#random.chance(0.2)) return { type: 'StopBackfill', ...target };
+    if (this.#random.chance(0.3)) return nextAtMs === null ? null : { type: 'SkipRun', ...target, dueAtMs: nextAtMs };
     const { nowMs } = this.#world;
     const fromMs = Math.round(nowMs - this.#random.next() * RANGE_MS_MAX);
-    const asked = { fromMs, toMs: nowMs, again: false };
+    const range = { fromMs, toMs: nowMs, again: false };
     const context = { nowMs, planner: schedulePlanner, limit: LIMIT };
-    const { spans, count } = findDueTimes(task, this.#newestOf(task), asked, context);
+    const { spans, count } = findDueTimes(task, this.#recentExecutions(task), range, context);
     if (count === 0) return null;
-    const lookedUp = { spans, replannedAtMs: replannedAtMs(task) };
-    return { type: 'BackfillTask', ...order, sinceMs: fromMs, ...lookedUp, again: false };
+    const resolved = { spans, replannedAtMs: replannedAtMs(task) };
+    return { type: 'BackfillTask', ...target, sinceMs: fromMs, ...resolved, again: false };
   }
 
-  #newestOf({ taskId, runCount }: Task): readonly Execution[] {
+  #recentExecutions({ taskId, runCount }: Task): readonly Execution[] {
     const runs = Array.from({ length: Math.min(runCount, 100) }, (_, back) => runCount - back);
     return runs.flatMap((run) => this.#world.committed.execution(taskId, run) ?? []);
   }

@@ -3,52 +3,55 @@ import { schedulePlanner } from '../../../src/node/due/schedule-planner.ts';
 import type { Schedule } from '../../../src/schedule/types.ts';
 import type { TaskEvent } from '../../../src/tasks/event.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
-import { holds } from '../checks/rule.ts';
+import { assertRule } from '../checks/rule.ts';
 import type { CommittedTasks } from './committed-tasks.ts';
 
-/** Checks all requests that reached the target against the committed log and against what clients were told. */
-export class Sendings {
+/**
+ * Checks every request that reaches the target against the committed log and against the responses that clients
+ * received.
+ */
+export class DeliveryChecker {
   count = 0;
   readonly #committed: CommittedTasks;
   /**
-   * For each run, the attempts that reached the target and their status codes. Null means
-   * that the target never answers.
+   * For each run, the attempts that reached the target and their status codes. Null means that the target never
+   * responds.
    */
   readonly #attempts = new Map<string, Map<number, number | null>>();
-  /** Tasks whose pause or cancel was confirmed to a client, with the reason. */
-  readonly #silent = new Map<TaskId, string>();
-  #allSilent: string | null = null;
-  /** The number in a task's body after the last confirmed update. Requests must have at least this number. */
+  /** Tasks whose pause or cancellation was acknowledged to a client, with the reason. */
+  readonly #forbidden = new Map<TaskId, string>();
+  #allForbidden: string | null = null;
+  /** The number in a task's body after its last acknowledged update. Later requests must carry at least this number. */
   readonly #bodies = new Map<TaskId, number>();
-  /** A task's schedule after a confirmed update. It applies to due times after `afterMs`. */
+  /** A task's schedule after an acknowledged update. It applies to due times after `afterMs`. */
   readonly #schedules = new Map<TaskId, { readonly schedule: Schedule; readonly afterMs: number }>();
 
   constructor(committed: CommittedTasks) {
     this.#committed = committed;
   }
 
-  silence(taskId: TaskId, because: string): void {
-    this.#silent.set(taskId, because);
+  forbid(taskId: TaskId, reason: string): void {
+    this.#forbidden.set(taskId, reason);
   }
-  maySpeak(taskId: TaskId): void {
-    this.#silent.delete(taskId);
+  allow(taskId: TaskId): void {
+    this.#forbidden.delete(taskId);
   }
-  silenceAll(because: string): void {
-    this.#allSilent = because;
+  forbidAll(reason: string): void {
+    this.#allForbidden = reason;
   }
-  allMaySpeak(): void {
-    this.#allSilent = null;
+  allowAll(): void {
+    this.#allForbidden = null;
   }
-  updated(taskId: TaskId, body: number): void {
+  expectBody(taskId: TaskId, body: number): void {
     this.#bodies.set(taskId, body);
   }
-  /** Null means that the task may have any schedule. */
-  scheduled(taskId: TaskId, schedule: Schedule | null, afterMs: number): void {
+  /** Sets the schedule that later requests must match. Null allows any schedule. */
+  expectSchedule(taskId: TaskId, schedule: Schedule | null, afterMs: number): void {
     if (schedule === null) this.#schedules.delete(taskId);
     else this.#schedules.set(taskId, { schedule, afterMs });
   }
 
-  arrived(
+  checkRequest(
     nodeId: string,
     incarnation: number,
     request: CallbackRequest,
@@ -59,63 +62,64 @@ export class Sendings {
     const { executionId, attempt } = request;
     const taskId = request.taskId as TaskId;
     const run = Number(request.key.split('/')[1]);
-    const what = `attempt ${attempt} of ${executionId}, sent by ${nodeId} in its start ${incarnation},`;
-    const silent = this.#allSilent ?? this.#silent.get(taskId);
-    holds(silent === undefined, 'Silence Once Acknowledged', () => `${what} leaves after it was ${silent}`);
+    const label = `attempt ${attempt} of ${executionId}, sent by ${nodeId} in its start ${incarnation},`;
+    const forbidden = this.#allForbidden ?? this.#forbidden.get(taskId);
+    assertRule(forbidden === undefined, 'Silence Once Acknowledged', () => `${label} leaves after it was ${forbidden}`);
     const body = this.#bodies.get(taskId);
-    holds(
+    assertRule(
       body === undefined || Number(request.body) >= body,
       'Silence Once Acknowledged',
-      () => `${what} says ${request.body}, and was updated to ${body}`,
+      () => `${label} says ${request.body}, and was updated to ${body}`,
     );
     const { scheduledAtMs } = request;
-    holds(
+    assertRule(
       scheduledAtMs <= latestMs,
       'Not Before Its Time',
-      () => `${what} leaves ${scheduledAtMs - latestMs} ms before ${scheduledAtMs}`,
+      () => `${label} leaves ${scheduledAtMs - latestMs} ms before ${scheduledAtMs}`,
     );
     const execution = this.#committed.execution(taskId, run);
-    const now = execution?.trigger === 'schedule' ? this.#schedules.get(taskId) : undefined;
-    holds(
-      now === undefined ||
-        scheduledAtMs <= now.afterMs ||
-        schedulePlanner.nextFireMs(now.schedule, scheduledAtMs - 1) === scheduledAtMs,
+    const current = execution?.trigger === 'schedule' ? this.#schedules.get(taskId) : undefined;
+    assertRule(
+      current === undefined ||
+        scheduledAtMs <= current.afterMs ||
+        schedulePlanner.nextFireMs(current.schedule, scheduledAtMs - 1) === scheduledAtMs,
       'Silence Once Acknowledged',
-      () => `${what} is due at ${scheduledAtMs}, which its schedule has not any more`,
+      () => `${label} is due at ${scheduledAtMs}, which its schedule has not any more`,
     );
     const claim = execution?.attempts.find(({ number }) => number === attempt);
-    holds(
+    assertRule(
       execution?.executionId === executionId &&
         execution.scheduledAtMs === request.scheduledAtMs &&
         claim?.nodeId === nodeId &&
         claim.incarnation === incarnation,
       'Claimed Before Sent',
-      () => `${what} is no claim of its; claimed: ${JSON.stringify(claim)}`,
+      () => `${label} is no claim of its; claimed: ${JSON.stringify(claim)}`,
     );
-    // The run is used instead of the execution id. A due time may be withdrawn with its schedule just when it is sent,
-    // and come again with the next schedule.
+    // Key by run, not by execution id: a due time may be withdrawn with its schedule just as it is sent, and recur
+    // under the next schedule.
     const key = `${taskId}/${run}`;
     const sent = this.#attempts.get(key) ?? new Map();
-    holds(!sent.has(attempt), 'Sent Once An Attempt', () => `${what} was sent before`);
+    assertRule(!sent.has(attempt), 'Sent Once An Attempt', () => `${label} was sent before`);
     const delivery = this.#committed.task(taskId)?.definition.delivery;
-    holds(sent.size === 0 || delivery !== 'at_most_once', 'At Most Once', () => `${what} is sent again`);
+    assertRule(sent.size === 0 || delivery !== 'at_most_once', 'At Most Once', () => `${label} is sent again`);
     sent.set(attempt, status);
     this.#attempts.set(key, sent);
   }
 
   /** Checks a committed outcome: the recorded status must be the one that the target returned. */
-  follow(event: TaskEvent): void {
+  attach(event: TaskEvent): void {
     if (event.type !== 'ExecutionSucceeded' && event.type !== 'ExecutionFailed' && event.type !== 'AttemptFailed')
       return;
     const { completion } = this.#committed.task(event.taskId)?.definition ?? {};
-    // The answer only accepts the run, and the target may report before it was read.
+    // The response only accepts the run, and the target may report before the response has been read.
     if (completion === 'report' && event.status === null) return;
     const { executionId = '' } = this.#committed.execution(event.taskId, event.run) ?? {};
-    const answered = this.#attempts.get(`${event.taskId}/${event.run}`)?.get(event.attempt) ?? null;
-    holds(
-      event.status === answered,
+    const returnedStatus = this.#attempts.get(`${event.taskId}/${event.run}`)?.get(event.attempt) ?? null;
+    assertRule(
+      event.status === returnedStatus,
       'Recorded As Answered',
-      () => `attempt ${event.attempt} of ${executionId} is recorded with status ${event.status}, and got ${answered}`,
+      () =>
+        `attempt ${event.attempt} of ${executionId} is recorded with status ${event.status}, and got ${returnedStatus}`,
     );
   }
 }

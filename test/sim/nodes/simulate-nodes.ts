@@ -1,125 +1,128 @@
 import { createRandom } from '../../../src/sim/random.ts';
 import { createTraceFile } from '../../../src/sim/trace-file.ts';
-import { type Fault, faultsOf, NODE_FAULT_KINDS } from '../fault.ts';
-import { Faults } from '../inflict.ts';
-import { failureOf, type RunFailure, type RunOptions, type RunReport } from '../simulate.ts';
-import { Applications } from './applications.ts';
+import { type Fault, NODE_FAULT_KINDS, planFaultsForSeed } from '../fault.ts';
+import { FaultInjector } from '../inflict.ts';
+import {
+  type SimulationFailure,
+  type SimulationOptions,
+  type SimulationReport,
+  toSimulationFailure,
+} from '../simulate.ts';
+import { KeyedTaskWorkload } from './applications.ts';
 import { checkAudit } from './audit-agrees.ts';
-import { Clients } from './clients.ts';
-import { jumpClocks, jumpTogether } from './clock-jumps.ts';
-import { ManyAtOnce } from './many-at-once.ts';
-import { comesToRest, healNodes, servesAgain } from './node-liveness.ts';
+import { ClientWorkload } from './clients.ts';
+import { scheduleClusterClockJumps, scheduleNodeClockJumps } from './clock-jumps.ts';
+import { BulkCreateWorkload } from './many-at-once.ts';
+import { checkNodesRecover, checkQuiescence, healNodes } from './node-liveness.ts';
 import { NodeWorld } from './node-world.ts';
 import { planOperations } from './operations.ts';
-import { Operator } from './operator.ts';
-import { RatedTasks } from './rated-tasks.ts';
-import { silenceNodes, watchReadiness } from './ready-nodes.ts';
-import { RunsByHand } from './runs-by-hand.ts';
-import { letHoldersSleep } from './sleeping-holders.ts';
-import { TokenUsers } from './token-users.ts';
+import { SimulatedOperator } from './operator.ts';
+import { RateLimitWorkload } from './rated-tasks.ts';
+import { scheduleOutboundPartitions, watchReadiness } from './ready-nodes.ts';
+import { ManualRunWorkload } from './runs-by-hand.ts';
+import { scheduleClaimHolderPauses } from './sleeping-holders.ts';
+import { TokenWorkload } from './token-users.ts';
 
 /**
- * Runs one simulation of production nodes: first with faults, then in a healed world, and
- * finally until nothing is left to do.
+ * Runs one simulation of production nodes: first with faults, then without faults, and finally until the cluster is
+ * idle.
  */
 
 const FAULTS_UNTIL_MS = 1_200_000;
 /**
- * The timers of production nodes are this much slower than those of the simulated core, so
- * the faults are stretched as well.
+ * Production timers are this much slower than those of the simulated Raft core, so faults are stretched by the same
+ * factor.
  */
-const SLOWER = 4;
-/**
- * Clocks may differ in speed only by a certain amount, because leases depend on that (SEND_LEASE_OVER_MS). So
- * their differences are reduced.
- */
-const RATE_SHARE = 0.1;
+const TIME_SCALE = 4;
+/** Scales down clock drift, because leases assume a bounded drift (SEND_LEASE_EXPIRY_WAIT_MS). */
+const DRIFT_SCALE = 0.1;
 
-/** In this share of the runs, all clocks jump together. In the others, they jump one at a time. */
-const CLOCKS_TOGETHER = 0.25;
+/** The share of runs in which all clocks jump together. In the others, they jump one at a time. */
+const CLUSTER_CLOCK_JUMP_SHARE = 0.25;
 
-export async function simulateNodes(options: RunOptions): Promise<RunReport> {
+export async function simulateNodes(options: SimulationOptions): Promise<SimulationReport> {
   const { seed, steps: stepsWanted, keepFaults } = options;
   const file = options.traceLine === undefined ? null : createTraceFile(options.traceLine);
   const world = new NodeWorld({ seed, file });
-  const untilMs = FAULTS_UNTIL_MS / SLOWER;
-  const planned = faultsOf(seed, world.shape.nodes, untilMs, NODE_FAULT_KINDS).map(slower);
-  const faults = new Faults(world, planned, keepFaults ?? planned.map((_, number) => number));
-  const clients = new Clients(world, seed);
-  const applications = new Applications(world, seed);
-  const byHand = new RunsByHand(world, seed);
-  const tokenUsers = new TokenUsers(world, seed);
-  const manyAtOnce = new ManyAtOnce(world, seed);
-  const ratedTasks = ['mail', 'orders'].map((name) => new RatedTasks(world, seed, name));
+  const untilMs = FAULTS_UNTIL_MS / TIME_SCALE;
+  const planned = planFaultsForSeed(seed, world.shape.nodes, untilMs, NODE_FAULT_KINDS).map(scaleFault);
+  const faults = new FaultInjector(world, planned, keepFaults ?? planned.map((_, number) => number));
+  const clients = new ClientWorkload(world, seed);
+  const applications = new KeyedTaskWorkload(world, seed);
+  const manualRuns = new ManualRunWorkload(world, seed);
+  const tokenUsers = new TokenWorkload(world, seed);
+  const bulkCreates = new BulkCreateWorkload(world, seed);
+  const rateLimited = ['mail', 'orders'].map((name) => new RateLimitWorkload(world, seed, name));
   const operations = planOperations(createRandom(seed, 'operations'), world.shape.nodes, untilMs);
-  const operator = new Operator(world, seed, operations, planned.length, keepFaults ?? null);
-  let isOver = false;
+  const operator = new SimulatedOperator(world, seed, operations, planned.length, keepFaults ?? null);
+  let isStopped = false;
   const together = createRandom(seed, 'clocks together');
-  if (together.chance(CLOCKS_TOGETHER)) jumpTogether(world, together, () => isOver);
-  else jumpClocks(world, createRandom(seed, 'clocks'), () => isOver);
+  if (together.chance(CLUSTER_CLOCK_JUMP_SHARE)) scheduleClusterClockJumps(world, together, () => isStopped);
+  else scheduleNodeClockJumps(world, createRandom(seed, 'clocks'), () => isStopped);
   watchReadiness(world);
-  silenceNodes(world, createRandom(seed, 'silent nodes'), () => isOver);
-  letHoldersSleep(world, clients, createRandom(seed, 'sleeping holders'), () => isOver);
+  scheduleOutboundPartitions(world, createRandom(seed, 'silent nodes'), () => isStopped);
+  scheduleClaimHolderPauses(world, clients, createRandom(seed, 'sleeping holders'), () => isStopped);
   let steps = 0;
-  let failure: RunFailure | null = null;
+  let failure: SimulationFailure | null = null;
   let histories = 0;
   const step = async (): Promise<void> => {
     world.step();
     steps += 1;
-    await settled();
-    if (world.broken !== null) throw world.broken;
+    await flushPromises();
+    if (world.violation !== null) throw world.violation;
   };
   try {
-    file?.begin(
+    file?.writeHeader(
       `seed ${seed}`,
       world.hosts.map(({ nodeId }) => nodeId),
       `npm run sim -- --nodes --seed ${seed} --steps ${stepsWanted}`,
     );
-    world.begin();
+    world.startAll();
     while (steps < stepsWanted) await step();
-    isOver = true;
-    faults.end();
-    clients.end();
-    applications.end();
-    byHand.end();
-    tokenUsers.end();
-    manyAtOnce.end();
-    for (const tasks of ratedTasks) tasks.end();
-    operator.end();
-    const lost = world.hosts.find((host) => faults.mayLose(host));
+    isStopped = true;
+    faults.stop();
+    clients.stop();
+    applications.stop();
+    manualRuns.stop();
+    tokenUsers.stop();
+    bulkCreates.stop();
+    for (const tasks of rateLimited) tasks.stop();
+    operator.stop();
+    const lost = world.hosts.find((host) => faults.mayLoseData(host));
     if (lost !== undefined && createRandom(seed, 'kept down').chance(0.3)) {
       world.keptDown = lost;
       world.stop(lost);
     }
     healNodes(world);
-    for (const _ of servesAgain(world, clients, operator)) await step();
-    world.isCalm = false;
+    for (const _ of checkNodesRecover(world, clients, operator)) await step();
+    world.isStable = false;
     world.keptDown = null;
     healNodes(world);
-    for (const phase of [servesAgain, comesToRest]) for (const _ of phase(world, clients, operator)) await step();
+    for (const phase of [checkNodesRecover, checkQuiescence])
+      for (const _ of phase(world, clients, operator)) await step();
     histories = clients.histories.check();
-    checkAudit(operator.told, world.leader?.process?.node.operations() ?? []);
+    checkAudit(operator.responses, world.leader?.process?.node.operations() ?? []);
   } catch (error) {
-    failure = failureOf(error, steps, world.queue.nowMs);
+    failure = toSimulationFailure(error, steps, world.queue.nowMs);
     file?.note(world.queue.nowMs, null, 'failed', { rule: failure.rule, message: failure.message });
   }
   file?.end();
   return {
     seed,
     steps,
-    faults: Object.fromEntries([...faults.inflicted, ...operator.operated].sort()),
-    faultsBegun: [...faults.begun, ...operator.begun],
+    faults: Object.fromEntries([...faults.injectedByKind, ...operator.executedByKind].sort()),
+    faultsBegun: [...faults.injected, ...operator.executed],
     counts: {
       ...world.counts,
       ...clients.counts,
       ...clients.jobs?.counts,
       ...applications.counts,
-      ...byHand.counts,
+      ...manualRuns.counts,
       ...tokenUsers.counts,
-      ...manyAtOnce.counts,
-      ratedSent: ratedTasks.reduce((sum, { counts }) => sum + counts.sent, 0),
+      ...bulkCreates.counts,
+      ratedSent: rateLimited.reduce((sum, { counts }) => sum + counts.sent, 0),
       histories,
-      sent: world.sendings.count,
+      sent: world.deliveries.count,
       entries: world.committed.index,
     },
     traceHash: world.trace.hash.toString(16).padStart(8, '0'),
@@ -127,20 +130,20 @@ export async function simulateNodes(options: RunOptions): Promise<RunReport> {
   };
 }
 
-/** Lets all pending promises of the nodes continue as far as they can, before the next event. */
-const settled = (): Promise<void> => new Promise((turned) => setImmediate(turned));
+/** Lets the nodes' pending promises run as far as they can before the next event. */
+const flushPromises = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-function slower(fault: Fault): Fault {
-  const atMs = fault.atMs * SLOWER;
+function scaleFault(fault: Fault): Fault {
+  const atMs = fault.atMs * TIME_SCALE;
   if (fault.kind === 'clock-rate') {
-    return { ...fault, atMs, forMs: fault.forMs * SLOWER, rate: 1 + (fault.rate - 1) * RATE_SHARE };
+    return { ...fault, atMs, forMs: fault.forMs * TIME_SCALE, rate: 1 + (fault.rate - 1) * DRIFT_SCALE };
   }
-  // A stall may continue after the world was healed. If it were stretched, it would last too long for the checks.
+  // A stall may outlast the fault phase. If it were stretched, it would last too long for the liveness checks.
   if (fault.kind === 'disk-stall') return { ...fault, atMs };
-  // Nodes only move to the new version. Going back is impossible once there are entries that
-  // the released version cannot read.
-  if (fault.kind === 'other-version') return { ...fault, atMs, forMs: fault.forMs * SLOWER, released: false };
+  // Nodes only upgrade. A downgrade is impossible once the log has entries that the released version cannot read.
+  if (fault.kind === 'other-version') return { ...fault, atMs, forMs: fault.forMs * TIME_SCALE, released: false };
   if (fault.kind === 'outage') return { ...fault, atMs, othersRest: false };
-  if ('sinceMs' in fault) return { ...fault, atMs, forMs: fault.forMs * SLOWER, sinceMs: fault.sinceMs * SLOWER };
-  return 'forMs' in fault ? { ...fault, atMs, forMs: fault.forMs * SLOWER } : { ...fault, atMs };
+  if ('sinceMs' in fault)
+    return { ...fault, atMs, forMs: fault.forMs * TIME_SCALE, sinceMs: fault.sinceMs * TIME_SCALE };
+  return 'forMs' in fault ? { ...fault, atMs, forMs: fault.forMs * TIME_SCALE } : { ...fault, atMs };
 }

@@ -1,46 +1,46 @@
 import type { ConnectedPrograms, ProgramsHere } from '../../../src/dispatch/receivers.ts';
 import type { Random } from '../../../src/sim/random.ts';
 
-/** The names of programs without an address, as in `xcron://billing/`. */
-export const PROGRAMS = ['billing', 'mail'] as const;
+/** The names of connected workers, as in `xcron://billing/`. */
+export const WORKER_NAMES = ['billing', 'mail'] as const;
 
-const MOVES_MS_MAX = 3_000;
-const PLACES_MAX = 3;
+const CHANGE_INTERVAL_MS_MAX = 3_000;
+const SLOTS_MAX = 3;
 
-/** Programs that open connections to one node, and leave again, as the seed says. */
-export class SimulatedPrograms implements ProgramsHere {
-  readonly #places = new Map<string, number>();
+/** Simulates workers that connect to one node and disconnect again at random. */
+export class SimulatedWorkers implements ProgramsHere {
+  readonly #slots = new Map<string, number>();
   readonly #listeners: Parameters<ProgramsHere['onChanged']>[0][] = [];
   readonly #random: Random;
   readonly #later: (delayMs: number, run: () => void) => void;
-  readonly #isWell: () => boolean;
+  readonly #isHealthy: () => boolean;
 
-  /** Once the world is well, all programs are connected to each node. */
-  constructor(random: Random, later: (delayMs: number, run: () => void) => void, isWell: () => boolean) {
+  /** Once `isHealthy` returns true, all workers stay connected to every node. */
+  constructor(random: Random, later: (delayMs: number, run: () => void) => void, isHealthy: () => boolean) {
     this.#random = random;
     this.#later = later;
-    this.#isWell = isWell;
-    this.#move();
+    this.#isHealthy = isHealthy;
+    this.#changeConnections();
   }
 
-  #move(): void {
-    for (const name of PROGRAMS) {
-      const places = this.#isWell() ? PLACES_MAX : Math.max(0, this.#random.below(2 * PLACES_MAX) - PLACES_MAX + 1);
-      if (places === this.placesOf(name)) continue;
-      this.#places.set(name, places);
+  #changeConnections(): void {
+    for (const name of WORKER_NAMES) {
+      const slots = this.#isHealthy() ? SLOTS_MAX : Math.max(0, this.#random.below(2 * SLOTS_MAX) - SLOTS_MAX + 1);
+      if (slots === this.placesOf(name)) continue;
+      this.#slots.set(name, slots);
       for (const changed of this.#listeners) changed(name, true);
     }
-    this.#later(this.#random.next() * MOVES_MS_MAX, () => this.#move());
+    this.#later(this.#random.next() * CHANGE_INTERVAL_MS_MAX, () => this.#changeConnections());
   }
 
   onChanged(changed: Parameters<ProgramsHere['onChanged']>[0]): void {
     this.#listeners.push(changed);
   }
   placesOf(receiver: string): number {
-    return this.#places.get(receiver) ?? 0;
+    return this.#slots.get(receiver) ?? 0;
   }
   get programs(): ConnectedPrograms {
-    const all = [...this.#places].filter(([, places]) => places > 0);
+    const all = [...this.#slots].filter(([, places]) => places > 0);
     return Object.fromEntries(all.map(([name, places]) => [name, { places, sinceMs: 0 }]));
   }
 }

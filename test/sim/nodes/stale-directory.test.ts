@@ -2,20 +2,20 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { openMemoryLogStore } from '../memory/memory-log-store.ts';
-import { shapeOf } from './node-shape.ts';
+import { clusterShapeOf } from './node-shape.ts';
 import { NodeWorld } from './node-world.ts';
 
-test('a stale node whose disk fails is heard again only after it has marked its log', async () => {
+test('a fenced node whose disk write fails rejoins only after it has marked its log as lost', async () => {
   let seed = 1;
-  // With fewer voters, every vote is needed, and a stale node keeps its own.
-  while (shapeOf(seed).voters < 3) seed += 1;
+  // With fewer voters every vote is needed, so a stale node keeps its vote.
+  while (clusterShapeOf(seed).voters < 3) seed += 1;
   const world = new NodeWorld({ seed, file: null });
   const [host] = world.hosts;
   assert.ok(host);
-  world.begin();
+  world.startAll();
   host.isOutdated = true;
   host.disk.log.failNextWrite('EIO', 'lost');
-  world.outrun(host);
+  world.fence(host);
   while (host.isOutdated && world.queue.nowMs < 10_000) {
     await setImmediate();
     if (host.isOutdated) world.step();

@@ -1,14 +1,14 @@
 import type { Random } from '../../../src/sim/random.ts';
 import type { ClusterOperation } from '../../../src/tasks/operation.ts';
-import { holds } from '../checks/rule.ts';
+import { assertRule } from '../checks/rule.ts';
 import type { NodeHost } from './node-process.ts';
 import type { NodeWorld } from './node-world.ts';
-import { actNowAndThen, type People } from './now-and-then.ts';
+import { type RandomActor, startRandomActor } from './now-and-then.ts';
 
 /**
- * People who use the API with tokens of the cluster, while an admin creates and revokes them. From the answer to a
- * creation on, every node takes the token or says that it cannot tell. From the answer to a revocation on, no node takes
- * it, whatever happened to that node.
+ * Simulates API clients that use cluster tokens while an admin creates and revokes them. Once a creation is
+ * acknowledged, every node must accept the token or report that it cannot verify it. Once a revocation is acknowledged,
+ * no node may accept it, whatever happened to that node.
  */
 
 const TOKENS_MAX = 3;
@@ -16,36 +16,36 @@ const TOKENS_MAX = 3;
 interface Token {
   readonly name: string;
   readonly hash: string;
-  /** `doubtful` while a revocation is under way, and after one with an unknown outcome. */
+  /** `doubtful` while a revocation is in flight, and after one with an unknown outcome. */
   state: 'works' | 'doubtful' | 'revoked';
 }
 
-export class TokenUsers {
+export class TokenWorkload {
   readonly counts = { tokensUsed: 0, tokensRevoked: 0 };
   readonly #world: NodeWorld;
-  readonly #people: People;
+  readonly #actor: RandomActor;
   readonly #random: Random;
   readonly #tokens: Token[] = [];
   #created = 0;
 
   constructor(world: NodeWorld, seed: number) {
     this.#world = world;
-    this.#people = actNowAndThen(world, seed, 'tokens', () => this.#act());
-    this.#random = this.#people.random;
+    this.#actor = startRandomActor(world, seed, 'tokens', () => this.#act());
+    this.#random = this.#actor.random;
   }
 
-  end(): void {
-    this.#people.end();
+  stop(): void {
+    this.#actor.stop();
   }
 
   #act(): void {
     const running = this.#world.hosts.filter(({ process }) => process !== null);
     if (running.length === 0) return;
-    const living = this.#tokens.filter(({ state }) => state !== 'revoked');
+    const unrevoked = this.#tokens.filter(({ state }) => state !== 'revoked');
     const at = this.#random.pick(running);
-    if (living.length < TOKENS_MAX && this.#random.chance(0.2)) this.#create(at);
-    else if (living.length > 0 && this.#random.chance(0.1)) this.#revoke(at, this.#random.pick(living));
-    // The newest ones are those that a node may have missed.
+    if (unrevoked.length < TOKENS_MAX && this.#random.chance(0.2)) this.#create(at);
+    else if (unrevoked.length > 0 && this.#random.chance(0.1)) this.#revoke(at, this.#random.pick(unrevoked));
+    // Use the newest tokens, which a node is most likely to have missed.
     for (const token of this.#tokens.slice(-TOKENS_MAX)) this.#use(this.#random.pick(running), token);
   }
 
@@ -53,20 +53,20 @@ export class TokenUsers {
     this.#created += 1;
     const name = `t${this.#created}`;
     const hash = `hash of ${name}`;
-    this.#ask(host, { type: 'create-token', name, hash, role: 'viewer' }, () => {
+    this.#submit(host, { type: 'create-token', name, hash, role: 'viewer' }, () => {
       this.#tokens.push({ name, hash, state: 'works' });
     });
   }
 
   #revoke(host: NodeHost, token: Token): void {
     token.state = 'doubtful';
-    this.#ask(host, { type: 'revoke-token', name: token.name }, () => {
+    this.#submit(host, { type: 'revoke-token', name: token.name }, () => {
       token.state = 'revoked';
       this.counts.tokensRevoked += 1;
     });
   }
 
-  #ask(host: NodeHost, operation: ClusterOperation, done: () => void): void {
+  #submit(host: NodeHost, operation: ClusterOperation, done: () => void): void {
     const { process, incarnation } = host;
     process?.node.operate(operation, { by: 'admin' }, null).then(
       ({ outcome }) => {
@@ -74,11 +74,11 @@ export class TokenUsers {
         this.#world.note(host, `${operation.type} ${outcome}`, 0, 0, () => operation);
         if (outcome === 'done') done();
       },
-      (error: unknown) => this.#fails(error),
+      (error: unknown) => this.#fail(error),
     );
   }
 
-  /** A request reaches a node that sleeps or is stopped only when it goes on. */
+  /** Checks a token on a node. A paused node receives the request only when it resumes. */
   #use(host: NodeHost, token: Token): void {
     const before = token.state;
     const { incarnation } = host;
@@ -93,19 +93,19 @@ export class TokenUsers {
             const isWrong =
               (before === 'revoked' && kind === 'good') ||
               (before === 'works' && token.state === 'works' && kind === 'unknown');
-            holds(
+            assertRule(
               !isWrong,
               'Tokens Work Until They Are Revoked',
-              () => `${host.nodeId} says that ${token.name} is ${kind}, after it was told that it is ${before}`,
+              () => `${host.nodeId} says that ${token.name} is ${kind}, after the acknowledgement that it is ${before}`,
             );
           });
         },
-        (error: unknown) => this.#fails(error),
+        (error: unknown) => this.#fail(error),
       );
     });
   }
 
-  #fails(error: unknown): void {
+  #fail(error: unknown): void {
     this.#world.check(() => {
       throw error;
     });

@@ -1,37 +1,37 @@
 import type { Configuration, Entry } from '../../../src/raft/types.ts';
 import { createRandom } from '../../../src/sim/random.ts';
-import { asReleased } from '../../../src/sim/released.ts';
+import { toReleasedMessage } from '../../../src/sim/released.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
 import type { PeerBatch } from '../../../src/transport/transport.ts';
-import { hasLaterKinds } from '../fault.ts';
+import { hasExtendedFaults } from '../fault.ts';
 import type { NodeHost } from './node-process.ts';
 
 /**
- * In some runs, a part of the first voters begins with the released version. Such a node writes and reads only what that
- * version knows, until it is emptied: whoever sets up a node anew or adds one installs the new one. Its cluster may need
- * that.
+ * Mixed-version clusters: in some runs, some initial voters start on the released version. Such a node reads and writes
+ * only what that version supports, until it is wiped or re-added, which installs the new version. Its cluster may
+ * depend on that upgrade.
  */
 
 const CHANCE = 0.5;
 const RELEASED_ENTRY_VERSION = 7;
 
-export function drawVersions(voters: readonly NodeHost[], seed: number): void {
+export function assignVersions(voters: readonly NodeHost[], seed: number): void {
   const random = createRandom(seed, 'versions');
-  if (!hasLaterKinds(seed) || !random.chance(CHANCE)) return;
+  if (!hasExtendedFaults(seed) || !random.chance(CHANCE)) return;
   for (const host of voters) host.isReleased = random.chance(CHANCE);
 }
 
-export const featureLevelOf = ({ isReleased }: NodeHost): number =>
+export const hostFeatureLevel = ({ isReleased }: NodeHost): number =>
   isReleased ? RELEASED_ENTRY_VERSION : ENTRY_VERSION;
 
-/** The first entry sets a feature level that all nodes can read. */
-export function firstEntry(hosts: readonly NodeHost[], voters: number): Entry {
+/** The cluster's first entry, with a feature level that all nodes support. */
+export function createBootstrapEntry(hosts: readonly NodeHost[], voters: number): Entry {
   const first: Configuration = {
     members: hosts.slice(0, voters).map(({ nodeId, instance }) => ({ nodeId, instance, kind: 'voter' })),
-    featureLevel: Math.min(...hosts.map(featureLevelOf)),
+    featureLevel: Math.min(...hosts.map(hostFeatureLevel)),
   };
   return { index: 1, term: 0, kind: 'configuration', data: JSON.stringify(first) };
 }
 
-export const ofItsVersion = ({ isReleased }: NodeHost, batch: PeerBatch): PeerBatch =>
-  isReleased ? { ...batch, raft: batch.raft.map(asReleased) } : batch;
+export const toHostVersion = ({ isReleased }: NodeHost, batch: PeerBatch): PeerBatch =>
+  isReleased ? { ...batch, raft: batch.raft.map(toReleasedMessage) } : batch;

@@ -1,106 +1,112 @@
 import { schedulePlanner } from '../../../src/node/due/schedule-planner.ts';
 import type { TaskRecord } from '../../../src/tasks/task.ts';
-import { MOVED_ZONE, MOVED_ZONE_HOURS, type Owner, type Span } from './owner.ts';
+import { MOVED_ZONE, MOVED_ZONE_HOURS, type RequestSpan, type TaskOwner } from './owner.ts';
 
 /**
- * Which due times have to be sent, may be, or must not be. It knows a plain list of due times and what the owner and the
- * operator have done, and nothing about how xcron decides. Where both happen at once, it allows either.
+ * An oracle for which due times must, may or must not be sent. It uses only a plain list of due times and the actions
+ * of the client and the operator, not xcron's scheduling logic. Where events overlap in time, it allows either outcome.
  */
 
-/** The time in which nothing was sent: all nodes were off, or an operator had paused all scheduling. */
-export interface Gap {
-  readonly from: Span;
-  readonly to: Span;
+/** A period in which nothing was sent: all nodes were down, or an operator had paused all scheduling. */
+export interface SchedulingGap {
+  readonly from: RequestSpan;
+  readonly to: RequestSpan;
   readonly isOutage: boolean;
 }
 
-export interface Called {
+export interface ReceivedCallback {
   readonly atMs: number;
   readonly dueAtMs: number;
 }
 
-export interface Lived {
-  readonly gaps: readonly Gap[];
-  /** When single nodes were lost. */
+export interface ClusterTimeline {
+  readonly gaps: readonly SchedulingGap[];
+  /** The times at which single nodes were lost. */
   readonly losses: readonly number[];
   readonly endedMs: number;
-  /** By how much the clocks of MOVED_ZONE were moved, and from when on. */
-  readonly moved: { readonly byMs: number; readonly since: Span } | null;
+  /** By how much the offset of MOVED_ZONE changed, and since when. */
+  readonly moved: { readonly byMs: number; readonly since: RequestSpan } | null;
 }
 
-type Verdict = 'must' | 'may' | 'never' | 'missed';
+type Expectation = 'must' | 'may' | 'never' | 'missed';
 
 const MISSED_MS = 10_000;
-/** A request that is due needs this long to leave, on a cluster that elects a leader meanwhile. */
-const LEAVES_MS = 2_000;
-/** All runs that were missed have begun after this long. */
-const CATCHES_UP_MS = 10_000;
-/** How far the clocks of nodes may be apart. */
-const APART_MS = 50;
-/** Claims may be handed out this long before their time. */
-const AHEAD_MS = 3_000;
+/** The maximum delay before a due request is sent, including a leader election. */
+const SEND_DELAY_MS = 2_000;
+/** All missed runs have started within this time. */
+const CATCH_UP_MS = 10_000;
+/** The maximum clock skew between nodes. */
+const CLOCK_SKEW_MS = 50;
+/** Runs may be preclaimed this long before their due time. */
+const PRECLAIM_MS = 3_000;
 
 const isBetween = (ms: number, from: number, to: number): boolean => from < ms && ms < to;
 
-export function complaints(
-  owner: Owner,
-  called: readonly Called[],
+export function findViolations(
+  owner: TaskOwner,
+  callbacks: readonly ReceivedCallback[],
   records: readonly TaskRecord[],
-  lived: Lived,
+  timeline: ClusterTimeline,
 ): readonly string[] {
   const { draft, pauses } = owner;
-  const wrong: string[] = [];
-  const dues = dueTimes(owner, lived);
-  const sent = new Set(called.map(({ dueAtMs }) => dueAtMs));
-  for (const { atMs, dueAtMs } of called) {
-    if (atMs < dueAtMs) wrong.push(`${at(dueAtMs)} is called ${dueAtMs - atMs} ms too early`);
-    if (!dues.has(dueAtMs)) wrong.push(`${at(dueAtMs)} is called, which is no due time`);
-    if (atMs > dueAtMs + (draft.giveUpAfterMs ?? Number.POSITIVE_INFINITY) + LEAVES_MS)
-      wrong.push(`${at(dueAtMs)} is called at ${at(atMs)}, when it was worth nothing any more`);
+  const violations: string[] = [];
+  const dues = dueTimes(owner, timeline);
+  const sent = new Set(callbacks.map(({ dueAtMs }) => dueAtMs));
+  for (const { atMs, dueAtMs } of callbacks) {
+    if (atMs < dueAtMs) violations.push(`${formatTime(dueAtMs)} is called ${dueAtMs - atMs} ms too early`);
+    if (!dues.has(dueAtMs)) violations.push(`${formatTime(dueAtMs)} is called, which is no due time`);
+    if (atMs > dueAtMs + (draft.giveUpAfterMs ?? Number.POSITIVE_INFINITY) + SEND_DELAY_MS)
+      violations.push(`${formatTime(dueAtMs)} is called at ${formatTime(atMs)}, after it expired`);
     for (const { from, to } of pauses)
-      if (isBetween(atMs, from.answeredMs, to?.askedMs ?? lived.endedMs))
-        wrong.push(`${at(dueAtMs)} is called at ${at(atMs)}, while the task is paused`);
-    for (const { from, to } of lived.gaps)
-      if (isBetween(atMs, from.answeredMs, to.askedMs)) wrong.push(`${at(dueAtMs)} is called at ${at(atMs)}, in a gap`);
+      if (isBetween(atMs, from.respondedAtMs, to?.requestedAtMs ?? timeline.endedMs))
+        violations.push(`${formatTime(dueAtMs)} is called at ${formatTime(atMs)}, while the task is paused`);
+    for (const { from, to } of timeline.gaps)
+      if (isBetween(atMs, from.respondedAtMs, to.requestedAtMs))
+        violations.push(`${formatTime(dueAtMs)} is called at ${formatTime(atMs)}, in a gap`);
   }
-  // The history of the task says exactly when it was paused.
-  for (const [place, { type, atMs: fromMs }] of records.entries()) {
-    const toMs = records.slice(place).find((record) => record.type === 'TaskResumed')?.atMs;
+  // The task's history records exactly when it was paused.
+  for (const [index, { type, atMs: fromMs }] of records.entries()) {
+    const toMs = records.slice(index).find((record) => record.type === 'TaskResumed')?.atMs;
     if (type !== 'TaskPaused' || toMs === undefined) continue;
-    for (const { atMs, dueAtMs } of called)
+    for (const { atMs, dueAtMs } of callbacks)
       if (isBetween(dueAtMs, fromMs, toMs) && atMs > toMs)
-        wrong.push(`${at(dueAtMs)} is called at ${at(atMs)}, and fell due while the task was paused`);
+        violations.push(
+          `${formatTime(dueAtMs)} is called at ${formatTime(atMs)}, and became due while the task was paused`,
+        );
   }
   if (draft.maxRuns != null && sent.size > draft.maxRuns)
-    wrong.push(`it is called for ${sent.size} due times, and max_runs is ${draft.maxRuns}`);
+    violations.push(`it is called for ${sent.size} due times, and max_runs is ${draft.maxRuns}`);
   for (const [dueAtMs, isSure] of dues) {
-    const verdict = judge(dueAtMs, owner, [...dues.keys()], lived);
-    if (verdict === 'never' && sent.has(dueAtMs)) wrong.push(`${at(dueAtMs)} is called, and must not be`);
-    if (verdict === 'missed' && sent.has(dueAtMs)) wrong.push(`${at(dueAtMs)} was missed, and is called all the same`);
+    const expectation = expectationFor(dueAtMs, owner, [...dues.keys()], timeline);
+    if (expectation === 'never' && sent.has(dueAtMs))
+      violations.push(`${formatTime(dueAtMs)} is called, and must not be`);
+    if (expectation === 'missed' && sent.has(dueAtMs))
+      violations.push(`${formatTime(dueAtMs)} was missed, and is called anyway`);
     const isDone = draft.maxRuns != null && sent.size >= draft.maxRuns;
     if (!isSure || isDone || sent.has(dueAtMs)) continue;
-    if (verdict === 'must') wrong.push(`${at(dueAtMs)} is not called`);
+    if (expectation === 'must') violations.push(`${formatTime(dueAtMs)} is not called`);
     const isListed = records.some(
       ({ by, fromMs = Number.POSITIVE_INFINITY, throughMs = 0 }) =>
         by === 'schedule' && fromMs <= dueAtMs && dueAtMs <= throughMs,
     );
-    if (verdict === 'missed' && !isListed) wrong.push(`${at(dueAtMs)} was missed, and is listed nowhere`);
+    if (expectation === 'missed' && !isListed)
+      violations.push(`${formatTime(dueAtMs)} was missed, and is listed nowhere`);
   }
-  return wrong;
+  return violations;
 }
 
-const at = (ms: number): string => new Date(ms).toISOString().slice(11, 23);
+const formatTime = (ms: number): string => new Date(ms).toISOString().slice(11, 23);
 
-/** All due times that the task had or may have had, and whether it surely had them. */
-function dueTimes({ plans, draft }: Owner, { endedMs, moved }: Lived): ReadonlyMap<number, boolean> {
+/** All due times that the task had or may have had, each mapped to whether it certainly had it. */
+function dueTimes({ plans, draft }: TaskOwner, { endedMs, moved }: ClusterTimeline): ReadonlyMap<number, boolean> {
   const dues = new Map<number, boolean>();
-  for (const [place, { schedule, since }] of plans.entries()) {
-    const next = plans[place + 1]?.since;
-    // Jitter may put off a time that was over when the schedule came.
-    const surelyFromMs = since.answeredMs + (draft.jitterMs ?? 0);
-    const fromMs = schedule.kind === 'once' ? schedule.atMs : since.askedMs - APART_MS;
-    const toMs = Math.min(endedMs, next?.answeredMs ?? endedMs);
-    const surelyToMs = next?.askedMs ?? endedMs - LEAVES_MS;
+  for (const [index, { schedule, since }] of plans.entries()) {
+    const next = plans[index + 1]?.since;
+    // Jitter may postpone a time that had already passed when the schedule was set.
+    const surelyFromMs = since.respondedAtMs + (draft.jitterMs ?? 0);
+    const fromMs = schedule.kind === 'once' ? schedule.atMs : since.requestedAtMs - CLOCK_SKEW_MS;
+    const toMs = Math.min(endedMs, next?.respondedAtMs ?? endedMs);
+    const surelyToMs = next?.requestedAtMs ?? endedMs - SEND_DELAY_MS;
     const add = (dueAtMs: number, isSure: boolean): void => {
       if (dueAtMs < fromMs || dueAtMs >= toMs) return;
       const isOfPlan = dueAtMs > surelyFromMs && dueAtMs < surelyToMs;
@@ -111,81 +117,91 @@ function dueTimes({ plans, draft }: Owner, { endedMs, moved }: Lived): ReadonlyM
     for (; dueAtMs !== null && dueAtMs < toMs; dueAtMs = schedulePlanner.nextFireMs(schedule, dueAtMs)) {
       if (!isMoved) add(dueAtMs, true);
       else {
-        const { askedMs, answeredMs } = moved.since;
-        if (dueAtMs < answeredMs) add(dueAtMs, dueAtMs < askedMs - AHEAD_MS);
-        // By the new rules, some time of before the outage may be due that had not been by the old ones.
-        if (dueAtMs > askedMs - 2 * moved.byMs) add(dueAtMs + moved.byMs, dueAtMs > answeredMs);
+        const { requestedAtMs, respondedAtMs } = moved.since;
+        if (dueAtMs < respondedAtMs) add(dueAtMs, dueAtMs < requestedAtMs - PRECLAIM_MS);
+        // Under the new zone rules, a time from before the outage may be due that was not under the old rules.
+        if (dueAtMs > requestedAtMs - 2 * moved.byMs) add(dueAtMs + moved.byMs, dueAtMs > respondedAtMs);
       }
     }
   }
   return dues;
 }
 
-function isDayOff({ draft: { except, schedule, timezone } }: Owner, atMs: number): boolean {
+function isExcludedDay({ draft: { except, schedule, timezone } }: TaskOwner, atMs: number): boolean {
   const day = Math.floor((atMs - (timezone === MOVED_ZONE ? MOVED_ZONE_HOURS * 3_600_000 : 0)) / 86_400_000);
   const isOff = except?.some((off) => typeof off !== 'string' && off.fromDay <= day && day <= off.throughDay);
   return isOff === true && !schedule.endsWith('Z');
 }
 
-/** What holds at both ends of a span. Null if they differ. */
-function agreed({ askedMs, answeredMs }: Span, holds: (ms: number) => boolean): boolean | null {
-  return holds(askedMs) === holds(answeredMs) ? holds(askedMs) : null;
+/** The predicate's value if it is the same at both ends of the span, otherwise null. */
+function valueIfStable({ requestedAtMs, respondedAtMs }: RequestSpan, holds: (ms: number) => boolean): boolean | null {
+  return holds(requestedAtMs) === holds(respondedAtMs) ? holds(requestedAtMs) : null;
 }
 
-function judge(dueAtMs: number, owner: Owner, dues: readonly number[], { gaps, losses, endedMs }: Lived): Verdict {
+function expectationFor(
+  dueAtMs: number,
+  owner: TaskOwner,
+  dues: readonly number[],
+  { gaps, losses, endedMs }: ClusterTimeline,
+): Expectation {
   const { draft, pauses, skipped, plans } = owner;
   const skip = skipped.find((one) => one.dueAtMs === dueAtMs);
-  if (skip !== undefined) return skip.by.answeredMs < dueAtMs ? 'never' : 'may';
+  if (skip !== undefined) return skip.by.respondedAtMs < dueAtMs ? 'never' : 'may';
   for (const { from, to } of pauses) {
-    if (isBetween(dueAtMs, from.answeredMs, to?.askedMs ?? endedMs)) return 'never';
-    // It may have been on its way, or still be owed afterwards.
-    if (isBetween(dueAtMs, from.askedMs - LEAVES_MS, to?.answeredMs ?? endedMs)) return 'may';
+    if (isBetween(dueAtMs, from.respondedAtMs, to?.requestedAtMs ?? endedMs)) return 'never';
+    // The request may have been in flight, or may still be sent afterwards.
+    if (isBetween(dueAtMs, from.requestedAtMs - SEND_DELAY_MS, to?.respondedAtMs ?? endedMs)) return 'may';
   }
   const { misfire, overlap, delivery, limit } = draft;
-  // Others may take all places of the limit, and then the misfire policy decides.
-  const isCalm =
+  // Other tasks may take all slots of the limit, and then the misfire policy decides.
+  const isUnconstrained =
     limit == null &&
     (draft.maxRuns == null || draft.giveUpAfterMs == null) &&
-    (overlap === 'allow' || (owner.tookMs < 500 && draft.maxRuns == null));
-  // A run that would be too late afterwards has failed.
-  const isOwed = isCalm && draft.giveUpAfterMs == null;
+    (overlap === 'allow' || (owner.responseTimeMs < 500 && draft.maxRuns == null));
+  // A run that would start too late expires instead.
+  const isGuaranteed = isUnconstrained && draft.giveUpAfterMs == null;
   for (const gap of gaps) {
     const { from, to } = gap;
-    const caughtUpMs = to.answeredMs + CATCHES_UP_MS;
-    // Days off have begun before the missed runs were sent, and this one stands behind them.
-    if (isBetween(dueAtMs, to.askedMs, caughtUpMs) && isDayOff(owner, caughtUpMs)) return 'may';
-    if (!isBetween(dueAtMs, from.askedMs - LEAVES_MS, to.answeredMs)) continue;
-    const meets = ({ askedMs, answeredMs }: Span): boolean =>
-      askedMs < to.answeredMs + LEAVES_MS && answeredMs > from.askedMs - AHEAD_MS;
+    const caughtUpMs = to.respondedAtMs + CATCH_UP_MS;
+    // Excluded days started before the missed runs were sent, and this run is queued behind those.
+    if (isBetween(dueAtMs, to.requestedAtMs, caughtUpMs) && isExcludedDay(owner, caughtUpMs)) return 'may';
+    if (!isBetween(dueAtMs, from.requestedAtMs - SEND_DELAY_MS, to.respondedAtMs)) continue;
+    const overlapsGap = ({ requestedAtMs, respondedAtMs }: RequestSpan): boolean =>
+      requestedAtMs < to.respondedAtMs + SEND_DELAY_MS && respondedAtMs > from.requestedAtMs - PRECLAIM_MS;
     const wasChanged =
-      plans.some(({ since }) => meets(since)) ||
-      pauses.some((pause) => meets({ askedMs: pause.from.askedMs, answeredMs: pause.to?.answeredMs ?? endedMs }));
-    const isSure = !wasChanged && dueAtMs > from.answeredMs;
-    const backAt = { askedMs: to.askedMs, answeredMs: caughtUpMs };
-    // What was missed before days off waits until they are over, which is long after this life.
-    const isOff = agreed(backAt, (ms) => isDayOff(owner, ms));
-    if (dueAtMs > to.answeredMs - MISSED_MS)
-      return isSure && isOwed && isOff === false && overlap === 'allow' ? 'must' : 'may';
-    if (!isSure || dueAtMs > to.askedMs - MISSED_MS) return 'may';
+      plans.some(({ since }) => overlapsGap(since)) ||
+      pauses.some((pause) =>
+        overlapsGap({ requestedAtMs: pause.from.requestedAtMs, respondedAtMs: pause.to?.respondedAtMs ?? endedMs }),
+      );
+    const isSure = !wasChanged && dueAtMs > from.respondedAtMs;
+    const backAt = { requestedAtMs: to.requestedAtMs, respondedAtMs: caughtUpMs };
+    // A run missed before excluded days waits until they end, which is long after the simulation.
+    const isOff = valueIfStable(backAt, (ms) => isExcludedDay(owner, ms));
+    if (dueAtMs > to.respondedAtMs - MISSED_MS)
+      return isSure && isGuaranteed && isOff === false && overlap === 'allow' ? 'must' : 'may';
+    if (!isSure || dueAtMs > to.requestedAtMs - MISSED_MS) return 'may';
     if (misfire === 'skip') return 'missed';
-    const isOver = agreed(backAt, (ms) => ms > (draft.endsAtMs ?? Number.POSITIVE_INFINITY));
-    if (isOff === null || isOver === null) return 'may';
-    if (isOff || isOver) {
-      if (dueAtMs < from.answeredMs + AHEAD_MS) return 'may';
+    const hasEnded = valueIfStable(backAt, (ms) => ms > (draft.endsAtMs ?? Number.POSITIVE_INFINITY));
+    if (isOff === null || hasEnded === null) return 'may';
+    if (isOff || hasEnded) {
+      if (dueAtMs < from.respondedAtMs + PRECLAIM_MS) return 'may';
       return draft.endsAtMs == null ? 'never' : 'missed';
     }
-    // A node may have had it already, and nobody knows whether it was sent.
-    if (dueAtMs < from.answeredMs + AHEAD_MS || overlap !== 'allow') return 'may';
-    const later = dues.filter((ms) => ms > dueAtMs && ms < to.answeredMs - MISSED_MS);
-    const doubtful = later.filter((ms) => ms > to.askedMs - MISSED_MS);
+    // A node may have preclaimed the run, and it is unknown whether it was sent.
+    if (dueAtMs < from.respondedAtMs + PRECLAIM_MS || overlap !== 'allow') return 'may';
+    const later = dues.filter((ms) => ms > dueAtMs && ms < to.respondedAtMs - MISSED_MS);
+    const doubtful = later.filter((ms) => ms > to.requestedAtMs - MISSED_MS);
     const kept = misfire === 'all' ? (draft.misfireMax ?? 100) : 1;
-    if (later.length < kept) return isOwed ? 'must' : 'may';
+    if (later.length < kept) return isGuaranteed ? 'must' : 'may';
     return later.length - doubtful.length < kept ? 'may' : 'missed';
   }
-  const wasLost = losses.some((atMs) => isBetween(dueAtMs, atMs - LEAVES_MS - owner.tookMs, atMs + LEAVES_MS));
-  // It may have been sent, or be left out because the one before is sent again.
+  const wasLost = losses.some((atMs) =>
+    isBetween(dueAtMs, atMs - SEND_DELAY_MS - owner.responseTimeMs, atMs + SEND_DELAY_MS),
+  );
+  // The run may have been sent, or skipped because the previous one is being resent.
   if (wasLost && (delivery === 'at_most_once' || overlap !== 'allow')) return 'may';
-  // With another schedule, the run before it may have begun just then.
-  const isBusy = overlap !== 'allow' && dues.some((ms) => isBetween(ms, dueAtMs - owner.tookMs - APART_MS, dueAtMs));
-  return isCalm && !isBusy ? 'must' : 'may';
+  // After a schedule change, the previous run may have started just before.
+  const isBusy =
+    overlap !== 'allow' && dues.some((ms) => isBetween(ms, dueAtMs - owner.responseTimeMs - CLOCK_SKEW_MS, dueAtMs));
+  return isUnconstrained && !isBusy ? 'must' : 'may';
 }

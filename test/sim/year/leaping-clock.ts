@@ -1,45 +1,45 @@
 import type { Clock } from '../../../src/clock.ts';
 
-/** A clock that stands still until it is moved, and can jump over hours in which nothing happens. */
-export interface LeapingClock extends Clock {
-  /** Moves both clocks. Timers that are late then run once. */
-  leap(ms: number): Promise<void>;
-  /** Lets time pass, and runs each timer at its time. */
-  pass(ms: number): Promise<void>;
-  /** Moves only the wall clock, as when somebody sets it. */
-  set(byMs: number): void;
+/** A manual clock that advances only on request, and can skip over hours in which nothing happens. */
+export interface ManualClock extends Clock {
+  /** Jumps the monotonic and wall clocks forward. Overdue timers then run once. */
+  jump(ms: number): Promise<void>;
+  /** Advances time, running each timer at its due time. */
+  advance(ms: number): Promise<void>;
+  /** Steps only the wall clock, as when an administrator sets it. */
+  stepWallClock(byMs: number): void;
 }
 
-interface Planned {
+interface PendingTimer {
   readonly atMs: number;
   readonly run: () => void;
 }
 
-export function leapingClock(fromMs: number): LeapingClock {
+export function createManualClock(fromMs: number): ManualClock {
   let monotonicMs = 0;
   let wallMs = fromMs;
-  const timers = new Set<Planned>();
+  const timers = new Set<PendingTimer>();
   const turns: (() => void)[] = [];
 
-  /** Waits until nothing is left to do at this moment. */
-  async function settle(): Promise<void> {
-    for (let quiet = 0; quiet < 2; quiet += 1) {
-      if (turns.length > 0) quiet = 0;
+  /** Waits until no work is pending at the current time. */
+  async function waitUntilIdle(): Promise<void> {
+    for (let idleRounds = 0; idleRounds < 2; idleRounds += 1) {
+      if (turns.length > 0) idleRounds = 0;
       for (const run of turns.splice(0)) run();
-      await new Promise<void>((turned) => setImmediate(turned));
+      await new Promise<void>((resolve) => setImmediate(resolve));
     }
   }
 
   async function runUntil(untilMs: number): Promise<void> {
     for (;;) {
-      let first: Planned | null = null;
+      let first: PendingTimer | null = null;
       for (const timer of timers)
         if (timer.atMs <= untilMs && (first === null || timer.atMs < first.atMs)) first = timer;
       if (first === null) break;
       timers.delete(first);
       monotonicMs = Math.max(monotonicMs, first.atMs);
       first.run();
-      await settle();
+      await waitUntilIdle();
     }
     monotonicMs = Math.max(monotonicMs, untilMs);
   }
@@ -53,18 +53,18 @@ export function leapingClock(fromMs: number): LeapingClock {
       return { cancel: () => void timers.delete(timer) };
     },
     nextTurn: (run) => void turns.push(run),
-    async leap(ms) {
+    async jump(ms) {
       monotonicMs += ms;
       for (const timer of [...timers].filter(({ atMs }) => atMs <= monotonicMs)) {
         if (timers.delete(timer)) timer.run();
       }
-      await settle();
+      await waitUntilIdle();
     },
-    async pass(ms) {
-      await settle();
+    async advance(ms) {
+      await waitUntilIdle();
       await runUntil(monotonicMs + ms);
     },
-    set(byMs) {
+    stepWallClock(byMs) {
       wallMs += byMs;
     },
   };

@@ -1,37 +1,43 @@
 import type { TaskDraft } from '../../../src/tasks/command.ts';
 
-/** Computes which due times of a task are sent, from a plain list of them. It knows nothing about how xcron decides. */
+/**
+ * A naive model of which due times of a task are sent, computed from a plain list. It shares no logic with xcron's
+ * scheduler.
+ */
 
-/** The moments at which the node looks for due times: by its own clock, which may be wrong, and by true time. */
-export type Moment =
+/**
+ * An event in the model's timeline. At a `look`, the node polls for due times: `nowMs` is its own clock, which may be
+ * wrong, and `trueMs` is true time.
+ */
+export type TimelineEvent =
   | { readonly kind: 'look'; readonly nowMs: number; readonly trueMs: number }
-  /** The node was restarted. Runs that were in progress when it was killed are sent once more. */
+  /** The node restarted. Runs that were in flight when it was killed are sent again. */
   | { readonly kind: 'restart'; readonly killedMs: number; readonly trueMs: number }
-  /** The clock was set back to `nowMs`, after it had been wrong since `sinceMs`. */
+  /** The clock was stepped back to `nowMs`, after being wrong since `sinceMs`. */
   | { readonly kind: 'set-back'; readonly nowMs: number; readonly sinceMs: number };
 
 const LATE_MS = 10_000;
 
-/** Days on which the task is not sent, in one piece. */
-export interface Off {
+/** A contiguous range of excluded days, on which the task does not fire. */
+export interface ExcludedPeriod {
   readonly fromMs: number;
   readonly untilMs: number;
 }
 
-export function naiveRuns(
+export function modelSentRuns(
   { misfire, misfireMax = 100, overlap, maxRuns = Number.POSITIVE_INFINITY, endsAtMs }: TaskDraft,
-  off: Off | null,
+  excluded: ExcludedPeriod | null,
   dueMs: readonly number[],
-  tookMs: number,
-  moments: readonly Moment[],
+  responseTimeMs: number,
+  timeline: readonly TimelineEvent[],
 ): readonly number[] {
   const sent = new Set<number>();
   let takenThroughMs = Number.NEGATIVE_INFINITY;
-  /** The first due time in the list that is later. */
+  /** Index of the first due time after `takenThroughMs`. */
   let first = 0;
   let openUntilMs = Number.NEGATIVE_INFINITY;
 
-  const look = (nowMs: number, trueMs: number): void => {
+  const poll = (nowMs: number, trueMs: number): void => {
     for (;;) {
       while ((dueMs[first] ?? Number.POSITIVE_INFINITY) <= takenThroughMs) first += 1;
       const waiting: number[] = [];
@@ -44,27 +50,27 @@ export function naiveRuns(
         takenThroughMs = nowMs;
         return;
       }
-      const isOff = off !== null && off.fromMs <= nowMs && nowMs < off.untilMs;
-      const isOver = (isOff ? off.untilMs : nowMs) > (endsAtMs ?? Number.POSITIVE_INFINITY);
-      if ((misfire === 'skip' || isOver) && missed.length > 0) {
+      const isExcluded = excluded !== null && excluded.fromMs <= nowMs && nowMs < excluded.untilMs;
+      const hasEnded = (isExcluded ? excluded.untilMs : nowMs) > (endsAtMs ?? Number.POSITIVE_INFINITY);
+      if ((misfire === 'skip' || hasEnded) && missed.length > 0) {
         takenThroughMs = missed.at(-1) ?? nowMs;
         continue;
       }
-      if ((isOff && missed.length > 0) || (isOpen && overlap === 'queue')) return;
+      if ((isExcluded && missed.length > 0) || (isOpen && overlap === 'queue')) return;
       const kept = misfire === 'all' ? (misfireMax ?? 100) : 1;
       const next = overlap === 'queue' ? waiting.at(-1) : (missed.slice(-kept)[0] ?? waiting[0]);
       takenThroughMs = next ?? nowMs;
       sent.add(takenThroughMs);
-      openUntilMs = trueMs + tookMs;
+      openUntilMs = trueMs + responseTimeMs;
     }
   };
 
-  for (const moment of moments) {
-    if (moment.kind === 'look') look(moment.nowMs, moment.trueMs);
-    else if (moment.kind === 'restart') {
-      if (openUntilMs > moment.killedMs) openUntilMs = moment.trueMs + tookMs;
+  for (const event of timeline) {
+    if (event.kind === 'look') poll(event.nowMs, event.trueMs);
+    else if (event.kind === 'restart') {
+      if (openUntilMs > event.killedMs) openUntilMs = event.trueMs + responseTimeMs;
     } else {
-      takenThroughMs = Math.max(moment.sinceMs, ...[...sent].filter((atMs) => atMs <= moment.nowMs));
+      takenThroughMs = Math.max(event.sinceMs, ...[...sent].filter((atMs) => atMs <= event.nowMs));
       first = 0;
     }
   }

@@ -4,8 +4,8 @@ import type { TaskDraft } from '../../../src/tasks/command.ts';
 import { startMemoryCluster } from '../../node/memory-cluster.ts';
 import { meaningOf, naiveFires, stretchesOf } from '../../schedule/naive-line.ts';
 import { draft } from '../../tasks/scenario.ts';
-import { leapingClock } from './leaping-clock.ts';
-import { type Moment, naiveRuns, type Off } from './naive-runs.ts';
+import { createManualClock } from './leaping-clock.ts';
+import { type ExcludedPeriod, modelSentRuns, type TimelineEvent } from './naive-runs.ts';
 
 export interface YearOptions {
   readonly seed: number;
@@ -14,28 +14,29 @@ export interface YearOptions {
 }
 
 /**
- * A node with many tasks runs through a year with outages and wrong clocks. It must send what a naive calculation says.
+ * Runs a node with many tasks through a year with outages and wrong clocks, and compares its callbacks with a naive
+ * model.
  */
 
-/** How long before and after each half hour time really passes. */
+/** How long the clock runs normally before and after each half hour. */
 const BEFORE_MS = 400;
 const AFTER_MS = 100;
-/** All tasks are due at full and half hours, and the clock jumps over the time in between. */
+/** All tasks are due on the hour or half hour, and the clock jumps over the time in between. */
 const GRID_MS = 1_800_000;
 const DAY_MS = 48 * GRID_MS;
 const START_MS = Date.UTC(2027, 0, 1);
 
 const ZONES = ['UTC', 'Europe/Berlin', 'America/New_York', 'America/Santiago', 'Australia/Lord_Howe', 'Africa/Cairo'];
 
-interface Planned {
+interface PlannedTask {
   readonly draft: TaskDraft;
   readonly dueMs: readonly number[];
-  readonly off: Off | null;
-  /** How long the target takes to answer. */
-  readonly tookMs: number;
+  readonly off: ExcludedPeriod | null;
+  /** The target's response time. */
+  readonly responseTimeMs: number;
 }
 
-function planTask(random: Random, days: number): Planned {
+function planTask(random: Random, days: number): PlannedTask {
   const pick = <T>(...values: readonly T[]): T => random.pick(values);
   const fields = [
     pick('0', '30', '0,30', '*/30'),
@@ -75,19 +76,19 @@ function planTask(random: Random, days: number): Planned {
     }),
     dueMs,
     off: except === null ? null : { fromMs: offMs[0] ?? 0, untilMs: (offMs.at(-1) ?? 0) + GRID_MS },
-    tookMs: pick(20, 20, 1.5 * GRID_MS),
+    responseTimeMs: pick(20, 20, 1.5 * GRID_MS),
   };
 }
 
-type Trouble = 'outage' | 'ahead' | 'behind';
+type YearFaultKind = 'outage' | 'ahead' | 'behind';
 
-/** Plans about two outages or wrong clocks a month, with quiet days in between. */
-function planTroubles(
+/** Plans about two outages or clock errors per month, with fault-free days in between. */
+function planFaults(
   random: Random,
   days: number,
-): readonly { readonly kind: Trouble; readonly at: number; readonly steps: number; readonly by: number }[] {
+): readonly { readonly kind: YearFaultKind; readonly at: number; readonly steps: number; readonly by: number }[] {
   return Array.from({ length: Math.floor(days / 14) }, (_, index) => ({
-    kind: random.pick<Trouble>(['outage', 'outage', 'ahead', 'behind']),
+    kind: random.pick<YearFaultKind>(['outage', 'outage', 'ahead', 'behind']),
     at: Math.floor((index * 14 + random.between(3, 8)) * 48),
     steps: Math.floor(random.between(1, 60)),
     by: Math.floor(random.between(1, 9)) * GRID_MS,
@@ -97,8 +98,8 @@ function planTroubles(
 export async function simulateYear({ seed, tasks, days }: YearOptions): Promise<void> {
   const random = createRandom(seed, 'year');
   const planned = Array.from({ length: tasks }, () => planTask(random, days)).filter(({ dueMs }) => dueMs.length > 0);
-  const byId = new Map<string, Planned>();
-  const clock = leapingClock(START_MS);
+  const byId = new Map<string, PlannedTask>();
+  const clock = createManualClock(START_MS);
   const cluster = startMemoryCluster(
     ['n1'],
     clock,
@@ -106,23 +107,23 @@ export async function simulateYear({ seed, tasks, days }: YearOptions): Promise<
     undefined,
     undefined,
     undefined,
-    ({ taskId }) => byId.get(taskId)?.tookMs ?? 0,
+    ({ taskId }) => byId.get(taskId)?.responseTimeMs ?? 0,
   );
   cluster.compactFromNowOn();
-  while (cluster.leader() === undefined) await clock.pass(100);
+  while (cluster.leader() === undefined) await clock.advance(100);
   for (const plan of planned) {
     const command = { type: 'CreateTask', draft: plan.draft, idempotency: null } as const;
     const outcome = cluster.leader()?.node.submit(command, { by: 'test' });
-    await clock.pass(0);
+    await clock.advance(0);
     const created = await outcome;
     assert.ok(created?.outcome === 'committed', JSON.stringify([created, plan.draft]));
     byId.set(created.task.taskId, plan);
   }
-  const moments: Moment[] = [];
-  const troubles = planTroubles(random, days);
+  const timeline: TimelineEvent[] = [];
+  const faults = planFaults(random, days);
   const dueMs = new Set(planned.flatMap((plan) => [...plan.dueMs, plan.off?.untilMs ?? START_MS]));
   if (process.env.SHOW)
-    for (const t of troubles)
+    for (const t of faults)
       console.log(
         t.kind,
         new Date(START_MS + t.at * GRID_MS).toISOString(),
@@ -132,58 +133,59 @@ export async function simulateYear({ seed, tasks, days }: YearOptions): Promise<
   let aheadMs = 0;
   let wrongSinceMs = 0;
   let killedMs = 0;
-  const set = (byMs: number): void => {
-    clock.set(byMs);
+  const stepClock = (byMs: number): void => {
+    clock.stepWallClock(byMs);
     aheadMs += byMs;
   };
   for (let step = 1; step < days * 48; step += 1) {
     const trueMs = START_MS + step * GRID_MS;
-    const begins = troubles.find(({ at }) => at === step);
-    const ends = troubles.find(({ at, steps }) => at + steps === step);
-    const isDown = troubles.some(({ kind, at, steps }) => kind === 'outage' && at <= step && step < at + steps);
-    if (begins === undefined && ends === undefined && !dueMs.has(trueMs + aheadMs)) continue;
-    // The clock stands shortly before the half hour.
+    const starting = faults.find(({ at }) => at === step);
+    const ending = faults.find(({ at, steps }) => at + steps === step);
+    const isDown = faults.some(({ kind, at, steps }) => kind === 'outage' && at <= step && step < at + steps);
+    if (starting === undefined && ending === undefined && !dueMs.has(trueMs + aheadMs)) continue;
+    // Jump the clock to shortly before the half hour.
     const untilMs = trueMs - BEFORE_MS - (clock.nowMs() - aheadMs);
     const setBack = (byMs: number, sinceMs: number): void => {
-      set(-byMs);
+      stepClock(-byMs);
       const nowMs = trueMs - BEFORE_MS + aheadMs;
-      // Only times that the clock jumped over are due again. Everything after them was handled as on any other day.
-      moments.push({ kind: 'set-back', nowMs, sinceMs: sinceMs + byMs > nowMs ? sinceMs : nowMs });
+      // Only times that the clock jumped over are due again. Later ones were handled normally.
+      timeline.push({ kind: 'set-back', nowMs, sinceMs: sinceMs + byMs > nowMs ? sinceMs : nowMs });
     };
-    if (begins?.kind === 'ahead') {
+    if (starting?.kind === 'ahead') {
       wrongSinceMs = trueMs - BEFORE_MS + aheadMs;
-      set(begins.by);
-    } else if (begins?.kind === 'behind') setBack(begins.by, trueMs - BEFORE_MS - begins.by);
-    else if (ends?.kind === 'ahead') setBack(ends.by, wrongSinceMs);
-    else if (ends?.kind === 'behind') set(ends.by);
-    await clock.leap(untilMs);
-    if (begins?.kind === 'outage') {
+      stepClock(starting.by);
+    } else if (starting?.kind === 'behind') setBack(starting.by, trueMs - BEFORE_MS - starting.by);
+    else if (ending?.kind === 'ahead') setBack(ending.by, wrongSinceMs);
+    else if (ending?.kind === 'behind') stepClock(ending.by);
+    await clock.jump(untilMs);
+    if (starting?.kind === 'outage') {
       cluster.nodes()[0]?.kill();
       killedMs = trueMs - BEFORE_MS;
-      // A run that waited for its turn was sent when the one before it ended.
-      moments.push({ kind: 'look', nowMs: killedMs + aheadMs, trueMs: killedMs });
+      // A queued run was sent when the previous run finished.
+      timeline.push({ kind: 'look', nowMs: killedMs + aheadMs, trueMs: killedMs });
     }
     if (isDown) continue;
-    if (ends?.kind === 'outage') {
-      moments.push({ kind: 'restart', killedMs, trueMs: trueMs - BEFORE_MS });
+    if (ending?.kind === 'outage') {
+      timeline.push({ kind: 'restart', killedMs, trueMs: trueMs - BEFORE_MS });
       cluster.restart('n1');
-      while (cluster.leader() === undefined) await clock.pass(50);
+      while (cluster.leader() === undefined) await clock.advance(50);
     }
-    moments.push({ kind: 'look', nowMs: trueMs - BEFORE_MS + aheadMs, trueMs: trueMs - BEFORE_MS });
-    await clock.pass(trueMs + AFTER_MS - (clock.nowMs() - aheadMs));
-    moments.push({ kind: 'look', nowMs: trueMs + aheadMs, trueMs });
+    timeline.push({ kind: 'look', nowMs: trueMs - BEFORE_MS + aheadMs, trueMs: trueMs - BEFORE_MS });
+    await clock.advance(trueMs + AFTER_MS - (clock.nowMs() - aheadMs));
+    timeline.push({ kind: 'look', nowMs: trueMs + aheadMs, trueMs });
   }
   assert.deepEqual(cluster.failures, []);
   const sent = new Map<string, number[]>();
   for (const { request } of cluster.sent) {
     const { taskId, attempt, scheduledAtMs } = request;
     const before = sent.get(taskId) ?? [];
-    // A run that the node held when it was killed goes out as attempt 2: nobody knows that the first never left.
+    // A run that the node had preclaimed when it was killed is sent as attempt 2, because the node cannot know that
+    // attempt 1 was never sent.
     if (attempt === 1 || !before.includes(scheduledAtMs)) sent.set(taskId, [...before, scheduledAtMs]);
   }
-  const wrong: string[] = [];
+  const mismatches: string[] = [];
   for (const [taskId, plan] of byId) {
-    const expected = naiveRuns(plan.draft, plan.off, plan.dueMs, plan.tookMs, moments);
+    const expected = modelSentRuns(plan.draft, plan.off, plan.dueMs, plan.responseTimeMs, timeline);
     const found = sent.get(taskId) ?? [];
     if (found.join() === expected.join()) continue;
     const at = [...found, 0].findIndex((atMs, index) => atMs !== expected[index]);
@@ -191,12 +193,16 @@ export async function simulateYear({ seed, tasks, days }: YearOptions): Promise<
       runs[at] === undefined ? 'none' : new Date(runs[at]).toISOString(),
     );
     const { schedule, timezone, misfire, misfireMax, overlap, maxRuns, except, endsAtMs } = plan.draft;
-    wrong.push(
-      `${ours} instead of ${theirs} ${JSON.stringify({ schedule, timezone, misfire, misfireMax, overlap, maxRuns, except, endsAtMs, took: plan.tookMs })}`,
+    mismatches.push(
+      `${ours} instead of ${theirs} ${JSON.stringify({ schedule, timezone, misfire, misfireMax, overlap, maxRuns, except, endsAtMs, took: plan.responseTimeMs })}`,
     );
   }
-  assert.equal(wrong.length, 0, `${wrong.length} of ${byId.size} tasks, such as\n${wrong.slice(0, 10).join('\n')}`);
+  assert.equal(
+    mismatches.length,
+    0,
+    `${mismatches.length} of ${byId.size} tasks, such as\n${mismatches.slice(0, 10).join('\n')}`,
+  );
   assert.ok(cluster.sent.length > tasks, `${cluster.sent.length} runs`);
   for (const node of cluster.nodes()) node.kill();
-  await clock.pass(0);
+  await clock.advance(0);
 }

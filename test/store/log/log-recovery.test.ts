@@ -21,7 +21,7 @@ logRecoveryContract('memory', () => {
   return {
     open: (options) => openMemoryLogStore(disk, options),
     loseTail: (count, guardToo) => disk.loseTail(count, guardToo),
-    keep: () => disk.keep(),
+    keep: () => disk.saveForRollback(),
     remove: () => undefined,
   };
 });

@@ -3,7 +3,7 @@ import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import type { SnapshotHead } from '../../../src/raft/messages.ts';
+import type { SnapshotMetadata } from '../../../src/raft/messages.ts';
 import type { Configuration, MemberId } from '../../../src/raft/types.ts';
 import { openDataDirectory, readIdentity } from '../../../src/store/data-directory.ts';
 import { openGuardFile } from '../../../src/store/log/guard-file.ts';
@@ -60,7 +60,7 @@ describe('§7: killed at any system call of an installation', () => {
     leader.log.persist({ hardState: { term: TERM, votedFor: null }, entries: entries(1, SNAPSHOT, TERM) });
     for (let index = 1; index <= SNAPSHOT; index += 1) await applyTo(leader.projection, index, bulkEntry(index));
     const copy = await leader.snapshots.make();
-    const head: SnapshotHead = { ...copy, configuration: NEWEST };
+    const head: SnapshotMetadata = { ...copy, configuration: NEWEST };
     const node = await openSnapshotNode(path);
     node.log.persist({ hardState: { term: TERM, votedFor: null }, entries: entries(1, logEnd, 1) });
     for (let index = 1; index <= MINE; index += 1) await applyTo(node.projection, index, bulkEntry(index));

@@ -8,7 +8,7 @@ import { groupPaths } from '../../../src/store/store-layout.ts';
 import { TASK_RECORDS_KEPT } from '../../../src/tasks/limits.ts';
 import { applyTo } from '../../contract/projection.ts';
 import { allPages, oracle, type Reads } from '../../contract/projection-questions.ts';
-import { createMemoryReads } from '../../sim/memory/memory-projection-reads.ts';
+import { createMemoryQueries } from '../../sim/memory/memory-projection-reads.ts';
 import { answered, Scenario, START_MS } from '../../tasks/scenario.ts';
 import { openQuietly, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
 
@@ -180,7 +180,7 @@ async function failingAfter(given: Scenario, flushed: boolean) {
 for (const flushed of [true, false]) {
   test(`tasks are failing until a later run succeeds, ${flushed ? 'with a flush for each entry' : 'all in one flush'}`, async () => {
     const given = failing();
-    const expected = createMemoryReads(given.state).newestFailing(null, 100);
+    const expected = createMemoryQueries(given.state).newestFailing(null, 100);
     const names = expected.map(({ taskId }) => given.state.task(taskId)?.definition.name);
     assert.deepEqual(names, ['failed later', 'tried again', 'failed']);
     const { found, below } = await failingAfter(given, flushed);
