@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { Msg, NatsConnection } from 'nats';
-import type { Wanted } from '../node/members/nats-connecting.ts';
+import type { SubscriptionSpec } from '../node/members/nats-connecting.ts';
 
 /**
  * Implements the protocol of NATS micro services (NATS ADR-32), so that `nats micro ls`, `info` and `stats` find the
@@ -38,7 +38,7 @@ export const bodyBytesMax = ({ info }: NatsConnection): number =>
 export function subjectsOf(
   { endpoints, data, ...service }: MicroService,
   clock: { nowMs(): number; monotonicMs(): number },
-): readonly Wanted[] {
+): readonly SubscriptionSpec[] {
   const { name, version, metadata, description } = service;
   const started = new Date(clock.nowMs()).toISOString();
   const id = randomUUID();
@@ -79,13 +79,13 @@ export function subjectsOf(
     const take = (message: Msg): void => void message.respond(JSON.stringify({ type, ...tell() }));
     return [`${PREFIX}.${verb}`, `${PREFIX}.${verb}.${name}`, `${PREFIX}.${verb}.${name}.${id}`].map((subject) => ({
       subject,
-      take,
+      onMessage: take,
     }));
   });
   const offered = counted.map((counts) => ({
     subject: counts.endpoint.subject,
     queue: counts.endpoint.queue,
-    take(message: Msg): void {
+    onMessage(message: Msg): void {
       const beganMs = clock.monotonicMs();
       void counts.endpoint.answer(message).then((error) => {
         counts.requests += 1;

@@ -112,7 +112,7 @@ export function publishEvents(options: NatsEventsOptions): EventPublication {
     access,
     name: `xcron ${cluster} ${nodeId} events`,
     clock,
-    listensTo: [],
+    subscriptions: [],
     connected(now) {
       connection = now;
       events.connected();

@@ -146,7 +146,7 @@ export function offerOperations(options: NatsServiceOptions): NatsService {
       access,
       name: `xcron ${cluster} ${nodeId} operations`,
       clock,
-      listensTo: subjectsOf(service, clock),
+      subscriptions: subjectsOf(service, clock),
       connected(now) {
         connection = now;
         events.offered();

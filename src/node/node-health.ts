@@ -35,7 +35,7 @@ export interface WaitingNode {
   readonly core: Readonly<RaftCore>;
   readonly leadership: Leadership;
   readonly replica: { readonly appliedIndex: number };
-  readonly transport: { trouble(): string | null };
+  readonly transport: { connectionProblem(): string | null };
   readonly hearing: Pick<Hearing, 'isHeard' | 'whyNoLeader'>;
   readonly isAlone: () => boolean;
   /** Whether a leader is heard that does not answer. */
@@ -65,7 +65,7 @@ export function whyWaiting(node: WaitingNode): string {
   }
   const name = nodeIdOf(elsewhere);
   if (isUnheard) {
-    const why = transport.trouble() ?? 'check that this node may publish to NATS';
+    const why = transport.connectionProblem() ?? 'check that this node may publish to NATS';
     return `no leader has answered this node for ${Math.round(unansweredMs / 1_000)} s, though it hears ${name}: ${why}`;
   }
   if (core.receiving !== null) {

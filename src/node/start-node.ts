@@ -16,7 +16,7 @@ import { ENTRY_VERSION } from '../tasks/entry-version.ts';
 import type { NoticeFormat } from '../tasks/fields/choices.ts';
 import type { NatsAccess, NatsCredential } from '../transport/nats-access.ts';
 import type { NatsEvents } from '../transport/nats-transport.ts';
-import { noTransport, type Transport } from '../transport/transport.ts';
+import { noopTransport, type Transport } from '../transport/transport.ts';
 import type { SchedulerNode } from './api.ts';
 import { schedulePlanner } from './due/schedule-planner.ts';
 import { BASE_IN_FLIGHT, HOUSEKEEPING_BEGINS_MS, STOP_TIMEOUT_MS } from './limits.ts';
@@ -126,8 +126,8 @@ async function startOn(options: StartNodeOptions, opened: Opened): Promise<Sched
         return findClusterFirst({ opened, peering, events, connect, begin });
       foundAlone(opened, featureLevel);
     }
-    const transport = connect?.(() => directory.identity.clusterId) ?? noTransport;
-    if (await transport.isTaken()) {
+    const transport = connect?.(() => directory.identity.clusterId) ?? noopTransport;
+    if (await transport.detectDuplicateProcess()) {
       await transport.close();
       throw alreadyRuns(directory);
     }

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { JoinIntent } from '../raft/forming.ts';
 import type { ClusterId, NodeId } from '../raft/types.ts';
-import { tooNarrow } from '../transport/counts.ts';
+import { maxPayloadWarning } from '../transport/counts.ts';
 import type { NatsAccess } from '../transport/nats-access.ts';
 import type { NatsEvents } from '../transport/nats-transport.ts';
 import type { Transport } from '../transport/transport.ts';
@@ -85,8 +85,8 @@ export function findClusterFirst({ opened, peering, events, connect, begin }: Wi
 }
 
 function waitsInWords({ cluster, wants }: Peering, awaited: readonly NodeId[], transport: Transport): string {
-  const trouble = transport.trouble();
-  const narrow = tooNarrow(transport.counts());
+  const trouble = transport.connectionProblem();
+  const narrow = maxPayloadWarning(transport.counts());
   if (wants === 'found' && narrow !== null) return `cluster ${cluster} is not founded: ${narrow}`;
   const what =
     wants === 'found'

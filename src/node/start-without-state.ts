@@ -84,7 +84,7 @@ export async function fetchStateFirst(
     },
     unreachable() {},
     absent() {},
-    hailed() {},
+    onDiscovery() {},
   });
   async function close(): Promise<void> {
     if (isOver) return;
@@ -124,7 +124,7 @@ export async function fetchStateFirst(
 const NOTHING = { meta: () => NO_META, task: () => undefined, execution: () => undefined };
 
 function trouble(transport: Transport): string {
-  const said = transport.trouble();
+  const said = transport.connectionProblem();
   return said === null ? '' : `; ${said}`;
 }
 

@@ -1,79 +1,87 @@
 import type { Message, MessageType } from '../raft/messages.ts';
 import type { ClusterId, Entry, MemberId } from '../raft/types.ts';
-import type { FrameParts } from './frame.ts';
+import type { DecodedFrame } from './frame.ts';
 import { memberOf } from './subjects.ts';
 import type { PeerBatch } from './transport.ts';
 
 /**
- * Converts a batch or a hail to the head of a frame and the bytes after it, and back. Sender and receiver are named
- * once per frame, not in each message.
+ * Encodes a batch or a discovery message as a frame header plus raw bytes, and decodes it again. Sender and receiver
+ * appear once per frame, not in each message.
  */
 
-/** The part that every frame has. `number` only grows while an instance runs. */
-export interface Origin {
-  /** Null if the sender belongs to no cluster yet and is looking for one. */
+/**
+ * The sender's identity, present in every frame. `number` is a sequence number that only increases while the instance
+ * runs.
+ */
+export interface FrameOrigin {
+  /** Null if the sender has no cluster yet and is still in discovery. */
   readonly clusterId: ClusterId | null;
   readonly instance: string;
   readonly incarnation: number;
   readonly number: number;
 }
 
-export interface Packed {
-  readonly headJson: string;
+export interface EncodedPayload {
+  readonly headerJson: string;
   readonly blobs: readonly Uint8Array[];
 }
 
-/** Encodes each entry only once per turn, although it is sent to several followers. */
-export class EntryBytes {
-  readonly #made = new Map<Entry, Buffer>();
+/** Caches encoded entries for one turn, so that an entry sent to several followers is encoded only once. */
+export class EntryEncodingCache {
+  readonly #encoded = new Map<Entry, Buffer>();
 
-  of(entry: Entry): Buffer {
-    const known = this.#made.get(entry);
-    if (known !== undefined) return known;
+  encode(entry: Entry): Buffer {
+    const cached = this.#encoded.get(entry);
+    if (cached !== undefined) return cached;
     const bytes = Buffer.from(entry.data);
-    this.#made.set(entry, bytes);
+    this.#encoded.set(entry, bytes);
     return bytes;
   }
 
-  /** Called at the end of a turn. */
-  forget(): void {
-    this.#made.clear();
+  /** Clears the cache. Called at the end of a turn. */
+  clear(): void {
+    this.#encoded.clear();
   }
 }
 
-export function packBatch(origin: Origin, toInstance: string, batch: PeerBatch, entryBytes: EntryBytes): Packed {
+export function packBatch(
+  origin: FrameOrigin,
+  toInstance: string,
+  batch: PeerBatch,
+  entryBytes: EntryEncodingCache,
+): EncodedPayload {
   const blobs: Uint8Array[] = [];
-  const raft = batch.raft.map((message) => placed(message, blobs, entryBytes));
+  const raft = batch.raft.map((message) => encodeMessage(message, blobs, entryBytes));
   const { notes, clockMs, clusterMs } = batch;
-  return { headJson: JSON.stringify({ ...origin, toInstance, raft, notes, clockMs, clusterMs }), blobs };
+  return { headerJson: JSON.stringify({ ...origin, toInstance, raft, notes, clockMs, clusterMs }), blobs };
 }
 
-function placed(message: Message, blobs: Uint8Array[], entryBytes: EntryBytes): unknown {
-  const { from: _, to: __, ...said } = message;
-  switch (said.type) {
+function encodeMessage(message: Message, blobs: Uint8Array[], entryBytes: EntryEncodingCache): unknown {
+  const { from: _, to: __, ...body } = message;
+  switch (body.type) {
     case 'append': {
-      const entries = said.entries.map((entry): PlacedEntry => {
-        const bytes = entryBytes.of(entry);
+      const entries = body.entries.map((entry): EncodedEntry => {
+        const bytes = entryBytes.encode(entry);
         blobs.push(bytes);
         return [entry.index, entry.term, entry.kind, bytes.length];
       });
-      return { ...said, entries };
+      return { ...body, entries };
     }
     case 'snapshot-chunk':
-      blobs.push(said.data);
-      return { ...said, data: said.data.length };
+      blobs.push(body.data);
+      return { ...body, data: body.data.length };
     default:
-      return said;
+      return body;
   }
 }
 
-export const packHail = (origin: Origin, hail: unknown): Packed => ({
-  headJson: JSON.stringify({ ...origin, hail }),
+export const packDiscoveryMessage = (origin: FrameOrigin, hail: unknown): EncodedPayload => ({
+  headerJson: JSON.stringify({ ...origin, hail }),
   blobs: [],
 });
 
-/** Returns null if this is not the head of a frame. */
-export function readOrigin(head: unknown): Origin | null {
+/** Parses the sender's identity from a frame header. Returns null if the header is invalid. */
+export function parseOrigin(head: unknown): FrameOrigin | null {
   if (!isRecord(head)) return null;
   const { clusterId, instance, incarnation, number } = head;
   if (clusterId !== null && typeof clusterId !== 'string') return null;
@@ -86,7 +94,7 @@ export function readOrigin(head: unknown): Origin | null {
     number: number as number,
   };
 }
-/** Instances are kept in memory as long as their sender is known, so their length is limited. */
+/** Instance ids stay in memory while their sender is tracked, so their length is limited. */
 const INSTANCE_CHARS_MAX = 64;
 
 interface AddressedBatch {
@@ -94,53 +102,51 @@ interface AddressedBatch {
   readonly batch: PeerBatch;
 }
 
-/** Returns null if this is not a batch, or if its bytes do not match what the head describes. */
-export function unpackBatch({ head, bytes }: FrameParts, from: MemberId, toNodeId: string): AddressedBatch | null {
+/** Decodes a batch. Returns null if the frame is not a batch, or if its bytes do not match the header. */
+export function unpackBatch({ head, bytes }: DecodedFrame, from: MemberId, toNodeId: string): AddressedBatch | null {
   if (!isRecord(head)) return null;
   const { toInstance, raft, notes, clockMs, clusterMs } = head;
-  if (typeof toInstance !== 'string' || !Array.isArray(raft) || !Array.isArray(notes) || !isShallow(notes)) return null;
+  if (typeof toInstance !== 'string' || !Array.isArray(raft) || !Array.isArray(notes) || !isWithinDepthLimit(notes))
+    return null;
   if (!Number.isFinite(clockMs) || !Number.isFinite(clusterMs)) return null;
   const to = memberOf(toNodeId, toInstance);
   let at = 0;
-  /** The next `length` bytes, or fewer if there are not enough. */
-  const cut = (length: number): Buffer => {
+  /** Consumes the next `length` bytes, or fewer at the end of the frame. */
+  const readBytes = (length: number): Buffer => {
     const blob = bytes.subarray(at, at + length);
     at += length;
     return blob;
   };
   const messages: Message[] = [];
-  for (const said of raft as readonly unknown[]) {
-    if (!isMessageShaped(said)) return null;
-    messages.push({ ...unplaced(said, cut), from, to } as Message);
+  for (const body of raft as readonly unknown[]) {
+    if (!isMessageShaped(body)) return null;
+    messages.push({ ...decodeMessage(body, readBytes), from, to } as Message);
   }
   if (at !== bytes.length) return null;
   return { toInstance, batch: { raft: messages, notes, clockMs: clockMs as number, clusterMs: clusterMs as number } };
 }
 
-function unplaced(
-  said: Readonly<Record<string, unknown>>,
-  cut: (length: number) => Buffer,
+function decodeMessage(
+  body: Readonly<Record<string, unknown>>,
+  readBytes: (length: number) => Buffer,
 ): Readonly<Record<string, unknown>> {
-  if (said.type === 'append') {
-    const entries = (said.entries as readonly PlacedEntry[]).map(([index, term, kind, length]) => ({
+  if (body.type === 'append') {
+    const entries = (body.entries as readonly EncodedEntry[]).map(([index, term, kind, length]) => ({
       index,
       term,
       kind,
-      data: cut(length).toString('utf8'),
+      data: readBytes(length).toString('utf8'),
     }));
-    return { ...said, entries };
+    return { ...body, entries };
   }
-  if (said.type === 'snapshot-chunk') return { ...said, data: cut(said.data as number) };
-  return said;
+  if (body.type === 'snapshot-chunk') return { ...body, data: readBytes(body.data as number) };
+  return body;
 }
 
-/** Messages between nodes have only a few levels. The body of a callback is text, so it adds none. */
+/** Maximum JSON depth. Messages between nodes are only a few levels deep; a callback body is a string and adds none. */
 const NESTING_MAX = 32;
 
-/**
- * The fields of each type of message and their types. Anything else is not a message. Whether the values make
- * sense is checked in `src/raft`.
- */
+/** Shape validation: the fields and field types of each message type. `src/raft` validates the values. */
 type Fields = Readonly<Record<string, unknown>>;
 type Check = (value: unknown) => boolean;
 
@@ -148,14 +154,14 @@ const isNumber: Check = (value) => typeof value === 'number';
 const isBoolean: Check = (value) => typeof value === 'boolean';
 const isBooleanOrAbsent: Check = (value) => value === undefined || isBoolean(value);
 const isNumberOrAbsent: Check = (value) => value === undefined || isNumber(value);
-const isText: Check = (value) => typeof value === 'string';
+const isString: Check = (value) => typeof value === 'string';
 export const isRecord = (value: unknown): value is Fields => typeof value === 'object' && value !== null;
 const isNumbers: Check = (value) => Array.isArray(value) && value.every(isNumber);
 const isNumberOrNull: Check = (value) => value === null || isNumber(value);
 const KINDS: ReadonlySet<unknown> = new Set(['term-started', 'configuration', 'events']);
 
-/** An entry in the head of a frame. Its data comes after the head. */
-type PlacedEntry = readonly [index: number, term: number, kind: string, bytes: number];
+/** An entry as encoded in a frame header. Its data follows the header. */
+type EncodedEntry = readonly [index: number, term: number, kind: string, bytes: number];
 const isEntry: Check = (value) =>
   Array.isArray(value) &&
   value.length === 4 &&
@@ -165,9 +171,9 @@ const isEntry: Check = (value) =>
   isLength(value[3]);
 const isLength: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
 
-const isSnapshotHead: Check = (value) =>
+const isSnapshotMetadata: Check = (value) =>
   isRecord(value) &&
-  isText(value.snapshotId) &&
+  isString(value.snapshotId) &&
   isNumber(value.index) &&
   isNumber(value.term) &&
   isNumber(value.bytes) &&
@@ -202,14 +208,14 @@ const SHAPES: Readonly<Record<MessageType, Readonly<Record<string, Check>>>> = {
     recovering: isBoolean,
     featureLevel: isNumber,
   },
-  'snapshot-chunk': { head: isSnapshotHead, offset: isNumber, data: isLength, checksum: isNumber },
-  'snapshot-received': { snapshotId: isText, offset: isNumber, refused: isBooleanOrAbsent },
+  'snapshot-chunk': { head: isSnapshotMetadata, offset: isNumber, data: isLength, checksum: isNumber },
+  'snapshot-received': { snapshotId: isString, offset: isNumber, refused: isBooleanOrAbsent },
   'timeout-now': {},
   'read-index': { readIds: isNumbers },
   'read-index-answer': { readIds: isNumbers, index: isNumberOrNull },
 };
 
-/** Checks a message as it is in a frame, where `data` and `entries` contain lengths instead of bytes. */
+/** Validates a message in its wire form, where `data` and `entries` hold lengths instead of bytes. */
 function isMessageShaped(value: unknown): value is Fields & { readonly type: MessageType; readonly term: number } {
   if (!isRecord(value) || !isNumber(value.term) || typeof value.type !== 'string') return false;
   if (!Object.hasOwn(SHAPES, value.type)) return false;
@@ -217,9 +223,10 @@ function isMessageShaped(value: unknown): value is Fields & { readonly type: Mes
 }
 
 /**
- * Limits the depth of a value, because recursive functions such as JSON.stringify would otherwise overflow the stack.
+ * Whether a value is within the depth limit. Deeper values could overflow the stack in recursive functions such as
+ * JSON.stringify.
  */
-export function isShallow(value: unknown, levels = NESTING_MAX): boolean {
+export function isWithinDepthLimit(value: unknown, levels = NESTING_MAX): boolean {
   if (typeof value !== 'object' || value === null) return true;
-  return levels > 0 && Object.values(value).every((inner) => isShallow(inner, levels - 1));
+  return levels > 0 && Object.values(value).every((inner) => isWithinDepthLimit(inner, levels - 1));
 }

@@ -1,6 +1,6 @@
 import { MESSAGE_BYTES_MIN } from './limits.ts';
 
-/** The messages that a transport has sent, received, lost and dropped since the start. */
+/** Counters for the messages that a transport has sent, received, lost and dropped since startup. */
 export interface TransportCounts {
   sentMessages: number;
   sentBytes: number;
@@ -13,15 +13,15 @@ export interface TransportCounts {
   readonly lost: Record<LossCause, number>;
 }
 
-/** Why a message that arrived was dropped. */
+/** Reasons for dropping an incoming message. */
 const DROP_CAUSES = ['garbled', 'forged', 'foreign', 'misaddressed', 'stale'] as const;
 export type DropCause = (typeof DROP_CAUSES)[number];
 
-/** Why a message was not sent. */
+/** Reasons why an outgoing message was not sent. */
 const LOSS_CAUSES = ['disconnected', 'too-large', 'unread'] as const;
 type LossCause = (typeof LOSS_CAUSES)[number];
 
-export const noCounts = (): TransportCounts => ({
+export const createTransportCounts = (): TransportCounts => ({
   sentMessages: 0,
   sentBytes: 0,
   receivedMessages: 0,
@@ -33,10 +33,10 @@ export const noCounts = (): TransportCounts => ({
 });
 
 /**
- * A text for people if the server accepts only messages that are too short for xcron. Null if all is
- * well, or if there is no connection.
+ * Returns a warning if the server's `max_payload` is too small for xcron. Null if it is large enough, or if there is no
+ * connection.
  */
-export const tooNarrow = ({ messageBytesMax }: Readonly<TransportCounts>): string | null =>
+export const maxPayloadWarning = ({ messageBytesMax }: Readonly<TransportCounts>): string | null =>
   messageBytesMax === 0 || messageBytesMax >= MESSAGE_BYTES_MIN
     ? null
     : `the NATS server takes messages of ${messageBytesMax} bytes at most, and xcron needs ${MESSAGE_BYTES_MIN}: set its max_payload higher, best to 1MB`;

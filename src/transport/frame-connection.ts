@@ -1,74 +1,74 @@
 import type { NatsConnection } from 'nats';
 import type { Clock } from '../clock.ts';
-import { ASK_READ_BYTES, FRAME_BYTES_MAX, MUTE_KNOWN_MS, UNREAD_BYTES_MAX } from './limits.ts';
+import { FLUSH_THRESHOLD_BYTES, FRAME_BYTES_MAX, PUBLISH_DENIED_TTL_MS, UNREAD_BYTES_MAX } from './limits.ts';
 import type { NatsAccess } from './nats-access.ts';
-import { canCutTo, cutUp, Pieces } from './pieces.ts';
+import { canFragment, FrameReassembler, fragmentFrame } from './pieces.ts';
 import { ReconnectingConnection } from './reconnecting-connection.ts';
 
-/** One connection to NATS. It reconnects for ever, also if the very first attempt fails. */
+/** A NATS connection that carries frames. It reconnects indefinitely, even if the first attempt fails. */
 interface FrameConnectionOptions {
   readonly access: NatsAccess;
-  /** The name that the server's monitoring shows for this connection. */
+  /** The connection name shown in the server's monitoring. */
   readonly name: string;
-  readonly pingEveryMs: number;
+  readonly pingIntervalMs: number;
   readonly clock: Clock;
   readonly subjects: readonly string[];
-  readonly take: (subject: string, data: Uint8Array) => void;
+  readonly onMessage: (subject: string, data: Uint8Array) => void;
   readonly connected: (server: string) => void;
-  /** The connection was lost, and perhaps messages that were sent just before. */
-  readonly disconnected: (why: string) => void;
-  /** The server's permissions forbid this node to publish or subscribe to something. */
+  /** The connection was lost, possibly along with recently sent messages. */
+  readonly disconnected: (disconnectReason: string) => void;
+  /** The server's permissions denied a publish or a subscription. */
   readonly refused: (what: string) => void;
-  /** Something that was forbidden is allowed now. */
+  /** A previously denied operation is now permitted. */
   readonly permitted: (what: string) => void;
-  /** Handling a message threw an error. That is a bug, and the node should not go on. */
+  /** A message handler threw. That is a bug, and the node should stop. */
   readonly failed: (error: Error) => void;
 }
 
-/** Why a message was not sent. */
-type NotSent = 'disconnected' | 'too-large' | 'unread';
+/** The reason why a frame was not sent. */
+type PublishFailure = 'disconnected' | 'too-large' | 'unread';
 
 export class FrameConnection {
   readonly #options: FrameConnectionOptions;
-  readonly #kept: ReconnectingConnection;
+  readonly #reconnecting: ReconnectingConnection;
   #connection: NatsConnection | null = null;
-  /** The last known reason why there is no connection. */
-  #why = 'not connected yet';
-  /** The last thing that the server did not let this node publish. */
-  #mute: { readonly what: string; readonly atMs: number } | null = null;
-  /** Bytes that were published and that the server has not confirmed to have read. */
+  /** The last known reason for being disconnected. */
+  #disconnectReason = 'not connected yet';
+  /** The last publish that the server denied. */
+  #deniedPublish: { readonly what: string; readonly atMs: number } | null = null;
+  /** Published bytes that the server has not yet confirmed reading. */
   #unreadBytes = 0;
-  #asking = false;
-  #leaving: Promise<void> | null = null;
-  /** The number of frames that were sent in pieces. It identifies them. */
-  #cut = 0;
-  readonly #pieces = new Pieces();
+  #isFlushing = false;
+  #pendingWrite: Promise<void> | null = null;
+  /** Counts the frames that were fragmented. The count is also the frame's id. */
+  #fragmentedFrames = 0;
+  readonly #reassembler = new FrameReassembler();
 
   constructor(options: FrameConnectionOptions) {
     this.#options = options;
-    const { access, name, pingEveryMs, clock, subjects, connected, permitted } = options;
-    this.#kept = new ReconnectingConnection({
+    const { access, name, pingIntervalMs, clock, subjects, connected, permitted } = options;
+    this.#reconnecting = new ReconnectingConnection({
       access,
       name,
-      pingEveryMs,
+      pingIntervalMs,
       clock,
-      listensTo: subjects.map((subject) => ({
+      subscriptions: subjects.map((subject) => ({
         subject,
-        take: (message) => this.#take(message.subject, message.data),
+        onMessage: (message) => this.#onMessage(message.subject, message.data),
       })),
       connected: (connection, server) => {
         this.#connection = connection;
         this.#unreadBytes = 0;
-        this.#asking = false;
+        this.#isFlushing = false;
         connected(server);
       },
-      disconnected: (why) => {
+      disconnected: (disconnectReason) => {
         this.#connection = null;
-        this.#why = why;
-        options.disconnected(why);
+        this.#disconnectReason = disconnectReason;
+        options.disconnected(disconnectReason);
       },
       refused: (what) => {
-        if (what.startsWith('publish ')) this.#mute = { what, atMs: clock.monotonicMs() };
+        if (what.startsWith('publish ')) this.#deniedPublish = { what, atMs: clock.monotonicMs() };
         options.refused(what);
       },
       permitted,
@@ -84,74 +84,78 @@ export class FrameConnection {
     return this.isConnected ? (this.#connection?.info?.max_payload ?? FRAME_BYTES_MAX) : 0;
   }
 
-  /** Why this node cannot hear or reach others. Null if nothing is known to be wrong. */
-  get trouble(): string | null {
-    if (!this.isConnected) return `no NATS server is connected (${this.#why})`;
-    const [deafTo] = this.#kept.forbidden;
-    if (deafTo !== undefined) return `the NATS server does not let this node listen to ${deafTo}`;
-    // Nodes send all the time. So if publishing is still forbidden, the server has said so very recently.
-    if (this.#mute === null || this.#options.clock.monotonicMs() - this.#mute.atMs > MUTE_KNOWN_MS) return null;
-    return `the NATS server does not let this node ${this.#mute.what.replace(' ', ' to ')}`;
+  /** Describes why this node cannot send or receive. Null if there is no known problem. */
+  get problem(): string | null {
+    if (!this.isConnected) return `no NATS server is connected (${this.#disconnectReason})`;
+    const [deniedSubject] = this.#reconnecting.forbidden;
+    if (deniedSubject !== undefined) return `the NATS server does not let this node listen to ${deniedSubject}`;
+    // Nodes publish constantly, so if publishing is still denied, the server has reported it very recently.
+    if (
+      this.#deniedPublish === null ||
+      this.#options.clock.monotonicMs() - this.#deniedPublish.atMs > PUBLISH_DENIED_TTL_MS
+    )
+      return null;
+    return `the NATS server does not let this node ${this.#deniedPublish.what.replace(' ', ' to ')}`;
   }
 
   /**
-   * Returns null if the frame was sent. With `answerTo`, the server sends an empty message there
-   * if nobody listens to `subject`.
+   * Publishes a frame. Returns null on success, otherwise the reason. If `replyTo` is set and `subject` has no
+   * subscriber, the server sends an empty "no responders" message to `replyTo`.
    */
-  publish(subject: string, frame: Uint8Array, answerTo?: string): NotSent | null {
+  publish(subject: string, frame: Uint8Array, replyTo?: string): PublishFailure | null {
     const connection = this.#connection;
     if (connection === null || connection.isClosed()) return 'disconnected';
     const bytesMax = this.messageBytesMax;
     const fits = frame.length <= bytesMax;
-    if (frame.length > FRAME_BYTES_MAX || !(fits || canCutTo(bytesMax))) return 'too-large';
+    if (frame.length > FRAME_BYTES_MAX || !(fits || canFragment(bytesMax))) return 'too-large';
     if (this.#unreadBytes + frame.length > UNREAD_BYTES_MAX) return 'unread';
-    const [first = frame, ...rest] = fits ? [frame] : cutUp(frame, ++this.#cut, bytesMax);
-    connection.publish(subject, first, answerTo === undefined ? undefined : { reply: answerTo });
-    for (const piece of rest) connection.publish(subject, piece);
+    const [first = frame, ...rest] = fits ? [frame] : fragmentFrame(frame, ++this.#fragmentedFrames, bytesMax);
+    connection.publish(subject, first, replyTo === undefined ? undefined : { reply: replyTo });
+    for (const fragment of rest) connection.publish(subject, fragment);
     this.#unreadBytes += frame.length;
-    if (this.#unreadBytes >= ASK_READ_BYTES && !this.#asking) this.#askWhatIsRead(connection);
-    // The NATS client writes to the socket in a microtask that is already queued. This one runs after it.
-    this.#leaving ??= Promise.resolve().then(() => {
-      this.#leaving = null;
+    if (this.#unreadBytes >= FLUSH_THRESHOLD_BYTES && !this.#isFlushing) this.#confirmReadBytes(connection);
+    // The NATS client writes to the socket in a microtask that is already queued. This microtask runs after it.
+    this.#pendingWrite ??= Promise.resolve().then(() => {
+      this.#pendingWrite = null;
     });
     return null;
   }
 
-  /** Null if everything that was published has already reached the socket. */
-  get leaving(): Promise<void> | null {
-    return this.#leaving;
+  /** Resolves once all published frames have reached the socket. Null if they already have. */
+  get pendingWrite(): Promise<void> | null {
+    return this.#pendingWrite;
   }
 
   close(): Promise<void> {
-    return this.#kept.close();
+    return this.#reconnecting.close();
   }
 
   /**
-   * Asks the server how much it has read. The server works in order, so its answer covers everything
-   * published before the question.
+   * Flushes to learn how much the server has read. The server processes in order, so its response covers everything
+   * published before the flush.
    */
-  #askWhatIsRead(connection: NatsConnection): void {
-    this.#asking = true;
-    const askedBytes = this.#unreadBytes;
+  #confirmReadBytes(connection: NatsConnection): void {
+    this.#isFlushing = true;
+    const flushedBytes = this.#unreadBytes;
     connection.flush().then(
       () => {
-        // The answer belongs to an earlier connection, whose unread bytes are lost.
+        // The response is for an earlier connection, whose unread bytes are lost.
         if (connection !== this.#connection) return;
-        this.#asking = false;
-        this.#unreadBytes -= askedBytes;
-        if (this.#unreadBytes >= ASK_READ_BYTES) this.#askWhatIsRead(connection);
+        this.#isFlushing = false;
+        this.#unreadBytes -= flushedBytes;
+        if (this.#unreadBytes >= FLUSH_THRESHOLD_BYTES) this.#confirmReadBytes(connection);
       },
       () => {},
     );
   }
 
-  #take(subject: string, data: Uint8Array): void {
+  #onMessage(subject: string, data: Uint8Array): void {
     try {
-      const frame = this.#pieces.whole(subject, data);
-      if (frame !== null) this.#options.take(subject, frame);
-    } catch (bug) {
-      // The NATS client would only print the error and go on.
-      this.#options.failed(bug instanceof Error ? bug : new Error(String(bug)));
+      const frame = this.#reassembler.reassemble(subject, data);
+      if (frame !== null) this.#options.onMessage(subject, frame);
+    } catch (error) {
+      // The NATS client would only print the error and continue.
+      this.#options.failed(error instanceof Error ? error : new Error(String(error)));
     }
   }
 }

@@ -1,55 +1,61 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { crc32 } from 'node:zlib';
-import { FRAME_HEAD_BYTES_MAX } from './limits.ts';
+import { FRAME_HEADER_BYTES_MAX } from './limits.ts';
 
 /**
- * The format of one NATS message: a mark with the version of the format, a signature, the length of the head, the head
- * as JSON, and then raw bytes that the head describes. The data of entries is text of up to some hundred KiB. It is not
- * part of the JSON, because it would have to be escaped and unescaped again for each peer.
+ * The wire format of a frame: a magic number with the format version, a signature, the header length, the JSON header,
+ * and then raw bytes that the header describes. Entry data is text of up to several hundred KiB. It stays outside the
+ * JSON, where it would have to be escaped and unescaped for each peer.
  */
-const MARK = Buffer.from('xcr1');
+const MAGIC = Buffer.from('xcr1');
 const SIGNATURE_BYTES = 32;
-const SAID_AT = MARK.length + SIGNATURE_BYTES;
-const HEAD_AT = SAID_AT + 4;
+const SIGNED_OFFSET = MAGIC.length + SIGNATURE_BYTES;
+const HEADER_OFFSET = SIGNED_OFFSET + 4;
 
-export interface FrameParts {
+export interface DecodedFrame {
   readonly head: unknown;
   readonly bytes: Buffer;
 }
 
-type FrameRead =
-  | { readonly ok: true; readonly parts: FrameParts }
+type UnpackResult =
+  | { readonly ok: true; readonly parts: DecodedFrame }
   | { readonly ok: false; readonly cause: 'garbled' | 'forged' };
 
-export function packFrame(subject: string, headJson: string, blobs: readonly Uint8Array[], signing: Signing): Buffer {
-  const headBytes = Buffer.byteLength(headJson);
+export function packFrame(
+  subject: string,
+  headerJson: string,
+  blobs: readonly Uint8Array[],
+  signer: FrameSigner,
+): Buffer {
+  const headerBytes = Buffer.byteLength(headerJson);
   let blobBytes = 0;
   for (const blob of blobs) blobBytes += blob.length;
-  const frame = Buffer.allocUnsafe(HEAD_AT + headBytes + blobBytes);
-  MARK.copy(frame);
-  frame.writeUInt32BE(headBytes, SAID_AT);
-  frame.write(headJson, HEAD_AT);
-  let at = HEAD_AT + headBytes;
+  const frame = Buffer.allocUnsafe(HEADER_OFFSET + headerBytes + blobBytes);
+  MAGIC.copy(frame);
+  frame.writeUInt32BE(headerBytes, SIGNED_OFFSET);
+  frame.write(headerJson, HEADER_OFFSET);
+  let at = HEADER_OFFSET + headerBytes;
   for (const blob of blobs) {
     frame.set(blob, at);
     at += blob.length;
   }
-  frame.set(signing.sign(subject, frame.subarray(SAID_AT)), MARK.length);
+  frame.set(signer.sign(subject, frame.subarray(SIGNED_OFFSET)), MAGIC.length);
   return frame;
 }
 
-/** Checks the signature before it reads anything that the signature covers. */
-export function unpackFrame(subject: string, data: Uint8Array, signing: Signing): FrameRead {
+/** Decodes a frame. The signature is verified before any signed content is read. */
+export function unpackFrame(subject: string, data: Uint8Array, signer: FrameSigner): UnpackResult {
   const frame = Buffer.from(data.buffer, data.byteOffset, data.byteLength);
-  if (frame.length < HEAD_AT || MARK.compare(frame, 0, MARK.length) !== 0) return { ok: false, cause: 'garbled' };
-  if (!signing.isGenuine(subject, frame.subarray(SAID_AT), frame.subarray(MARK.length, SAID_AT))) {
-    return { ok: false, cause: signing.fault };
+  if (frame.length < HEADER_OFFSET || MAGIC.compare(frame, 0, MAGIC.length) !== 0)
+    return { ok: false, cause: 'garbled' };
+  if (!signer.verify(subject, frame.subarray(SIGNED_OFFSET), frame.subarray(MAGIC.length, SIGNED_OFFSET))) {
+    return { ok: false, cause: signer.failureCause };
   }
-  const headBytes = frame.readUInt32BE(SAID_AT);
-  const bytesAt = HEAD_AT + headBytes;
-  if (headBytes > FRAME_HEAD_BYTES_MAX || bytesAt > frame.length) return { ok: false, cause: 'garbled' };
+  const headerBytes = frame.readUInt32BE(SIGNED_OFFSET);
+  const bytesAt = HEADER_OFFSET + headerBytes;
+  if (headerBytes > FRAME_HEADER_BYTES_MAX || bytesAt > frame.length) return { ok: false, cause: 'garbled' };
   try {
-    const head: unknown = JSON.parse(frame.toString('utf8', HEAD_AT, bytesAt));
+    const head: unknown = JSON.parse(frame.toString('utf8', HEADER_OFFSET, bytesAt));
     return { ok: true, parts: { head, bytes: frame.subarray(bytesAt) } };
   } catch {
     return { ok: false, cause: 'garbled' };
@@ -57,38 +63,38 @@ export function unpackFrame(subject: string, data: Uint8Array, signing: Signing)
 }
 
 /**
- * Signs frames with HMAC-SHA256 (RFC 2104) over the subject and the content. Whoever knows the
- * secret may speak for this cluster.
+ * Signs frames with HMAC-SHA256 (RFC 2104) over the subject and the content. Any holder of the secret can act as a
+ * member of the cluster.
  */
-export interface Signing {
-  sign(subject: string, said: Uint8Array): Uint8Array;
-  isGenuine(subject: string, said: Uint8Array, signature: Uint8Array): boolean;
-  /** The reason to drop a message with a wrong signature: `garbled` without a secret, `forged` with one. */
-  readonly fault: 'garbled' | 'forged';
+export interface FrameSigner {
+  sign(subject: string, content: Uint8Array): Uint8Array;
+  verify(subject: string, content: Uint8Array, signature: Uint8Array): boolean;
+  /** The drop cause for a wrong signature: `garbled` without a secret, `forged` with one. */
+  readonly failureCause: 'garbled' | 'forged';
 }
 
 /**
- * Used without a secret. Then only the NATS servers decide who may send. There is still a checksum, because TCP does
- * not notice every changed byte, and nobody would ever notice an entry that differs on one node.
+ * Used when no secret is configured, so that only the NATS servers control who may send. Frames still carry a checksum,
+ * because TCP does not detect all corruption, and an entry that differs on one node would never be detected.
  */
-const unsigned: Signing = {
-  sign(subject, said) {
+const checksumSigner: FrameSigner = {
+  sign(subject, content) {
     const signature = Buffer.alloc(SIGNATURE_BYTES);
-    signature.writeUInt32BE(crc32(said, crc32(subject)));
+    signature.writeUInt32BE(crc32(content, crc32(subject)));
     return signature;
   },
-  isGenuine: (subject, said, signature) => timingSafeEqual(unsigned.sign(subject, said), signature),
-  fault: 'garbled',
+  verify: (subject, content, signature) => timingSafeEqual(checksumSigner.sign(subject, content), signature),
+  failureCause: 'garbled',
 };
 
-export function createSigning(secret: string | null): Signing {
-  if (secret === null) return unsigned;
-  const sign = (subject: string, said: Uint8Array): Uint8Array =>
-    // A subject contains no line break, so no other pair of subject and frame results in the same bytes.
-    createHmac('sha256', secret).update(`${subject}\n`).update(said).digest();
+export function createFrameSigner(secret: string | null): FrameSigner {
+  if (secret === null) return checksumSigner;
+  const sign = (subject: string, content: Uint8Array): Uint8Array =>
+    // A subject contains no newline, so no other combination of subject and frame produces the same bytes.
+    createHmac('sha256', secret).update(`${subject}\n`).update(content).digest();
   return {
     sign,
-    isGenuine: (subject, said, signature) => timingSafeEqual(sign(subject, said), signature),
-    fault: 'forged',
+    verify: (subject, content, signature) => timingSafeEqual(sign(subject, content), signature),
+    failureCause: 'forged',
   };
 }

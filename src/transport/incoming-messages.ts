@@ -1,60 +1,61 @@
 import type { ClusterId, InstanceId, MemberId } from '../raft/types.ts';
-import { isRecord, isShallow, readOrigin, unpackBatch } from './batch-codec.ts';
+import { isRecord, isWithinDepthLimit, parseOrigin, unpackBatch } from './batch-codec.ts';
 import type { DropCause } from './counts.ts';
-import { type Signing, unpackFrame } from './frame.ts';
-import { SENDERS_KNOWN_MAX } from './limits.ts';
-import { memberOf, type Names, senderOf } from './subjects.ts';
+import { type FrameSigner, unpackFrame } from './frame.ts';
+import { TRACKED_SENDERS_MAX } from './limits.ts';
+import { memberOf, type SubjectScope, senderOf } from './subjects.ts';
 import type { PeerBatch } from './transport.ts';
 
 /**
- * Checks everything that arrives on one connection, before any of it is passed on (I2). The order matters: the
- * signature is checked first, because only a genuine message may set its sender's latest message number.
+ * Validates every message that arrives on one connection before it is delivered (I2). The signature is verified first,
+ * because only an authentic message may advance its sender's sequence number.
  */
 export type IncomingMessage =
   | { readonly kind: 'batch'; readonly from: MemberId; readonly incarnation: number; readonly batch: PeerBatch }
-  | { readonly kind: 'hail'; readonly said: unknown }
-  /** The last message of this very member that another one has heard. */
-  | { readonly kind: 'heard'; readonly last: Place }
-  /** Another process that runs as this very member has sent this. */
-  | { readonly kind: 'other-process'; readonly said: unknown }
-  /** If it is late, `newer` is the last message of its sender. */
-  | { readonly kind: 'dropped'; readonly from: MemberId; readonly cause: DropCause; readonly newer?: Place };
+  | { readonly kind: 'hail'; readonly payload: unknown }
+  /** A peer reports the latest position that it has seen from this member. */
+  | { readonly kind: 'heard'; readonly last: MessagePosition }
+  /** Sent by a duplicate process that runs as this same member. */
+  | { readonly kind: 'other-process'; readonly payload: unknown }
+  /** For a stale message, `newer` is the position of the sender's latest message. */
+  | { readonly kind: 'dropped'; readonly from: MemberId; readonly cause: DropCause; readonly newer?: MessagePosition };
 
 interface IncomingOptions {
-  readonly names: Names;
+  readonly names: SubjectScope;
   readonly instance: InstanceId;
   readonly clusterId: () => ClusterId | null;
-  readonly signing: Signing;
+  readonly signer: FrameSigner;
 }
 
-export class IncomingMessages {
+export class IncomingValidator {
   readonly #options: IncomingOptions;
-  readonly #stale = new StaleMessages();
+  readonly #stale = new StaleMessageFilter();
 
   constructor(options: IncomingOptions) {
     this.#options = options;
   }
 
-  judge(subject: string, data: Uint8Array): IncomingMessage {
-    const { names, instance, clusterId, signing } = this.#options;
+  validate(subject: string, data: Uint8Array): IncomingMessage {
+    const { names, instance, clusterId, signer } = this.#options;
     const sender = senderOf(subject);
     const unknown = memberOf(sender, '?');
-    const frame = unpackFrame(subject, data, signing);
+    const frame = unpackFrame(subject, data, signer);
     if (!frame.ok) return dropped(unknown, frame.cause);
     const { head } = frame.parts;
-    const origin = readOrigin(head);
+    const origin = parseOrigin(head);
     if (origin === null || !isRecord(head)) return dropped(unknown, 'garbled');
     const from = memberOf(sender, origin.instance);
-    const isHail = Object.hasOwn(head, 'hail');
-    if (isHail && from === memberOf(names.nodeId, instance)) return { kind: 'other-process', said: head.hail };
-    // The sender of a hail may not belong to a cluster yet, so hails are accepted from everybody.
-    if (!isHail && (origin.clusterId === null || origin.clusterId !== clusterId())) return dropped(from, 'foreign');
-    const newer = this.#stale.newer(from, origin);
+    const isDiscovery = Object.hasOwn(head, 'hail');
+    if (isDiscovery && from === memberOf(names.nodeId, instance)) return { kind: 'other-process', payload: head.hail };
+    // The sender of a discovery message may not belong to a cluster yet, so the cluster id is not checked.
+    if (!isDiscovery && (origin.clusterId === null || origin.clusterId !== clusterId()))
+      return dropped(from, 'foreign');
+    const newer = this.#stale.recordIfNew(from, origin);
     if (newer !== null) return { ...dropped(from, 'stale'), newer };
-    if (isHail) {
-      if (!isOf(from, head.hail)) return dropped(from, 'garbled');
-      const last = lastHeard(head.hail, instance);
-      return last === null ? { kind: 'hail', said: head.hail } : { kind: 'heard', last };
+    if (isDiscovery) {
+      if (!isSentBy(from, head.hail)) return dropped(from, 'garbled');
+      const last = parseLastSeen(head.hail, instance);
+      return last === null ? { kind: 'hail', payload: head.hail } : { kind: 'heard', last };
     }
     const addressed = unpackBatch(frame.parts, from, names.nodeId);
     if (addressed === null) return dropped(from, 'garbled');
@@ -64,52 +65,61 @@ export class IncomingMessages {
 }
 
 /**
- * A node may hail only in its own name. NATS permissions hold it to that name in the subject, so the
- * hail must contain the same one.
+ * Whether a discovery message names its actual sender. NATS permissions restrict the sender name in the subject, so the
+ * message must contain the same name.
  */
-const isOf = (from: MemberId, hail: unknown): boolean =>
-  isRecord(hail) && isShallow(hail) && memberOf(String(hail.nodeId), String(hail.instance)) === from;
+const isSentBy = (from: MemberId, message: unknown): boolean =>
+  isRecord(message) &&
+  isWithinDepthLimit(message) &&
+  memberOf(String(message.nodeId), String(message.instance)) === from;
 
-/** Returns null if it says nothing about that, or about another instance. */
-function lastHeard(said: unknown, instance: InstanceId): Place | null {
-  const heard = isRecord(said) ? said.heard : null;
+/**
+ * Parses a peer's report of the latest position seen from `instance`. Null if there is no report, or if it is about
+ * another instance.
+ */
+function parseLastSeen(payload: unknown, instance: InstanceId): MessagePosition | null {
+  const heard = isRecord(payload) ? payload.heard : null;
   if (!isRecord(heard) || heard.instance !== instance) return null;
   const { incarnation, number } = heard;
-  return isPossible(incarnation) && Number.isSafeInteger(number) ? { incarnation, number: number as number } : null;
+  return isValidIncarnation(incarnation) && Number.isSafeInteger(number)
+    ? { incarnation, number: number as number }
+    : null;
 }
 
-/** No node starts that often. A number without a bound could leave none for the next start. */
-const STARTS_MAX = 2 ** 40;
-const isPossible = (incarnation: unknown): incarnation is number =>
-  Number.isSafeInteger(incarnation) && (incarnation as number) < STARTS_MAX;
+/** No node restarts this often. An unbounded incarnation could leave no higher number for the next start. */
+const INCARNATION_MAX = 2 ** 40;
+const isValidIncarnation = (incarnation: unknown): incarnation is number =>
+  Number.isSafeInteger(incarnation) && (incarnation as number) < INCARNATION_MAX;
 
 const dropped = (from: MemberId, cause: DropCause) => ({ kind: 'dropped', from, cause }) as const;
 
-/** The place of a message among all that a member has sent. */
-export interface Place {
+/** The position of a message among all messages that a member has sent. */
+export interface MessagePosition {
   readonly incarnation: number;
   readonly number: number;
 }
 
-export const isLater = (one: Place, other: Place): boolean =>
+export const isLaterPosition = (one: MessagePosition, other: MessagePosition): boolean =>
   one.incarnation > other.incarnation || (one.incarnation === other.incarnation && one.number > other.number);
 
 /**
- * Remembers the last message of each member. A message is dropped if it was seen before, comes late, or was
- * sent by an earlier start of the process. That happens when a broker hangs and later delivers what a
- * process had sent before it died.
+ * Replay protection: tracks the latest position of each sender. A message is dropped if it is a duplicate, is out of
+ * order, or comes from an earlier incarnation. That happens when a broker hangs and later delivers messages from a
+ * process that has since died.
  */
-class StaleMessages {
-  /** The member that was heard longest ago comes first. */
-  readonly #last = new Map<MemberId, Place>();
+class StaleMessageFilter {
+  /** In LRU order: the least recently seen member comes first. */
+  readonly #last = new Map<MemberId, MessagePosition>();
 
-  /** Remembers the message and returns null if it is new, else the last one of its sender. */
-  newer(from: MemberId, { incarnation, number }: Place): Place | null {
+  /**
+   * Records the message and returns null if it is new. Otherwise returns the position of the sender's latest message.
+   */
+  recordIfNew(from: MemberId, { incarnation, number }: MessagePosition): MessagePosition | null {
     const last = this.#last.get(from);
     if (last !== undefined) {
-      if (!isLater({ incarnation, number }, last)) return last;
+      if (!isLaterPosition({ incarnation, number }, last)) return last;
       this.#last.delete(from);
-    } else if (this.#last.size >= SENDERS_KNOWN_MAX) {
+    } else if (this.#last.size >= TRACKED_SENDERS_MAX) {
       for (const oldest of this.#last.keys()) {
         this.#last.delete(oldest);
         break;

@@ -1,14 +1,13 @@
 import { type ConnectionOptions, credsAuthenticator, nkeyAuthenticator, type TlsOptions } from 'nats';
-import { CONNECT_TIMEOUT_MS, PING_EVERY_MS, PINGS_UNANSWERED_MAX } from './limits.ts';
+import { CONNECT_TIMEOUT_MS, MISSED_PINGS_MAX, PING_INTERVAL_MS } from './limits.ts';
 
 /**
- * The addresses of the NATS servers and this node's credentials. The secrets are plain text here and
- * must never appear in a log (I11).
+ * The NATS server addresses and this node's credentials. The secrets are in plain text and must never be logged (I11).
  */
 export interface NatsAccess {
   readonly servers: readonly string[];
   readonly credential: NatsCredential;
-  /** PEM texts. Null means TLS only if the server wants it, with the certificate authorities of the system. */
+  /** PEM contents. If null, TLS is used only when the server requires it, with the system's CA certificates. */
   readonly tls: { readonly ca?: string; readonly cert?: string; readonly key?: string } | null;
 }
 
@@ -21,35 +20,35 @@ export type NatsCredential =
   | { readonly kind: 'creds'; readonly creds: string };
 
 /**
- * Options for one connection to one server. With the client's own defaults it would take minutes
- * to notice a server that hangs.
+ * Client options for a connection to one server. With the client's defaults, detecting a hung server would take
+ * minutes.
  */
 export function connectionOptions(
   access: NatsAccess,
   server: string,
   name: string,
-  pingEveryMs = PING_EVERY_MS,
+  pingIntervalMs = PING_INTERVAL_MS,
 ): ConnectionOptions {
   const tls: TlsOptions | undefined =
-    access.tls ?? (access.servers.some((one) => one.startsWith('tls://')) ? {} : undefined);
+    access.tls ?? (access.servers.some((url) => url.startsWith('tls://')) ? {} : undefined);
   return {
     servers: [server],
     name,
     noEcho: true,
-    // Applies to the name lookup, and then again to each address of that name.
+    // The timeout applies to the DNS lookup, and then again to each resolved address.
     timeout: CONNECT_TIMEOUT_MS,
     reconnect: false,
-    pingInterval: pingEveryMs,
-    maxPingOut: PINGS_UNANSWERED_MAX,
-    // The server may announce other servers. Those are ignored, because they may need other credentials and were not
-    // checked when the node was configured.
+    pingInterval: pingIntervalMs,
+    maxPingOut: MISSED_PINGS_MAX,
+    // Ignore servers that the server advertises: they may need other credentials, and were not validated with the
+    // node's configuration.
     ignoreClusterUpdates: true,
     ...(tls === undefined ? {} : { tls }),
     ...credentialOptions(access.credential),
   };
 }
 
-/** The host name in a server's URL, which may come with or without a scheme. */
+/** The host name of a server URL, whose scheme is optional. */
 export const hostOf = (server: string): string =>
   new URL(/^[a-z]+:\/\//.test(server) ? server : `nats://${server}`).hostname.replace(/^\[(.*)\]$/, '$1');
 
@@ -65,7 +64,7 @@ function credentialOptions(credential: NatsCredential): ConnectionOptions {
     case 'seed':
       return { authenticator: nkeyAuthenticator(encoder.encode(credential.seed)) };
     case 'creds':
-      // The client can only read lines that end as on Unix.
+      // The client only parses Unix line endings.
       return { authenticator: credsAuthenticator(encoder.encode(credential.creds.replaceAll('\r\n', '\n'))) };
   }
 }

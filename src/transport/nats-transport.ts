@@ -2,38 +2,53 @@ import { randomUUID } from 'node:crypto';
 import type { Clock } from '../clock.ts';
 import type { DiscoveryMessage } from '../raft/forming.ts';
 import type { ClusterId, Incarnation, InstanceId, MemberId } from '../raft/types.ts';
-import { EntryBytes, type Origin, type Packed, packBatch, packHail } from './batch-codec.ts';
-import { type DropCause, noCounts, type TransportCounts, tooNarrow } from './counts.ts';
-import { createSigning, packFrame, type Signing } from './frame.ts';
-import { FrameConnection } from './frame-connection.ts';
-import { IncomingMessages, isLater, type Place } from './incoming-messages.ts';
-import { ALL_BACK_MS, HEARD_TOLD_EVERY_MS, PING_EVERY_MS, RAFT_PING_EVERY_MS, RECENT_PEERS_MAX } from './limits.ts';
-import type { NatsAccess } from './nats-access.ts';
-import { OtherProcess } from './other-process.ts';
 import {
-  EVERYONE,
+  type EncodedPayload,
+  EntryEncodingCache,
+  type FrameOrigin,
+  packBatch,
+  packDiscoveryMessage,
+} from './batch-codec.ts';
+import { createTransportCounts, type DropCause, maxPayloadWarning, type TransportCounts } from './counts.ts';
+import { createFrameSigner, type FrameSigner, packFrame } from './frame.ts';
+import { FrameConnection } from './frame-connection.ts';
+import { IncomingValidator, isLaterPosition, type MessagePosition } from './incoming-messages.ts';
+import {
+  PING_INTERVAL_MS,
+  POSITION_REPORT_INTERVAL_MS,
+  RAFT_PING_INTERVAL_MS,
+  RECENT_PEERS_MAX,
+  RECONNECT_GRACE_MS,
+} from './limits.ts';
+import type { NatsAccess } from './nats-access.ts';
+import { DuplicateProcessDetector } from './other-process.ts';
+import {
+  BROADCAST_ADDRESS,
   instanceOf,
   LANES,
   type Lane,
-  type Names,
   nodeOf,
-  subjectOfAbsence,
-  subjectsFor,
-  subjectTo,
-  tokenOfAbsence,
+  parseProbeToken,
+  probeReplySubject,
+  publishSubject,
+  type SubjectScope,
+  subscribePattern,
 } from './subjects.ts';
 import type { PeerBatch, Transport, TransportListener } from './transport.ts';
 
 /**
- * The transport over core NATS. It has two connections, one of them only for pieces of snapshots. Every message is
- * checked before it is passed on (I2).
+ * The transport over core NATS. It uses two connections, one of them only for snapshot chunks. Every incoming message
+ * is validated before it is delivered (I2).
  */
 export interface NatsTransportOptions {
   readonly access: NatsAccess;
-  readonly names: Names;
+  readonly names: SubjectScope;
   readonly instance: InstanceId;
   readonly incarnation: Incarnation;
-  /** Null until the cluster is founded or found. Until then only hails are sent and accepted. */
+  /**
+   * Null until the node has bootstrapped or discovered a cluster. Until then, only discovery messages are sent and
+   * accepted.
+   */
   readonly clusterId: () => ClusterId | null;
   /** XCRON_CLUSTER_SECRET. Null means that messages are not signed. */
   readonly secret: string | null;
@@ -42,17 +57,17 @@ export interface NatsTransportOptions {
 }
 
 export interface NatsEvents {
-  /** `narrow` is a text if the server accepts only messages that are too short for xcron, else null. */
-  connected(server: string, narrow: string | null): void;
-  disconnected(why: string): void;
-  /** The server's permissions forbid something. */
+  /** `payloadWarning` is set if the server's `max_payload` is too small for xcron, otherwise null. */
+  connected(server: string, payloadWarning: string | null): void;
+  disconnected(reason: string): void;
+  /** The server's permissions denied an operation. */
   refused(what: string): void;
-  /** Something that was forbidden is allowed now. */
+  /** A previously denied operation is now permitted. */
   permitted(what: string): void;
   dropped(from: MemberId, cause: string): void;
-  /** Another process wanted to run as this very member, and was told of this one. */
-  otherProcess(): void;
-  /** Handling a message threw an error. That is a bug, and the node should not go on. */
+  /** A duplicate process tried to start as this same member, and was informed that this one is running. */
+  duplicateProcess(): void;
+  /** A message handler threw. That is a bug, and the node should stop. */
   failed(error: Error): void;
 }
 
@@ -62,31 +77,31 @@ export function createNatsTransport(options: NatsTransportOptions): Transport {
 
 class NatsTransport implements Transport {
   readonly #options: NatsTransportOptions;
-  readonly #signing: Signing;
-  readonly #counts: TransportCounts = noCounts();
+  readonly #signer: FrameSigner;
+  readonly #counts: TransportCounts = createTransportCounts();
   readonly #connections: Readonly<Record<Lane, FrameConnection>>;
-  readonly #numbers: Record<Lane, number> = { raft: 0, bulk: 0 };
-  readonly #incoming: Readonly<Record<Lane, IncomingMessages>>;
-  readonly #entryBytes = new EntryBytes();
+  readonly #sequenceNumbers: Record<Lane, number> = { raft: 0, bulk: 0 };
+  readonly #incoming: Readonly<Record<Lane, IncomingValidator>>;
+  readonly #entryBytes = new EntryEncodingCache();
   readonly #recentPeers: Readonly<Record<Lane, Set<MemberId>>> = { raft: new Set(), bulk: new Set() };
   #listener: TransportListener | null = null;
-  #forgetting = false;
-  #connectedTimes = 0;
+  #isCacheClearQueued = false;
+  #connectCount = 0;
   #connectedAtMs = 0;
-  /** The peer that was looked for last, and the token of the answer. */
-  #lookingFor: { readonly peer: MemberId; readonly token: string } | null = null;
-  readonly #otherProcess: OtherProcess;
-  #heardToldAtMs = Number.NEGATIVE_INFINITY;
+  /** The most recently probed peer, and the token that identifies the probe's response. */
+  #pendingProbe: { readonly peer: MemberId; readonly token: string } | null = null;
+  readonly #duplicateDetector: DuplicateProcessDetector;
+  #positionReportedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: NatsTransportOptions) {
     this.#options = options;
-    this.#signing = createSigning(options.secret);
-    const judging = { ...options, signing: this.#signing };
-    this.#incoming = { raft: new IncomingMessages(judging), bulk: new IncomingMessages(judging) };
-    this.#otherProcess = new OtherProcess({
+    this.#signer = createFrameSigner(options.secret);
+    const validatorOptions = { ...options, signer: this.#signer };
+    this.#incoming = { raft: new IncomingValidator(validatorOptions), bulk: new IncomingValidator(validatorOptions) };
+    this.#duplicateDetector = new DuplicateProcessDetector({
       clock: options.clock,
-      say: (said, token) => this.#say(options.names.nodeId, said, token),
-      met: () => options.events.otherProcess(),
+      publish: (payload, token) => this.#sendControl(options.names.nodeId, payload, token),
+      onDuplicate: () => options.events.duplicateProcess(),
     });
     this.#connections = { raft: this.#connect('raft'), bulk: this.#connect('bulk') };
   }
@@ -104,25 +119,24 @@ class NatsTransport implements Transport {
     for (const chunk of chunks) this.#sendBatch('bulk', to, { ...batch, raft: [chunk], notes: [] });
   }
 
-  lookFor(peer: MemberId, batch: PeerBatch): void {
+  probe(peer: MemberId, batch: PeerBatch): void {
     const { clock } = this.#options;
-    // After an outage of the NATS server, nodes reconnect at different moments. So at first a missing peer
-    // does not mean that it is gone.
-    const mayAllBeBack = clock.monotonicMs() - this.#connectedAtMs >= ALL_BACK_MS;
-    this.#lookingFor = mayAllBeBack ? { peer, token: randomUUID() } : null;
-    this.#sendBatch('raft', peer, batch, this.#lookingFor?.token);
+    // After a NATS outage, nodes reconnect at different times, so at first an absent peer is not necessarily dead.
+    const isPastReconnectGrace = clock.monotonicMs() - this.#connectedAtMs >= RECONNECT_GRACE_MS;
+    this.#pendingProbe = isPastReconnectGrace ? { peer, token: randomUUID() } : null;
+    this.#sendBatch('raft', peer, batch, this.#pendingProbe?.token);
   }
 
-  hail(hail: DiscoveryMessage): void {
-    this.#publish('raft', EVERYONE, (origin) => packHail(origin, hail));
+  broadcast(broadcast: DiscoveryMessage): void {
+    this.#publish('raft', BROADCAST_ADDRESS, (origin) => packDiscoveryMessage(origin, broadcast));
   }
 
-  isTaken(): Promise<boolean> {
-    return this.#otherProcess.isThere();
+  detectDuplicateProcess(): Promise<boolean> {
+    return this.#duplicateDetector.detect();
   }
 
-  handedOver(): Promise<void> | null {
-    return this.#connections.raft.leaving;
+  whenWritten(): Promise<void> | null {
+    return this.#connections.raft.pendingWrite;
   }
 
   counts(): TransportCounts {
@@ -130,8 +144,8 @@ class NatsTransport implements Transport {
     return this.#counts;
   }
 
-  trouble(): string | null {
-    return this.#connections.raft.trouble ?? this.#connections.bulk.trouble;
+  connectionProblem(): string | null {
+    return this.#connections.raft.problem ?? this.#connections.bulk.problem;
   }
 
   async close(): Promise<void> {
@@ -141,26 +155,29 @@ class NatsTransport implements Transport {
 
   #connect(lane: Lane): FrameConnection {
     const { access, names, clock, events } = this.#options;
-    const isFirst = lane === 'raft';
+    const isRaftLane = lane === 'raft';
     return new FrameConnection({
       access,
-      name: `xcron ${names.cluster}/${names.nodeId}${isFirst ? '' : ` ${lane}`}`,
-      pingEveryMs: isFirst ? RAFT_PING_EVERY_MS : PING_EVERY_MS,
+      name: `xcron ${names.cluster}/${names.nodeId}${isRaftLane ? '' : ` ${lane}`}`,
+      pingIntervalMs: isRaftLane ? RAFT_PING_INTERVAL_MS : PING_INTERVAL_MS,
       clock,
-      subjects: [subjectsFor(names, lane, names.nodeId), ...(isFirst ? [subjectsFor(names, lane, EVERYONE)] : [])],
-      take: (subject, data) => this.#take(lane, subject, data),
+      subjects: [
+        subscribePattern(names, lane, names.nodeId),
+        ...(isRaftLane ? [subscribePattern(names, lane, BROADCAST_ADDRESS)] : []),
+      ],
+      onMessage: (subject, data) => this.#onMessage(lane, subject, data),
       connected: (server) => {
-        if (!isFirst) return;
-        this.#connectedTimes += 1;
+        if (!isRaftLane) return;
+        this.#connectCount += 1;
         this.#connectedAtMs = clock.monotonicMs();
-        if (this.#connectedTimes > 1) this.#counts.reconnects += 1;
-        events.connected(server, tooNarrow(this.counts()));
-        this.#otherProcess.ask();
+        if (this.#connectCount > 1) this.#counts.reconnects += 1;
+        events.connected(server, maxPayloadWarning(this.counts()));
+        this.#duplicateDetector.sendProbe();
       },
-      disconnected: (why) => {
+      disconnected: (reason) => {
         for (const peer of this.#recentPeers[lane]) this.#listener?.unreachable(peer);
         this.#recentPeers[lane].clear();
-        if (isFirst) events.disconnected(why);
+        if (isRaftLane) events.disconnected(reason);
       },
       refused: events.refused,
       permitted: events.permitted,
@@ -168,48 +185,58 @@ class NatsTransport implements Transport {
     });
   }
 
-  /** Sends a note to one node. It has the form of a hail, so older versions ignore it. */
-  #say(to: string, said: object, token?: string): void {
+  /** Sends a control message to one node. It is encoded as a discovery message, so older versions ignore it. */
+  #sendControl(to: string, payload: object, token?: string): void {
     const { names, instance } = this.#options;
     if (!this.#connections.raft.isConnected) return;
-    this.#publish('raft', to, (origin) => packHail(origin, { nodeId: names.nodeId, instance, ...said }), token);
+    this.#publish(
+      'raft',
+      to,
+      (origin) => packDiscoveryMessage(origin, { nodeId: names.nodeId, instance, ...payload }),
+      token,
+    );
   }
 
   /**
-   * Answers a member whose message is older than one that came before it. If the member did not send that newer one,
-   * another process runs under its name.
+   * Reports the latest position seen from a member whose message was stale. If the member never sent that position, a
+   * duplicate process is running under its identity.
    */
-  #tellHeard(to: MemberId, last: Place): void {
+  #reportPosition(to: MemberId, last: MessagePosition): void {
     const nowMs = this.#options.clock.monotonicMs();
-    if (nowMs - this.#heardToldAtMs < HEARD_TOLD_EVERY_MS) return;
-    this.#heardToldAtMs = nowMs;
-    this.#say(nodeOf(to), { heard: { instance: instanceOf(to), ...last } });
+    if (nowMs - this.#positionReportedAtMs < POSITION_REPORT_INTERVAL_MS) return;
+    this.#positionReportedAtMs = nowMs;
+    this.#sendControl(nodeOf(to), { heard: { instance: instanceOf(to), ...last } });
   }
 
   #sendBatch(lane: Lane, to: MemberId, batch: PeerBatch, absenceToken?: string): void {
-    this.#forgetEntriesAfterTurn();
-    const pack = (origin: Origin): Packed => packBatch(origin, instanceOf(to), batch, this.#entryBytes);
+    this.#clearEntryCacheAfterTurn();
+    const pack = (origin: FrameOrigin): EncodedPayload => packBatch(origin, instanceOf(to), batch, this.#entryBytes);
     const isSent = this.#publish(lane, nodeOf(to), pack, absenceToken);
     if (!isSent) this.#listener?.unreachable(to);
     else if (this.#recentPeers[lane].size < RECENT_PEERS_MAX) this.#recentPeers[lane].add(to);
   }
 
-  /** With a token, the server says so if nobody listens there. */
-  #publish(lane: Lane, to: string, pack: (origin: Origin) => Packed, absenceToken?: string): boolean {
+  /** Returns whether the frame was sent. With `absenceToken`, the server reports if the subject has no subscriber. */
+  #publish(lane: Lane, to: string, pack: (origin: FrameOrigin) => EncodedPayload, absenceToken?: string): boolean {
     const { names, instance, incarnation, clusterId } = this.#options;
-    // Without a connection the client would discard the message, so it is not even packed.
+    // Without a connection the client would discard the message, so skip encoding it.
     if (!this.#connections[lane].isConnected) {
       this.#counts.lost.disconnected += 1;
       return false;
     }
-    this.#numbers[lane] += 1;
-    const { headJson, blobs } = pack({ clusterId: clusterId(), instance, incarnation, number: this.#numbers[lane] });
-    const subject = subjectTo(names, lane, to);
-    const frame = packFrame(subject, headJson, blobs, this.#signing);
-    const answerTo = absenceToken === undefined ? undefined : subjectOfAbsence(names, lane, absenceToken);
-    const notSent = this.#connections[lane].publish(subject, frame, answerTo);
-    if (notSent !== null) {
-      this.#counts.lost[notSent] += 1;
+    this.#sequenceNumbers[lane] += 1;
+    const { headerJson, blobs } = pack({
+      clusterId: clusterId(),
+      instance,
+      incarnation,
+      number: this.#sequenceNumbers[lane],
+    });
+    const subject = publishSubject(names, lane, to);
+    const frame = packFrame(subject, headerJson, blobs, this.#signer);
+    const replyTo = absenceToken === undefined ? undefined : probeReplySubject(names, lane, absenceToken);
+    const failure = this.#connections[lane].publish(subject, frame, replyTo);
+    if (failure !== null) {
+      this.#counts.lost[failure] += 1;
       return false;
     }
     this.#counts.sentMessages += 1;
@@ -217,54 +244,54 @@ class NatsTransport implements Transport {
     return true;
   }
 
-  #forgetEntriesAfterTurn(): void {
-    if (this.#forgetting) return;
-    this.#forgetting = true;
+  #clearEntryCacheAfterTurn(): void {
+    if (this.#isCacheClearQueued) return;
+    this.#isCacheClearQueued = true;
     queueMicrotask(() => {
-      this.#forgetting = false;
-      this.#entryBytes.forget();
+      this.#isCacheClearQueued = false;
+      this.#entryBytes.clear();
     });
   }
 
-  #take(lane: Lane, subject: string, data: Uint8Array): void {
-    const token = tokenOfAbsence(subject);
+  #onMessage(lane: Lane, subject: string, data: Uint8Array): void {
+    const token = parseProbeToken(subject);
     if (token !== null) {
       if (data.length > 0) return;
-      this.#otherProcess.nobodyListens(token);
-      // Answers to earlier questions are ignored.
-      if (token !== this.#lookingFor?.token) return;
-      const { peer } = this.#lookingFor;
-      this.#lookingFor = null;
+      this.#duplicateDetector.onNoResponders(token);
+      // Ignore responses to earlier probes.
+      if (token !== this.#pendingProbe?.token) return;
+      const { peer } = this.#pendingProbe;
+      this.#pendingProbe = null;
       this.#listener?.absent(peer);
       return;
     }
     this.#counts.receivedMessages += 1;
     this.#counts.receivedBytes += data.length;
-    const message = this.#incoming[lane].judge(subject, data);
+    const message = this.#incoming[lane].validate(subject, data);
     switch (message.kind) {
       case 'batch':
         this.#listener?.received(message.from, message.batch, message.incarnation);
         return;
       case 'hail':
-        this.#listener?.hailed(message.said);
+        this.#listener?.onDiscovery(message.payload);
         return;
       case 'other-process':
-        this.#otherProcess.heard(message.said);
+        this.#duplicateDetector.onMessage(message.payload);
         return;
       case 'heard': {
-        const own = { incarnation: this.#options.incarnation, number: this.#numbers.raft };
-        if (isLater(message.last, own)) this.#listener?.outrun?.(message.last.incarnation);
+        const own = { incarnation: this.#options.incarnation, number: this.#sequenceNumbers.raft };
+        if (isLaterPosition(message.last, own)) this.#listener?.onFenced?.(message.last.incarnation);
         return;
       }
       case 'dropped':
-        if (message.newer !== undefined && lane === 'raft') this.#tellHeard(message.from, message.newer);
+        if (message.newer !== undefined && lane === 'raft') this.#reportPosition(message.from, message.newer);
         this.#counts.dropped[message.cause] += 1;
-        this.#options.events.dropped(message.from, DROPPED_BECAUSE[message.cause]);
+        this.#options.events.dropped(message.from, DROP_DESCRIPTIONS[message.cause]);
     }
   }
 }
 
-const DROPPED_BECAUSE: Readonly<Record<DropCause, string>> = {
+const DROP_DESCRIPTIONS: Readonly<Record<DropCause, string>> = {
   garbled:
     'a message that was damaged on its way, or that comes from a node with a cluster secret while this node has none',
   forged: 'a message that is not signed with the secret of this cluster',

@@ -1,79 +1,79 @@
 import { randomUUID } from 'node:crypto';
 import type { Clock } from '../clock.ts';
 import { isRecord } from './batch-codec.ts';
-import { OTHER_PROCESS_ANSWERS_MS } from './limits.ts';
+import { DUPLICATE_PROBE_TIMEOUT_MS } from './limits.ts';
 
 /**
- * Finds out whether another process runs as this very member, as after a machine was cloned. Both would vote in one
- * name (I8).
+ * Detects a duplicate process that runs as this same member, for example after a machine was cloned. Both processes
+ * would vote under one identity (I8).
  *
- * The question goes to this node's own subject. A connection does not hear itself (`noEcho`), so whoever answers is
- * another process. If there is none, the server says at once that nobody listens.
+ * The probe is published on this node's own subject. A connection does not receive its own messages (`noEcho`), so any
+ * response comes from another process. If there is none, the server immediately reports "no responders".
  */
-interface OtherProcessOptions {
+interface DuplicateProcessDetectorOptions {
   readonly clock: Clock;
-  /** Sends this to all who listen as this node. With a token, the server says so if nobody does. */
-  readonly say: (said: object, token?: string) => void;
-  /** Called when another process has asked, and was told of this one. */
-  readonly met: () => void;
+  /** Publishes to all subscribers of this node's subject. With a token, the server reports if there are none. */
+  readonly publish: (payload: object, token?: string) => void;
+  /** Called after this process has responded to the probe of a duplicate process. */
+  readonly onDuplicate: () => void;
 }
 
-interface Question {
+interface Probe {
   readonly token: string;
-  readonly answer: Promise<boolean>;
-  readonly settle: (isThere: boolean) => void;
+  readonly result: Promise<boolean>;
+  readonly settle: (exists: boolean) => void;
 }
 
-export class OtherProcess {
-  readonly #options: OtherProcessOptions;
-  #question: Question | null = null;
-  /** The last answer was that there is another process. */
-  #hasToWait = false;
+export class DuplicateProcessDetector {
+  readonly #options: DuplicateProcessDetectorOptions;
+  #probe: Probe | null = null;
+  /** The last probe found another process. */
+  #foundDuplicate = false;
 
-  constructor(options: OtherProcessOptions) {
+  constructor(options: DuplicateProcessDetectorOptions) {
     this.#options = options;
   }
 
-  /** If nobody answers in time, there is none, or none that can be reached. */
-  isThere(): Promise<boolean> {
-    this.#question ??= this.#begin();
-    const { answer } = this.#question;
-    this.ask();
-    return answer;
+  /** Resolves to whether a duplicate process exists. A timeout means that there is none, or none that is reachable. */
+  detect(): Promise<boolean> {
+    this.#probe ??= this.#startProbe();
+    const { result } = this.#probe;
+    this.sendProbe();
+    return result;
   }
 
-  /** Sends the open question, if there is one. Called when this node is connected. */
-  ask(): void {
-    const { token } = this.#question ?? {};
-    if (token !== undefined) this.#options.say({ asks: token }, token);
+  /** Sends the pending probe, if there is one. Called when this node connects. */
+  sendProbe(): void {
+    const { token } = this.#probe ?? {};
+    if (token !== undefined) this.#options.publish({ asks: token }, token);
   }
 
-  nobodyListens(token: string): void {
-    if (token === this.#question?.token) this.#question.settle(false);
+  onNoResponders(token: string): void {
+    if (token === this.#probe?.token) this.#probe.settle(false);
   }
 
-  heard(said: unknown): void {
-    if (!isRecord(said)) return;
-    const { asks, answers } = said;
-    // An answer to an earlier process of this node may come late (I2).
-    if (answers !== undefined && answers === this.#question?.token) this.#question.settle(true);
+  onMessage(payload: unknown): void {
+    if (!isRecord(payload)) return;
+    const { asks, answers } = payload;
+    // A response to an earlier process of this node may arrive late (I2).
+    if (answers !== undefined && answers === this.#probe?.token) this.#probe.settle(true);
     if (typeof asks !== 'string') return;
-    // Of two that ask at the same moment, only one is told of the other.
-    const goesFirst = this.#question === null ? !this.#hasToWait : this.#question.token < asks;
-    if (!goesFirst) return;
-    this.#options.say({ answers: asks });
-    this.#options.met();
+    // If two processes probe at the same time, only the one with the lower token responds.
+    const hasPriority = this.#probe === null ? !this.#foundDuplicate : this.#probe.token < asks;
+    if (!hasPriority) return;
+    this.#options.publish({ answers: asks });
+    this.#options.onDuplicate();
   }
 
-  #begin(): Question {
+  #startProbe(): Probe {
     const { promise, resolve } = Promise.withResolvers<boolean>();
-    const settle = (isThere: boolean): void => {
+    const settle = (exists: boolean): void => {
       timer.cancel();
-      this.#question = null;
-      this.#hasToWait = isThere;
-      resolve(isThere);
+      this.#probe = null;
+      this.#foundDuplicate = exists;
+      resolve(exists);
     };
-    const timer = this.#options.clock.setTimer(OTHER_PROCESS_ANSWERS_MS, () => settle(false));
-    return { token: randomUUID(), answer: promise, settle };
+    const timer = this.#options.clock.setTimer(DUPLICATE_PROBE_TIMEOUT_MS, () => settle(false));
+    return { token: randomUUID(), result: promise, settle };
   }
 }

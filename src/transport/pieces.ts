@@ -1,64 +1,62 @@
 import { FRAME_BYTES_MAX, PARTIAL_FRAMES_MAX } from './limits.ts';
 
 /**
- * Sends long frames in pieces. A NATS server accepts messages up to its `max_payload`, which is 1 MiB unless
- * configured. The pieces of a longer frame follow each other on the same subject. Each piece begins with a mark, the
- * number of the frame, its total length, and the offset of the piece. The frame is checked once it is complete. Nodes
- * of the first version drop the pieces, because they do not know the mark.
+ * Frame fragmentation. A NATS server accepts messages up to its `max_payload`, 1 MiB by default. A larger frame is sent
+ * as consecutive fragments on the same subject. Each fragment starts with a magic number, the frame's id, its total
+ * length and the fragment's offset. The frame is validated after reassembly. Nodes of the first version do not know the
+ * magic number and drop the fragments.
  */
-const MARK = Buffer.from('xcr+');
-const HEAD_BYTES = MARK.length + 3 * 4;
+const MAGIC = Buffer.from('xcr+');
+const HEADER_BYTES = MAGIC.length + 3 * 4;
 
-export function cutUp(frame: Uint8Array, number: number, pieceBytesMax: number): readonly Uint8Array[] {
-  const roomBytes = pieceBytesMax - HEAD_BYTES;
-  const pieces: Uint8Array[] = [];
-  for (let at = 0; at < frame.length; at += roomBytes) {
-    const head = Buffer.alloc(HEAD_BYTES);
-    MARK.copy(head);
-    head.writeUInt32BE(number >>> 0, 4);
-    head.writeUInt32BE(frame.length, 8);
-    head.writeUInt32BE(at, 12);
-    pieces.push(Buffer.concat([head, frame.subarray(at, at + roomBytes)]));
+export function fragmentFrame(frame: Uint8Array, number: number, fragmentBytesMax: number): readonly Uint8Array[] {
+  const payloadBytes = fragmentBytesMax - HEADER_BYTES;
+  const fragments: Uint8Array[] = [];
+  for (let at = 0; at < frame.length; at += payloadBytes) {
+    const header = Buffer.alloc(HEADER_BYTES);
+    MAGIC.copy(header);
+    header.writeUInt32BE(number >>> 0, 4);
+    header.writeUInt32BE(frame.length, 8);
+    header.writeUInt32BE(at, 12);
+    fragments.push(Buffer.concat([header, frame.subarray(at, at + payloadBytes)]));
   }
-  return pieces;
+  return fragments;
 }
 
-/** With a smaller limit than this, a frame would need thousands of pieces. */
-export const canCutTo = (pieceBytesMax: number): boolean => pieceBytesMax >= 16 * HEAD_BYTES;
+/** Whether `fragmentBytesMax` is usable. With a smaller limit, a frame would need thousands of fragments. */
+export const canFragment = (fragmentBytesMax: number): boolean => fragmentBytesMax >= 16 * HEADER_BYTES;
 
-interface Partial {
+interface PartialFrame {
   readonly number: number;
   readonly totalBytes: number;
-  readonly pieces: Uint8Array[];
+  readonly fragments: Uint8Array[];
   bytes: number;
 }
 
-/**
- * Puts the pieces of frames together again, one frame at a time for each subject. If a piece
- * is lost, its frame is lost (I2).
- */
-export class Pieces {
-  /** The oldest comes first. */
-  readonly #partial = new Map<string, Partial>();
+/** Reassembles fragmented frames, one at a time per subject. If a fragment is lost, the whole frame is lost (I2). */
+export class FrameReassembler {
+  /** Incomplete frames by subject, oldest first. */
+  readonly #partial = new Map<string, PartialFrame>();
 
-  /** Returns the complete frame, or null while pieces are missing. Data that is not a piece is returned unchanged. */
-  whole(subject: string, data: Uint8Array): Uint8Array | null {
-    if (data.length < HEAD_BYTES || MARK.compare(data, 0, MARK.length) !== 0) return data;
-    const head = Buffer.from(data.buffer, data.byteOffset, HEAD_BYTES);
-    const [number, totalBytes, at] = [head.readUInt32BE(4), head.readUInt32BE(8), head.readUInt32BE(12)];
-    if (at === 0) this.#begin(subject, { number, totalBytes, pieces: [], bytes: 0 });
+  /** Returns the complete frame, or null while fragments are missing. Unfragmented data is returned unchanged. */
+  reassemble(subject: string, data: Uint8Array): Uint8Array | null {
+    if (data.length < HEADER_BYTES || MAGIC.compare(data, 0, MAGIC.length) !== 0) return data;
+    const header = Buffer.from(data.buffer, data.byteOffset, HEADER_BYTES);
+    const [number, totalBytes, at] = [header.readUInt32BE(4), header.readUInt32BE(8), header.readUInt32BE(12)];
+    if (at === 0) this.#startFrame(subject, { number, totalBytes, fragments: [], bytes: 0 });
     const partial = this.#partial.get(subject);
     if (partial === undefined) return null;
-    const piece = data.subarray(HEAD_BYTES);
-    partial.pieces.push(piece);
-    partial.bytes += piece.length;
-    const fits = partial.number === number && partial.totalBytes === totalBytes && partial.bytes === at + piece.length;
-    if (fits && piece.length > 0 && partial.bytes < totalBytes) return null;
+    const fragment = data.subarray(HEADER_BYTES);
+    partial.fragments.push(fragment);
+    partial.bytes += fragment.length;
+    const fits =
+      partial.number === number && partial.totalBytes === totalBytes && partial.bytes === at + fragment.length;
+    if (fits && fragment.length > 0 && partial.bytes < totalBytes) return null;
     this.#partial.delete(subject);
-    return fits && partial.bytes === totalBytes ? Buffer.concat(partial.pieces) : null;
+    return fits && partial.bytes === totalBytes ? Buffer.concat(partial.fragments) : null;
   }
 
-  #begin(subject: string, partial: Partial): void {
+  #startFrame(subject: string, partial: PartialFrame): void {
     this.#partial.delete(subject);
     if (partial.totalBytes > FRAME_BYTES_MAX) return;
     if (this.#partial.size >= PARTIAL_FRAMES_MAX) {

@@ -4,218 +4,222 @@ import type { Clock, Timer } from '../clock.ts';
 import {
   CLOSE_FLUSH_MS,
   CONNECT_TIMEOUT_MS,
-  FORBIDDEN_AGAIN_MS,
   RECONNECT_JITTER_MS,
   RECONNECT_WAIT_MS,
+  SUBSCRIBE_RETRY_MS,
 } from './limits.ts';
 import { connectionOptions, hostOf, type NatsAccess } from './nats-access.ts';
 
 interface ReconnectingOptions {
   readonly access: NatsAccess;
-  /** The name that the server's monitoring shows for this connection. */
+  /** The connection name shown in the server's monitoring. */
   readonly name: string;
-  /** The connection is given up if two pings are unanswered when the third is due. */
-  readonly pingEveryMs?: number;
+  /** The connection is closed if two pings are still outstanding when the third is due. */
+  readonly pingIntervalMs?: number;
   readonly clock: Clock;
-  readonly listensTo: readonly Wanted[];
+  readonly subscriptions: readonly SubscriptionSpec[];
   /** Called once the server has received all subscriptions. */
   readonly connected: (connection: NatsConnection, server: string) => void;
   /**
-   * Called when no server is connected, with the reason for each server. The text contains no secrets (I11). Called
-   * again only when a reason changes.
+   * Called when no server is connected, with the reason for each server, and again only when a reason changes. The text
+   * contains no secrets (I11).
    */
-  readonly disconnected: (why: string) => void;
-  /** The server's permissions forbid something: `subscription SUBJECT` or `publish SUBJECT`. */
+  readonly disconnected: (reason: string) => void;
+  /** The server's permissions denied an operation: `subscription SUBJECT` or `publish SUBJECT`. */
   readonly refused: (what: string) => void;
-  /** A subscription that was refused is allowed now. */
+  /** A previously denied subscription is now permitted. */
   readonly permitted: (what: string) => void;
 }
 
 /**
- * Keeps this node connected to one of the NATS servers. The NATS client's own reconnecting is switched off. When a
- * connection ends, this class connects to the next server and subscribes to everything again. So no state of an old
- * connection is left over, and the waiting times do not depend on the wall clock, which the client would use.
+ * Keeps this node connected to one of the NATS servers. The NATS client's built-in reconnect is disabled: when a
+ * connection closes, this class connects to the next server and resubscribes. That way no state carries over from the
+ * old connection, and reconnect delays do not depend on the wall clock, as the client's do.
  */
 export class ReconnectingConnection {
   readonly #options: ReconnectingOptions;
-  readonly #servers: { readonly url: string; triedAtMs: number; trouble: string }[];
+  readonly #servers: { readonly url: string; triedAtMs: number; lastError: string }[];
   #connection: NatsConnection | null = null;
-  #subscribing: Subscribing | null = null;
+  #subscriptionSet: SubscriptionSet | null = null;
   #closing = false;
-  #said = '';
-  #rest: { readonly timer: Timer; readonly end: () => void } | null = null;
+  #reportedReason = '';
+  #backoff: { readonly timer: Timer; readonly end: () => void } | null = null;
 
   constructor(options: ReconnectingOptions) {
     this.#options = options;
-    this.#servers = shuffled(options.access.servers).map((url) => ({
+    this.#servers = shuffle(options.access.servers).map((url) => ({
       url,
       triedAtMs: Number.NEGATIVE_INFINITY,
-      trouble: '',
+      lastError: '',
     }));
-    void this.#keep();
+    void this.#runConnectLoop();
   }
 
-  /** The subjects that the server does not let this node subscribe to. */
+  /** The subjects for which the server denies this node's subscription. */
   get forbidden(): readonly string[] {
-    return this.#subscribing?.forbidden ?? [];
+    return this.#subscriptionSet?.forbidden ?? [];
   }
 
   /**
-   * Stops receiving messages on this connection. Replies to earlier messages can still be sent. It does not wait
-   * long for a server that is silent.
+   * Drains the subscriptions, with a short timeout in case the server is unresponsive. Replies to earlier messages can
+   * still be sent.
    */
   async stopListening(): Promise<void> {
-    if (this.#subscribing !== null) await this.#within(CLOSE_FLUSH_MS, this.#subscribing.end()).catch(() => {});
+    if (this.#subscriptionSet !== null)
+      await this.#withTimeout(CLOSE_FLUSH_MS, this.#subscriptionSet.drain()).catch(() => {});
   }
 
-  /** Closes the connection. Published messages are still sent if the server reads them soon. */
+  /** Closes the connection, after a short wait to flush published messages. */
   async close(): Promise<void> {
     this.#closing = true;
-    this.#rest?.timer.cancel();
-    this.#rest?.end();
+    this.#backoff?.timer.cancel();
+    this.#backoff?.end();
     const connection = this.#connection;
     if (connection === null) return;
-    await this.#within(CLOSE_FLUSH_MS, connection.flush()).catch(() => {});
+    await this.#withTimeout(CLOSE_FLUSH_MS, connection.flush()).catch(() => {});
     await connection.close();
   }
 
-  async #keep(): Promise<void> {
-    for (let turn = 0; !this.#closing; turn += 1) {
-      const server = this.#servers[turn % this.#servers.length];
+  async #runConnectLoop(): Promise<void> {
+    for (let attempt = 0; !this.#closing; attempt += 1) {
+      const server = this.#servers[attempt % this.#servers.length];
       if (server === undefined) return;
-      const nextTryMs = server.triedAtMs + RECONNECT_WAIT_MS + Math.random() * RECONNECT_JITTER_MS;
-      await this.#restFor(nextTryMs - this.#options.clock.monotonicMs());
+      const nextAttemptMs = server.triedAtMs + RECONNECT_WAIT_MS + Math.random() * RECONNECT_JITTER_MS;
+      await this.#sleep(nextAttemptMs - this.#options.clock.monotonicMs());
       if (this.#closing) return;
       server.triedAtMs = this.#options.clock.monotonicMs();
-      server.trouble = await this.#use(server.url);
-      this.#say();
+      server.lastError = await this.#runConnection(server.url);
+      this.#reportDisconnect();
     }
   }
 
   /** Connects to a server, and resolves with the reason when the connection fails or ends. */
-  async #use(url: string): Promise<string> {
-    const { access, name, pingEveryMs, clock, listensTo, connected, permitted } = this.#options;
+  async #runConnection(url: string): Promise<string> {
+    const { access, name, pingIntervalMs, clock, subscriptions, connected, permitted } = this.#options;
     let connection: NatsConnection | null = null;
-    let subscribing: Subscribing | null = null;
+    let subscriptionSet: SubscriptionSet | null = null;
     try {
-      await this.#within(CONNECT_TIMEOUT_MS, lookUpServer(hostOf(url)));
-      connection = await connect(connectionOptions(access, url, name, pingEveryMs));
-      subscribing = new Subscribing(connection, listensTo, clock, (subject) => permitted(`subscription ${subject}`));
-      const ended = this.#follow(connection, subscribing);
-      // Waits until the server has handled the subscriptions, so that this node can both send and
-      // receive when it counts as connected.
-      await this.#within(CONNECT_TIMEOUT_MS, Promise.race([connection.flush(), ended]));
+      await this.#withTimeout(CONNECT_TIMEOUT_MS, resolveServer(hostOf(url)));
+      connection = await connect(connectionOptions(access, url, name, pingIntervalMs));
+      subscriptionSet = new SubscriptionSet(connection, subscriptions, clock, (subject) =>
+        permitted(`subscription ${subject}`),
+      );
+      const ended = this.#watchStatus(connection, subscriptionSet);
+      // Wait until the server has processed the subscriptions, so that a connected node can both send and receive.
+      await this.#withTimeout(CONNECT_TIMEOUT_MS, Promise.race([connection.flush(), ended]));
       if (this.#closing) return '';
       if (connection.isClosed()) return await ended;
       this.#connection = connection;
-      this.#subscribing = subscribing;
-      this.#said = '';
-      for (const server of this.#servers) server.trouble = '';
+      this.#subscriptionSet = subscriptionSet;
+      this.#reportedReason = '';
+      for (const server of this.#servers) server.lastError = '';
       connected(connection, url);
       return await ended;
     } catch (error) {
-      return wordsOf(error);
+      return describeNatsError(error);
     } finally {
-      void subscribing?.end();
-      this.#subscribing = null;
+      void subscriptionSet?.drain();
+      this.#subscriptionSet = null;
       this.#connection = null;
       void connection?.close();
     }
   }
 
-  /** Follows the status of a connection until it ends, and returns the reason. */
-  async #follow(connection: NatsConnection, subscribing: Subscribing): Promise<string> {
-    let why = 'the connection broke';
+  /** Watches a connection's status events until it closes, and returns the reason. */
+  async #watchStatus(connection: NatsConnection, subscriptionSet: SubscriptionSet): Promise<string> {
+    let reason = 'the connection broke';
     for await (const status of connection.status()) {
-      const refusal = refusalIn(status);
-      if (refusal !== null) {
-        if (refusal.operation === 'subscription') subscribing.refused(refusal.subject);
-        this.#options.refused(`${refusal.operation} ${refusal.subject}`);
-      } else if ('error' in status) why = wordsOf(status.error);
-      else if (String(status.type) === 'staleConnection') why = NO_ANSWER;
+      const violation = parsePermissionViolation(status);
+      if (violation !== null) {
+        if (violation.operation === 'subscription') subscriptionSet.refused(violation.subject);
+        this.#options.refused(`${violation.operation} ${violation.subject}`);
+      } else if ('error' in status) reason = describeNatsError(status.error);
+      else if (String(status.type) === 'staleConnection') reason = NO_RESPONSE;
     }
-    return why;
+    return reason;
   }
 
-  #say(): void {
-    const why = this.#servers.flatMap(({ url, trouble }) => (trouble === '' ? [] : [`${url}: ${trouble}`])).join('; ');
-    if (!this.#closing && why !== this.#said) this.#options.disconnected(why);
-    this.#said = why;
+  #reportDisconnect(): void {
+    const reason = this.#servers
+      .flatMap(({ url, lastError }) => (lastError === '' ? [] : [`${url}: ${lastError}`]))
+      .join('; ');
+    if (!this.#closing && reason !== this.#reportedReason) this.#options.disconnected(reason);
+    this.#reportedReason = reason;
   }
 
-  async #within<T>(ms: number, work: Promise<T>): Promise<T> {
-    const { promise: late, reject } = Promise.withResolvers<never>();
-    const timer = this.#options.clock.setTimer(ms, () => reject(new Error(NO_ANSWER)));
-    return Promise.race([work, late]).finally(() => timer.cancel());
+  async #withTimeout<T>(ms: number, work: Promise<T>): Promise<T> {
+    const { promise: timeout, reject } = Promise.withResolvers<never>();
+    const timer = this.#options.clock.setTimer(ms, () => reject(new Error(NO_RESPONSE)));
+    return Promise.race([work, timeout]).finally(() => timer.cancel());
   }
 
-  async #restFor(ms: number): Promise<void> {
+  async #sleep(ms: number): Promise<void> {
     if (ms <= 0) return;
     const { promise, resolve } = Promise.withResolvers<void>();
-    this.#rest = { timer: this.#options.clock.setTimer(ms, resolve), end: resolve };
+    this.#backoff = { timer: this.#options.clock.setTimer(ms, resolve), end: resolve };
     await promise;
-    this.#rest = null;
+    this.#backoff = null;
   }
 }
 
-/** Shuffled, so that not all nodes begin with the same server. */
-function shuffled<T>(list: readonly T[]): readonly T[] {
+/** Shuffles the server list, so that nodes do not all start with the same server. */
+function shuffle<T>(list: readonly T[]): readonly T[] {
   return list
-    .map((item) => ({ item, place: Math.random() }))
-    .sort((a, b) => a.place - b.place)
+    .map((item) => ({ item, sortKey: Math.random() }))
+    .sort((a, b) => a.sortKey - b.sortKey)
     .map(({ item }) => item);
 }
 
-/** A subject that a node subscribes to on each of its connections. */
-export interface Wanted {
+/** A subscription that the node renews on every new connection. */
+export interface SubscriptionSpec {
   readonly subject: string;
-  /** Among all subscribers with the same queue, only one gets each message. */
+  /** The NATS queue group. Each message goes to only one subscriber of the group. */
   readonly queue?: string;
-  readonly take: (message: Msg) => void;
+  readonly onMessage: (message: Msg) => void;
 }
 
 /**
- * The subscriptions of one connection. When the server's permissions change, it does not tell anybody that something is
- * allowed now, and the NATS client forgets a refused subscription. So refused subscriptions are tried again and again.
+ * The subscriptions of one connection. The server does not announce newly granted permissions, and the NATS client
+ * discards a denied subscription, so denied subscriptions are retried periodically.
  */
-class Subscribing {
+class SubscriptionSet {
   readonly #connection: NatsConnection;
   readonly #clock: Clock;
   readonly #permitted: (subject: string) => void;
-  readonly #listening = new Map<string, { readonly wanted: Wanted; subscription: Subscription }>();
+  readonly #listening = new Map<string, { readonly spec: SubscriptionSpec; subscription: Subscription }>();
   readonly #forbidden = new Map<string, Timer>();
 
   constructor(
     connection: NatsConnection,
-    wanted: readonly Wanted[],
+    specs: readonly SubscriptionSpec[],
     clock: Clock,
     permitted: (subject: string) => void,
   ) {
     this.#connection = connection;
     this.#clock = clock;
     this.#permitted = permitted;
-    for (const one of wanted) this.#listening.set(one.subject, { wanted: one, subscription: this.#subscribe(one) });
+    for (const one of specs) this.#listening.set(one.subject, { spec: one, subscription: this.#subscribe(one) });
   }
 
   get forbidden(): readonly string[] {
     return [...this.#forbidden.keys()];
   }
 
-  /** Called when the server refuses a subscription. */
+  /** Called when the server denies a subscription. */
   refused(subject: string): void {
     const refused = this.#listening.get(subject);
     if (refused === undefined) return;
-    // When permissions are taken away, the client does not always notice which subscription has ended.
+    // When permissions are revoked, the client does not always detect which subscription has ended.
     if (!refused.subscription.isClosed()) refused.subscription.unsubscribe();
     this.#forbidden.get(subject)?.cancel();
     this.#forbidden.set(
       subject,
-      this.#clock.setTimer(FORBIDDEN_AGAIN_MS, () => void this.#askAgain(subject)),
+      this.#clock.setTimer(SUBSCRIBE_RETRY_MS, () => void this.#resubscribe(subject)),
     );
   }
 
-  /** Ends all subscriptions. Messages that the server has already sent are still handled. */
-  async end(): Promise<void> {
+  /** Drains all subscriptions. Messages that the server has already sent are still handled. */
+  async drain(): Promise<void> {
     for (const timer of this.#forbidden.values()) timer.cancel();
     this.#forbidden.clear();
     const open = [...this.#listening.values()].filter(({ subscription }) => !subscription.isClosed());
@@ -223,38 +227,38 @@ class Subscribing {
     if (!this.#connection.isClosed()) await Promise.allSettled(open.map(({ subscription }) => subscription.drain()));
   }
 
-  async #askAgain(subject: string): Promise<void> {
+  async #resubscribe(subject: string): Promise<void> {
     const refused = this.#listening.get(subject);
     if (refused === undefined || this.#connection.isClosed()) return;
-    refused.subscription = this.#subscribe(refused.wanted);
-    // The server answers in order. If it refuses again, the subscription is closed before `flush` resolves.
+    refused.subscription = this.#subscribe(refused.spec);
+    // The server responds in order, so a subscription that is denied again is closed before `flush` resolves.
     await this.#connection.flush();
     if (refused.subscription.isClosed() || !this.#forbidden.delete(subject)) return;
     this.#permitted(subject);
   }
 
-  #subscribe({ subject, queue, take }: Wanted): Subscription {
+  #subscribe({ subject, queue, onMessage }: SubscriptionSpec): Subscription {
     return this.#connection.subscribe(subject, {
       ...(queue === undefined ? {} : { queue }),
-      // Errors are also reported by the connection, so they are ignored here.
+      // The connection also reports errors, so they are ignored here.
       callback: (error, message) => {
-        if (error === null) take(message);
+        if (error === null) onMessage(message);
       },
     });
   }
 }
 
 /**
- * Looks up a server's host name in the way of the operating system, including /etc/hosts and search domains. Such a
- * lookup cannot be cancelled, and it blocks a thread until the name servers answer or it gives up
- * (ops/decisions/0025-names-that-hang.md). So all connections share one lookup per name. A connection that has waited
- * long enough stops waiting, and joins the same lookup when it tries again.
+ * In-flight DNS lookups by host name. They use the system resolver, including /etc/hosts and search domains. Such a
+ * lookup cannot be cancelled, and blocks a thread until the name servers respond or it times out
+ * (ops/decisions/0025-names-that-hang.md). So all connections share one lookup per name. A connection that times out
+ * stops waiting, and rejoins the same lookup when it retries.
  */
 const serverLookups = new Map<string, Promise<void>>();
 
-function lookUpServer(hostname: string): Promise<void> {
-  const asked = serverLookups.get(hostname);
-  if (asked !== undefined) return asked;
+function resolveServer(hostname: string): Promise<void> {
+  const inFlight = serverLookups.get(hostname);
+  if (inFlight !== undefined) return inFlight;
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   serverLookups.set(hostname, promise);
   dns.lookup(hostname, (error) => {
@@ -265,46 +269,44 @@ function lookUpServer(hostname: string): Promise<void> {
   return promise;
 }
 
-const NO_ANSWER = 'it does not answer';
+const NO_RESPONSE = 'it does not answer';
 
 const KNOWN_ERRORS: Readonly<Record<string, string>> = {
   AuthorizationError:
     'it refuses the login of this node (authorization violation): check user, password, token or certificate',
   UserAuthenticationExpiredError: 'the credentials of this node have expired: renew them',
-  TimeoutError: NO_ANSWER,
+  TimeoutError: NO_RESPONSE,
   ECONNREFUSED: 'connection refused',
   ENOTFOUND: 'its host name is unknown',
   EAI_AGAIN: 'its host name cannot be resolved at the moment',
 };
 
 /**
- * Turns errors of the NATS client into texts for people. The errors are recognised by name. Their messages may contain
- * what was sent to the server, so a message is repeated only if it cannot contain secrets (I11).
+ * Converts a NATS client error to a message for operators. Errors are matched by name. An error's own message may
+ * contain data that was sent to the server, so it is used only if it cannot contain secrets (I11).
  */
-function wordsOf(error: unknown): string {
+function describeNatsError(error: unknown): string {
   if (!(error instanceof Error)) return 'no connection';
-  if (error.message === NO_ANSWER) return NO_ANSWER;
+  if (error.message === NO_RESPONSE) return NO_RESPONSE;
   const codes = [error, error.cause].flatMap((one) =>
     one instanceof Error && 'code' in one && typeof one.code === 'string' ? [one.code] : [],
   );
   const [known] = [error.name, ...codes].flatMap((word) => KNOWN_ERRORS[word] ?? []);
-  // These messages come from the server when it ends a connection, or from the client when it gives one up.
-  const isPlain = error.name === 'ProtocolError' || error.name === 'ConnectionError';
-  return known ?? codes[0] ?? (isPlain ? error.message : error.name);
+  // These messages come from the server or the client when either one closes a connection.
+  const isSafeMessage = error.name === 'ProtocolError' || error.name === 'ConnectionError';
+  return known ?? codes[0] ?? (isSafeMessage ? error.message : error.name);
 }
 
-interface Refusal {
+interface PermissionViolation {
   readonly operation: 'publish' | 'subscription';
   readonly subject: string;
 }
 
-/**
- * The text that nats-server sends (client.go): `Permissions Violation for Subscription to "xcron.demo.raft.0.n1.*"`.
- */
+/** Matches the nats-server error (client.go): `Permissions Violation for Subscription to "xcron.demo.raft.0.n1.*"`. */
 const VIOLATION = /permissions violation for (publish|subscription) to "([^"\s]+)"/i;
 
-/** Returns null if the status is not about permissions. */
-export function refusalIn(status: object): Refusal | null {
+/** Parses a permissions violation from a connection status. Returns null for any other status. */
+export function parsePermissionViolation(status: object): PermissionViolation | null {
   const error = 'error' in status ? status.error : null;
   const [, operation = '', subject = ''] = (error instanceof Error && VIOLATION.exec(error.message)) || [];
   if (subject === '') return null;

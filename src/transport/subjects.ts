@@ -1,42 +1,43 @@
 import type { InstanceId, MemberId, NodeId } from '../raft/types.ts';
 
 /**
- * The subject contains the sender's name. So the permissions of a NATS server can hold each node to its own name: a
- * node may publish to `xcron.<cluster>.raft.<group>.*.<itself>` and nothing else.
+ * The components of this node's NATS subjects. A subject includes the sender's node id, so NATS permissions can
+ * restrict each node to its own: a node may publish only to `xcron.<cluster>.raft.<group>.*.<itself>`.
  */
-export interface Names {
+export interface SubjectScope {
   readonly cluster: string;
   readonly group: number;
   readonly nodeId: NodeId;
 }
 
-/** `bulk` carries the pieces of snapshots on a connection of its own, so that no heartbeat waits behind them. */
+/** `bulk` carries snapshot chunks on a separate connection, so that heartbeats never queue behind them. */
 export type Lane = 'raft' | 'bulk';
 export const LANES = ['raft', 'bulk'] as const satisfies readonly Lane[];
 
-/** The address of all nodes. No node may have this name. */
-export const EVERYONE = 'all';
+/** The broadcast address. No node may use it as its id. */
+export const BROADCAST_ADDRESS = 'all';
 
-const prefixOf = ({ cluster, group }: Names, lane: Lane): string => `xcron.${cluster}.${lane}.${group}`;
+const prefixOf = ({ cluster, group }: SubjectScope, lane: Lane): string => `xcron.${cluster}.${lane}.${group}`;
 
-export const subjectTo = (names: Names, lane: Lane, to: string): string =>
+export const publishSubject = (names: SubjectScope, lane: Lane, to: string): string =>
   `${prefixOf(names, lane)}.${to}.${names.nodeId}`;
 
-/** Node names never begin with this character. */
-const ABSENCE = '_';
+/** Prefix for probe reply subjects. Node ids never start with this character. */
+const PROBE_REPLY_PREFIX = '_';
 
 /**
- * The subject for the server's message that nobody listens in a peer's place. This node already subscribes to it.
- * `token` is random, so only somebody who reads the messages can forge one.
+ * The reply subject for the server's "no responders" message after a probe. This node's subscription already covers it.
+ * `token` is random, so only a client that can read the probe can forge the reply.
  */
-export const subjectOfAbsence = (names: Names, lane: Lane, token: string): string =>
-  `${prefixOf(names, lane)}.${names.nodeId}.${ABSENCE}${token}`;
-/** Returns null if the subject is another one. */
-export const tokenOfAbsence = (subject: string): string | null =>
-  senderOf(subject).startsWith(ABSENCE) ? senderOf(subject).slice(ABSENCE.length) : null;
+export const probeReplySubject = (names: SubjectScope, lane: Lane, token: string): string =>
+  `${prefixOf(names, lane)}.${names.nodeId}.${PROBE_REPLY_PREFIX}${token}`;
+/** Extracts the token from a probe reply subject. Returns null for any other subject. */
+export const parseProbeToken = (subject: string): string | null =>
+  senderOf(subject).startsWith(PROBE_REPLY_PREFIX) ? senderOf(subject).slice(PROBE_REPLY_PREFIX.length) : null;
 
 /** The subject pattern for all messages to `to`. */
-export const subjectsFor = (names: Names, lane: Lane, to: string): string => `${prefixOf(names, lane)}.${to}.*`;
+export const subscribePattern = (names: SubjectScope, lane: Lane, to: string): string =>
+  `${prefixOf(names, lane)}.${to}.*`;
 
 export const senderOf = (subject: string): string => subject.slice(subject.lastIndexOf('.') + 1);
 

@@ -14,7 +14,7 @@ import type { Execution } from '../../src/tasks/execution.ts';
 import type { PastRuns } from '../../src/tasks/over.ts';
 import type { Task } from '../../src/tasks/task.ts';
 import type { TraceHeader, TraceLine } from '../../src/trace/format.ts';
-import type { Origin } from '../../src/transport/batch-codec.ts';
+import type { FrameOrigin } from '../../src/transport/batch-codec.ts';
 
 /**
  * Every type that reaches a disk or another node through `JSON.stringify`. The property names of these types are the
@@ -37,7 +37,7 @@ export interface SerializedTypes {
     readonly backup: BackupRecord;
   };
   readonly peer: {
-    readonly frame: Origin;
+    readonly frame: FrameOrigin;
     readonly raft: Message;
     readonly discovery: DiscoveryMessage;
     readonly rpc: PeerNote;

@@ -29,7 +29,7 @@ export function listening(transport: Transport, self: MemberId): Heard {
     received: (from, batch) => heard.batches.push({ from, batch }),
     unreachable: (peer) => heard.unreachable.push(peer),
     absent: (peer) => heard.absent.push(peer),
-    hailed: (said) => heard.hails.push(said),
+    onDiscovery: (said) => heard.hails.push(said),
   });
   return heard;
 }
@@ -195,7 +195,7 @@ export function transportContract(name: string, open: () => Promise<NetworkUnder
         sees: {},
         wants: 'found',
       };
-      n1.transport.hail(hail);
+      n1.transport.broadcast(hail);
       await until(
         () => n2.hails.length === 1 && n3.hails.length === 1,
         () => `${n2.hails.length}, ${n3.hails.length}`,
@@ -213,8 +213,8 @@ export function transportContract(name: string, open: () => Promise<NetworkUnder
 
     test('handing over ends, and then nothing waits', async () => {
       n1.transport.send(n2.self, batchOf([], ['now']));
-      await n1.transport.handedOver();
-      assert.equal(n1.transport.handedOver(), null);
+      await n1.transport.whenWritten();
+      assert.equal(n1.transport.whenWritten(), null);
       await heardBy(n2, 1);
     });
 
@@ -226,12 +226,12 @@ export function transportContract(name: string, open: () => Promise<NetworkUnder
     });
 
     test('who is looked for hears what is said to it, and its absence is told once it is gone', async () => {
-      n1.transport.lookFor(n2.self, batchOf([], ['are you there']));
+      n1.transport.probe(n2.self, batchOf([], ['are you there']));
       await heardBy(n2, 1);
       await n3.transport.close();
       await until(
         () => {
-          for (const peer of [n2.self, n3.self]) n1.transport.lookFor(peer, batchOf([]));
+          for (const peer of [n2.self, n3.self]) n1.transport.probe(peer, batchOf([]));
           return n1.absent.length > 0;
         },
         () => 'the absence of n3 was not told',

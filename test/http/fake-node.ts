@@ -37,7 +37,7 @@ import { isWithin } from '../../src/tasks/reach.ts';
 import { isLaterTaskId, nextTaskId, parseTaskId, type Task, type TaskId } from '../../src/tasks/task.ts';
 import { rowOfTaskKey } from '../../src/tasks/task-key.ts';
 import { keyWithin, wholeKeyOf } from '../../src/tasks/whole-key.ts';
-import { noCounts } from '../../src/transport/counts.ts';
+import { createTransportCounts } from '../../src/transport/counts.ts';
 import { createMemoryQueries } from '../sim/memory/memory-projection-reads.ts';
 import { EntitiesInMaps } from '../tasks/entities-in-maps.ts';
 import { reportsOver } from './fake-reports.ts';
@@ -390,6 +390,6 @@ const METRICS: NodeMetrics = {
   },
   latenessSeconds: { buckets: [{ le: 0.01, count: 5 }], sum: 0.02, count: 5 },
   loopLagSeconds: { buckets: [{ le: 0.01, count: 7 }], sum: 0.01, count: 7 },
-  transport: noCounts(),
+  transport: createTransportCounts(),
   feed: NO_FEED_COUNTERS,
 };

@@ -227,25 +227,26 @@ async function greetedStranger(cluster: MemoryCluster) {
     received() {},
     unreachable() {},
     absent() {},
-    hailed(said) {
+    onDiscovery(said) {
       const hail = parseDiscoveryMessage(said);
       if (hail?.state === 'member' && hail.greeting !== undefined) answers[hail.nodeId] = hail.greeting;
     },
   });
   const hail = { state: 'empty', instance: 'i' as InstanceId, sees: {}, wants: 'learner' } as const;
-  transport.hail({ ...hail, nodeId: 'n5' as NodeId, answers });
+  transport.broadcast({ ...hail, nodeId: 'n5' as NodeId, answers });
   await until(
     () => Object.keys(answers).length === 3,
     () => Object.keys(answers).join(),
   );
-  return { transport, hail: { ...hail, answers } };
+  return { transport, broadcast: { ...hail, answers } };
 }
 
 test('a name that no node can have is taken in by nobody, and stops nobody', () =>
   withCluster(async (cluster) => {
-    const { transport: stranger, hail } = await greetedStranger(cluster);
-    for (const nodeId of ['n4 .>', 'all', 'n'.repeat(400_000)]) stranger.hail({ ...hail, nodeId: nodeId as NodeId });
-    stranger.hail({ ...hail, nodeId: 'n5' as NodeId });
+    const { transport: stranger, broadcast } = await greetedStranger(cluster);
+    for (const nodeId of ['n4 .>', 'all', 'n'.repeat(400_000)])
+      stranger.broadcast({ ...broadcast, nodeId: nodeId as NodeId });
+    stranger.broadcast({ ...broadcast, nodeId: 'n5' as NodeId });
     const members = (): readonly string[] =>
       leaderOf(cluster)
         .node.status()
@@ -261,12 +262,12 @@ test('a name that no node can have is taken in by nobody, and stops nobody', () 
 
 test('a late call under the name of a member that lives leads nobody out, and takes nobody in', () =>
   withCluster(async (cluster) => {
-    const { transport: stranger, hail } = await greetedStranger(cluster);
+    const { transport: stranger, broadcast } = await greetedStranger(cluster);
     const { nodeId } = followerOf(cluster);
     const members = () => leaderOf(cluster).node.status().members;
     const before = members().map(({ instance }) => instance);
     for (let count = 0; count < 5; count += 1) {
-      stranger.hail({ ...hail, nodeId, instance: 'i-of-before' as InstanceId });
+      stranger.broadcast({ ...broadcast, nodeId, instance: 'i-of-before' as InstanceId });
       taskIdOf(await create(leaderOf(cluster), '0 0 1 1 *'));
     }
     assert.deepEqual(

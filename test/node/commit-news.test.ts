@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { Peers } from '../../src/node/members/peers.ts';
 import type { Message } from '../../src/raft/messages.ts';
 import { type MemberId, memberId } from '../../src/raft/types.ts';
-import { noCounts } from '../../src/transport/counts.ts';
+import { createTransportCounts } from '../../src/transport/counts.ts';
 import type { PeerBatch } from '../../src/transport/transport.ts';
 
 const n1 = memberId('n1' as never, 'i' as never);
@@ -37,7 +37,7 @@ function peers() {
   let later: (() => void)[] = [];
   const transport = {
     listen() {},
-    counts: noCounts,
+    counts: createTransportCounts,
     send: (_to: MemberId, batch: PeerBatch) => sent.push(batch.raft),
   };
   const own = new Peers({

@@ -297,7 +297,7 @@ function leavingLater(transport: Transport): Transport {
         }),
       );
     },
-    handedOver: () => leaving,
+    whenWritten: () => leaving,
   };
 }
 

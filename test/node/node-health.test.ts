@@ -21,7 +21,7 @@ function said(leader: MemberId | null, core: object = {}, about: Partial<Waiting
     core: { self: SELF, role, leaderCommitIndex: 0, receiving: null, log: { lastIndex: 9 }, ...core },
     leadership,
     replica: { appliedIndex: 7 },
-    transport: { trouble: () => null },
+    transport: { connectionProblem: () => null },
     hearing: { isHeard: () => true, whyNoLeader: () => 'two are needed' },
     isAlone: () => false,
     isUnheard: false,
@@ -53,6 +53,6 @@ test('a node that no leader hears says why, as far as it knows', () => {
     said(OTHER, {}, { isUnheard }),
     /^no leader has answered this node for 5 s, though it hears n2: check that/,
   );
-  const transport = { trouble: () => 'the server forbids it' };
+  const transport = { connectionProblem: () => 'the server forbids it' };
   assert.match(said(OTHER, {}, { isUnheard, transport }), /though it hears n2: the server forbids it$/);
 });

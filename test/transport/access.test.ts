@@ -10,10 +10,10 @@ import type { NatsAccess, NatsCredential } from '../../src/transport/nats-access
 import { batchOf, listening } from '../contract/transport.ts';
 import { selfSigned } from '../dispatch/self-signed.ts';
 import { until } from '../whole/serving.ts';
-import { operatorMode, userSeed } from './nats-credentials.ts';
+import { createOperatorModeConfig, createUserSeed } from './nats-credentials.ts';
 import { openNatsNetwork } from './nats-network.ts';
 
-describe('ways into NATS', () => {
+describe('NATS authentication', () => {
   let directory: string;
   before(() => {
     directory = mkdtempSync(join(tmpdir(), 'xcron-nats-access-'));
@@ -29,10 +29,10 @@ describe('ways into NATS', () => {
   }
 
   /**
-   * With these flags, two nodes can talk. With those in `wrong`, a node stays outside. Its message says why, and
-   * contains no secret (I11).
+   * Starts a server with `flags`, and asserts that two nodes with the `right` access can exchange messages, and that a
+   * node with the `wrong` access is rejected with an error that contains no secret (I11).
    */
-  async function lets(
+  async function assertAuthentication(
     flags: readonly string[],
     right: Partial<NatsAccess>,
     wrong: Partial<NatsAccess>,
@@ -48,68 +48,75 @@ describe('ways into NATS', () => {
     try {
       const first = await network.join('n1', { access });
       const second = await network.join('n2', { access });
-      const heard = listening(second, 'n2/i-n2' as MemberId);
+      const received = listening(second, 'n2/i-n2' as MemberId);
       first.send('n2/i-n2' as MemberId, batchOf([], ['hello']));
       await until(
-        () => heard.batches.length === 1,
+        () => received.batches.length === 1,
         () => 'nothing arrived',
       );
-      const outside = network.open('n3', { access: { ...access, ...wrong } });
+      const rejected = network.open('n3', { access: { ...access, ...wrong } });
       await until(
         () => network.events.some((event) => event.startsWith('n3 disconnected')),
         () => network.events.join('\n'),
       );
-      const said = [...network.events, outside.trouble() ?? assert.fail('it is in')].join('\n');
-      for (const secret of secrets) assert.ok(!said.includes(secret), said);
+      const output = [
+        ...network.events,
+        rejected.connectionProblem() ?? assert.fail('the node connected with wrong credentials'),
+      ].join('\n');
+      for (const secret of secrets) assert.ok(!output.includes(secret), output);
     } finally {
       await network.close();
       await server.kill('SIGKILL');
     }
   }
-  const only = (credential: NatsCredential): Partial<NatsAccess> => ({ credential });
+  const withCredential = (credential: NatsCredential): Partial<NatsAccess> => ({ credential });
 
-  test('user and password, whatever characters it has', () => {
+  test('nodes authenticate to NATS with a user and a password that has special characters', () => {
     const password = 'r!ght:p@ss/w%41rd"\\{$}é';
-    return lets(
+    return assertAuthentication(
       ['--user', 'node', '--pass', password],
-      only({ kind: 'user', user: 'node', password }),
-      only({ kind: 'user', user: 'node', password: `${password}!` }),
+      withCredential({ kind: 'user', user: 'node', password }),
+      withCredential({ kind: 'user', user: 'node', password: `${password}!` }),
       [password],
     );
   });
 
-  test('a token', () =>
-    lets(
+  test('nodes authenticate to NATS with a token', () =>
+    assertAuthentication(
       ['--auth', 'right-token'],
-      only({ kind: 'token', token: 'right-token' }),
-      only({ kind: 'token', token: 'wrong-token' }),
+      withCredential({ kind: 'token', token: 'right-token' }),
+      withCredential({ kind: 'token', token: 'wrong-token' }),
       ['right-token', 'wrong-token'],
     ));
 
-  test('an nkey seed', async () => {
-    const [known, stranger] = [userSeed(), userSeed()];
-    await lets(
+  test('nodes authenticate to NATS with an nkey seed', async () => {
+    const [known, unknown] = [createUserSeed(), createUserSeed()];
+    await assertAuthentication(
       ['-c', file(`authorization { users: [ { nkey: ${known.publicKey} } ] }`)],
-      only({ kind: 'seed', seed: known.seed }),
-      only({ kind: 'seed', seed: stranger.seed }),
-      [known.seed, stranger.seed],
+      withCredential({ kind: 'seed', seed: known.seed }),
+      withCredential({ kind: 'seed', seed: unknown.seed }),
+      [known.seed, unknown.seed],
     );
   });
 
-  test('a file of credentials', async () => {
-    const [known, stranger] = [operatorMode(), operatorMode()];
-    await lets(
+  test('nodes authenticate to NATS with a credentials file', async () => {
+    const [known, unknown] = [createOperatorModeConfig(), createOperatorModeConfig()];
+    await assertAuthentication(
       ['-c', file(known.configuration)],
-      only({ kind: 'creds', creds: known.creds }),
-      only({ kind: 'creds', creds: stranger.creds }),
+      withCredential({ kind: 'creds', creds: known.creds }),
+      withCredential({ kind: 'creds', creds: unknown.creds }),
     );
   });
 
-  test('TLS: the server is known by its authority, and the node by its certificate', async () => {
+  test('with TLS, the node verifies the server’s CA and the server verifies the client certificate', async () => {
     const [server, node] = [selfSigned('localhost'), selfSigned('n1')];
     const tls = { ca: server.cert, cert: node.cert, key: node.key };
     const flags = ['--tls', '--tlscert', file(server.cert), '--tlskey', file(server.key)];
-    await lets([...flags, '--tlsverify', '--tlscacert', file(node.cert)], { tls }, { tls: { ca: server.cert } });
-    await lets(flags, { tls: { ca: server.cert } }, { tls: { ca: selfSigned('localhost').cert } });
+    await assertAuthentication(
+      [...flags, '--tlsverify', '--tlscacert', file(node.cert)],
+      { tls },
+      { tls: { ca: server.cert } },
+    );
+    await assertAuthentication(flags, { tls: { ca: server.cert } }, { tls: { ca: selfSigned('localhost').cert } });
   });
 });

@@ -1,15 +1,15 @@
 import type { ClusterId, InstanceId, NodeId } from '../../src/raft/types.ts';
-import { EntryBytes, packBatch } from '../../src/transport/batch-codec.ts';
-import { createSigning, packFrame } from '../../src/transport/frame.ts';
-import { IncomingMessages } from '../../src/transport/incoming-messages.ts';
+import { EntryEncodingCache, packBatch } from '../../src/transport/batch-codec.ts';
+import { createFrameSigner, packFrame } from '../../src/transport/frame.ts';
+import { IncomingValidator } from '../../src/transport/incoming-messages.ts';
 import type { PeerBatch } from '../../src/transport/transport.ts';
 
-/** Messages from n1 to n2, and the code that checks them at n2. */
+/** Builds frames from n1 to n2, and the validator that checks them at n2. */
 export const SUBJECT = 'xcron.demo.raft.0.n2.n1';
 export const SECRET = 'of sixteen or more';
 const CLUSTER_ID = 'c-1' as ClusterId;
 
-export interface Said {
+export interface FrameFields {
   readonly clusterId: ClusterId | null;
   readonly instance: string;
   readonly incarnation: number;
@@ -18,25 +18,25 @@ export interface Said {
   readonly secret: string | null;
 }
 
-export function frameOf(batch: PeerBatch, changes: Partial<Said> = {}): Buffer {
+export function buildFrame(batch: PeerBatch, changes: Partial<FrameFields> = {}): Buffer {
   const { toInstance = 'i-n2', secret = null, ...origin } = changes;
   const packed = packBatch(
     { clusterId: CLUSTER_ID, instance: 'i-n1', incarnation: 1, number: 1, ...origin },
     toInstance,
     batch,
-    new EntryBytes(),
+    new EntryEncodingCache(),
   );
-  return packFrame(SUBJECT, packed.headJson, packed.blobs, createSigning(secret));
+  return packFrame(SUBJECT, packed.headerJson, packed.blobs, createFrameSigner(secret));
 }
 
-/** A message whose head can be any JSON. */
-export const frameWithHead = (headJson: string, blob = Buffer.alloc(0)): Buffer =>
-  packFrame(SUBJECT, headJson, [blob], createSigning(null));
+/** Builds a frame with an arbitrary JSON header. */
+export const buildFrameWithHeader = (headerJson: string, blob = Buffer.alloc(0)): Buffer =>
+  packFrame(SUBJECT, headerJson, [blob], createFrameSigner(null));
 
-export const judgeOfN2 = (secret: string | null): IncomingMessages =>
-  new IncomingMessages({
+export const createValidatorForN2 = (secret: string | null): IncomingValidator =>
+  new IncomingValidator({
     names: { cluster: 'demo', group: 0, nodeId: 'n2' as NodeId },
     instance: 'i-n2' as InstanceId,
     clusterId: () => CLUSTER_ID,
-    signing: createSigning(secret),
+    signer: createFrameSigner(secret),
   });

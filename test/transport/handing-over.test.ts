@@ -6,9 +6,9 @@ import { batchOf } from '../contract/transport.ts';
 import { openNatsNetwork } from './nats-network.ts';
 
 const SUBSCRIBED = 1;
-const HEARD = 2;
+const RECEIVED = 2;
 
-test('what was handed over reaches the peer while this thread is blocked, as it is by a disk write', async () => {
+test('a written message reaches the peer while the sender’s thread is blocked, as by a disk write', async () => {
   const network = await openNatsNetwork();
   const transport = await network.join('n1');
   const heard = new Int32Array(new SharedArrayBuffer(4));
@@ -19,13 +19,12 @@ test('what was handed over reaches the peer while this thread is blocked, as it 
     assert.notEqual(Atomics.wait(heard, 0, 0, 20_000), 'timed-out');
     assert.equal(heard[0], SUBSCRIBED);
     transport.send('n2/i-n2' as MemberId, batchOf([], ['now']));
-    const handedOver = transport.handedOver();
-    assert.notEqual(handedOver, null);
-    await handedOver;
-    // From here until the wait is over, this thread runs nothing. Data that is not in the socket yet will not get
-    // there.
+    const written = transport.whenWritten();
+    assert.notEqual(written, null);
+    await written;
+    // This thread is blocked until the wait ends, so data that is not in the socket yet cannot get there.
     Atomics.wait(heard, 0, SUBSCRIBED, 20_000);
-    assert.equal(heard[0], HEARD);
+    assert.equal(heard[0], RECEIVED);
   } finally {
     await peer.terminate();
     await network.close();

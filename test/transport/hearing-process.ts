@@ -2,19 +2,19 @@ import { workerData } from 'node:worker_threads';
 import { connect } from 'nats';
 
 /**
- * Runs in a thread of its own, and so receives messages while the thread of the test is blocked. A disk write blocks a
- * leader in the same way.
+ * A subscriber that runs in a worker thread, so that it receives messages while the test's thread is blocked. A disk
+ * write blocks a leader in the same way.
  */
 const { url, subject, heard } = workerData as { url: string; subject: string; heard: Int32Array };
 const SUBSCRIBED = 1;
-const HEARD = 2;
+const RECEIVED = 2;
 
-function tell(what: number): void {
-  Atomics.store(heard, 0, what);
+function signal(state: number): void {
+  Atomics.store(heard, 0, state);
   Atomics.notify(heard, 0);
 }
 
 const connection = await connect({ servers: url });
-connection.subscribe(subject, { callback: () => tell(HEARD) });
+connection.subscribe(subject, { callback: () => signal(RECEIVED) });
 await connection.flush();
-tell(SUBSCRIBED);
+signal(SUBSCRIBED);

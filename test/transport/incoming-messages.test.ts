@@ -4,114 +4,125 @@ import fc from 'fast-check';
 import type { MessageBody } from '../../src/raft/messages.ts';
 import type { ClusterId, MemberId } from '../../src/raft/types.ts';
 import type { IncomingMessage } from '../../src/transport/incoming-messages.ts';
-import { cutUp } from '../../src/transport/pieces.ts';
+import { fragmentFrame } from '../../src/transport/pieces.ts';
 import type { PeerBatch } from '../../src/transport/transport.ts';
 import { batchOf, EVERY_MESSAGE } from '../contract/transport.ts';
-import { frameOf, frameWithHead, judgeOfN2, type Said, SECRET, SUBJECT } from './frames.ts';
+import { buildFrame, buildFrameWithHeader, createValidatorForN2, type FrameFields, SECRET, SUBJECT } from './frames.ts';
 
-const between = (body: MessageBody) => ({ from: 'n1/i-n1' as MemberId, to: 'n2/i-n2' as MemberId, term: 5, ...body });
-const BATCH: PeerBatch = batchOf(EVERY_MESSAGE.map(between), [{ kind: 'note' }]);
+const withEnvelope = (body: MessageBody) => ({
+  from: 'n1/i-n1' as MemberId,
+  to: 'n2/i-n2' as MemberId,
+  term: 5,
+  ...body,
+});
+const BATCH: PeerBatch = batchOf(EVERY_MESSAGE.map(withEnvelope), [{ kind: 'note' }]);
 
-const causeOf = (arrival: IncomingMessage): string => (arrival.kind === 'dropped' ? arrival.cause : arrival.kind);
+const causeOf = (incoming: IncomingMessage): string => (incoming.kind === 'dropped' ? incoming.cause : incoming.kind);
 
-describe('what a node takes of what arrives', () => {
-  test('a batch, whole', () => {
-    const arrival = judgeOfN2(null).judge(SUBJECT, frameOf(BATCH));
-    assert.deepEqual(arrival, { kind: 'batch', from: 'n1/i-n1', incarnation: 1, batch: BATCH });
+describe('validation of incoming frames', () => {
+  test('a valid batch is delivered unchanged', () => {
+    const incoming = createValidatorForN2(null).validate(SUBJECT, buildFrame(BATCH));
+    assert.deepEqual(incoming, { kind: 'batch', from: 'n1/i-n1', incarnation: 1, batch: BATCH });
   });
 
-  const causes: readonly (readonly [string, Partial<Said>, string])[] = [
-    ['of another cluster', { clusterId: 'c-2' as ClusterId }, 'foreign'],
-    ['of a node that belongs to none', { clusterId: null }, 'foreign'],
+  const causes: readonly (readonly [string, Partial<FrameFields>, string])[] = [
+    ['from another cluster', { clusterId: 'c-2' as ClusterId }, 'foreign'],
+    ['from a node without a cluster', { clusterId: null }, 'foreign'],
     ['to an earlier instance of this node', { toInstance: 'i-before' }, 'misaddressed'],
-    ['whose sender has no name', { instance: '' }, 'garbled'],
-    ['whose sender has a name without end', { instance: 'x'.repeat(65) }, 'garbled'],
-    ['whose number is none', { number: 1.5 }, 'garbled'],
-    ['whose number is past all counting', { number: 2 ** 60 }, 'garbled'],
+    ['with an empty instance id', { instance: '' }, 'garbled'],
+    ['with an overlong instance id', { instance: 'x'.repeat(65) }, 'garbled'],
+    ['with a fractional sequence number', { number: 1.5 }, 'garbled'],
+    ['whose sequence number is not a safe integer', { number: 2 ** 60 }, 'garbled'],
   ];
-  for (const [what, changes, cause] of causes) {
-    test(`nothing ${what}`, () => {
-      assert.equal(causeOf(judgeOfN2(null).judge(SUBJECT, frameOf(BATCH, changes))), cause);
+  for (const [label, changes, cause] of causes) {
+    test(`the validator drops a batch ${label}`, () => {
+      assert.equal(causeOf(createValidatorForN2(null).validate(SUBJECT, buildFrame(BATCH, changes))), cause);
     });
   }
 
-  test('a piece of a message is none to a node that does not know of pieces, as those of the first version', () => {
-    const frame = frameOf(BATCH);
-    for (const piece of cutUp(frame, 1, 256)) assert.equal(causeOf(judgeOfN2(null).judge(SUBJECT, piece)), 'garbled');
+  test('a node without fragment support, like the first version, drops fragments as garbled', () => {
+    const frame = buildFrame(BATCH);
+    for (const fragment of fragmentFrame(frame, 1, 256))
+      assert.equal(causeOf(createValidatorForN2(null).validate(SUBJECT, fragment)), 'garbled');
   });
 
-  test('a call of a node for itself, and for no other, whatever the servers let it say', () => {
-    const called = (nodeId: unknown, instance: unknown): string => {
+  test('a discovery message is accepted only if it names its actual sender', () => {
+    const validateDiscovery = (nodeId: unknown, instance: unknown): string => {
       const hail = { state: 'empty', nodeId, instance, sees: {}, wants: 'found' };
       const head = { clusterId: null, instance: 'i-n1', incarnation: 1, number: 1, hail };
-      return causeOf(judgeOfN2(null).judge(SUBJECT, frameWithHead(JSON.stringify(head))));
+      return causeOf(createValidatorForN2(null).validate(SUBJECT, buildFrameWithHeader(JSON.stringify(head))));
     };
-    assert.equal(called('n1', 'i-n1'), 'hail');
+    assert.equal(validateDiscovery('n1', 'i-n1'), 'hail');
     for (const [nodeId, instance] of [
       ['n3', 'i-n1'],
       ['n1', 'i-n3'],
       [{}, 'i-n1'],
       [undefined, undefined],
     ] as const)
-      assert.equal(called(nodeId, instance), 'garbled');
+      assert.equal(validateDiscovery(nodeId, instance), 'garbled');
   });
 
-  test('nothing twice, late, or of an earlier start; an instance of its own counts for itself', () => {
-    const judge = judgeOfN2(null);
-    const judged = (changes: Partial<Said>): string => causeOf(judge.judge(SUBJECT, frameOf(BATCH, changes)));
-    assert.equal(judged({ incarnation: 7, number: 3 }), 'batch');
-    assert.equal(judged({ incarnation: 7, number: 3 }), 'stale');
-    assert.equal(judged({ incarnation: 7, number: 2 }), 'stale');
-    assert.equal(judged({ incarnation: 6, number: 9 }), 'stale');
-    assert.equal(judged({ incarnation: 7, number: 5 }), 'batch');
-    assert.equal(judged({ incarnation: 8, number: 1 }), 'batch');
-    assert.equal(judged({ incarnation: 7, number: 6 }), 'stale');
-    assert.equal(judged({ instance: 'i-new', incarnation: 1, number: 1 }), 'batch');
+  test('duplicate, out-of-order and earlier-incarnation messages are dropped as stale, per instance', () => {
+    const validator = createValidatorForN2(null);
+    const validateWith = (changes: Partial<FrameFields>): string =>
+      causeOf(validator.validate(SUBJECT, buildFrame(BATCH, changes)));
+    assert.equal(validateWith({ incarnation: 7, number: 3 }), 'batch');
+    assert.equal(validateWith({ incarnation: 7, number: 3 }), 'stale');
+    assert.equal(validateWith({ incarnation: 7, number: 2 }), 'stale');
+    assert.equal(validateWith({ incarnation: 6, number: 9 }), 'stale');
+    assert.equal(validateWith({ incarnation: 7, number: 5 }), 'batch');
+    assert.equal(validateWith({ incarnation: 8, number: 1 }), 'batch');
+    assert.equal(validateWith({ incarnation: 7, number: 6 }), 'stale');
+    assert.equal(validateWith({ instance: 'i-new', incarnation: 1, number: 1 }), 'batch');
   });
 
-  test('what is foreign or forged does not make what is genuine old', () => {
-    const judge = judgeOfN2(SECRET);
+  test('a foreign or forged message does not advance the sender’s sequence number', () => {
+    const validator = createValidatorForN2(SECRET);
     for (const changes of [{ secret: SECRET, clusterId: 'c-2' as ClusterId }, { secret: 'of another cluster' }]) {
-      judge.judge(SUBJECT, frameOf(BATCH, { incarnation: 9, number: 9, ...changes }));
+      validator.validate(SUBJECT, buildFrame(BATCH, { incarnation: 9, number: 9, ...changes }));
     }
-    assert.equal(causeOf(judge.judge(SUBJECT, frameOf(BATCH, { secret: SECRET }))), 'batch');
+    assert.equal(causeOf(validator.validate(SUBJECT, buildFrame(BATCH, { secret: SECRET }))), 'batch');
   });
 
-  test('with a secret: nothing unsigned, signed by others, or said under another subject', () => {
-    const judge = judgeOfN2(SECRET);
-    assert.equal(causeOf(judge.judge(SUBJECT, frameOf(BATCH))), 'forged');
-    assert.equal(causeOf(judge.judge(SUBJECT, frameOf(BATCH, { secret: `${SECRET}!` }))), 'forged');
-    const genuine = frameOf(BATCH, { secret: SECRET });
-    assert.equal(causeOf(judge.judge('xcron.demo.raft.0.n2.n3', genuine)), 'forged');
-    assert.equal(causeOf(judge.judge('xcron.demo.bulk.0.n2.n1', genuine)), 'forged');
-    assert.equal(causeOf(judge.judge(SUBJECT, genuine)), 'batch');
+  test('with a secret, frames that are unsigned, wrongly signed or on another subject are dropped', () => {
+    const validator = createValidatorForN2(SECRET);
+    assert.equal(causeOf(validator.validate(SUBJECT, buildFrame(BATCH))), 'forged');
+    assert.equal(causeOf(validator.validate(SUBJECT, buildFrame(BATCH, { secret: `${SECRET}!` }))), 'forged');
+    const genuine = buildFrame(BATCH, { secret: SECRET });
+    assert.equal(causeOf(validator.validate('xcron.demo.raft.0.n2.n3', genuine)), 'forged');
+    assert.equal(causeOf(validator.validate('xcron.demo.bulk.0.n2.n1', genuine)), 'forged');
+    assert.equal(causeOf(validator.validate(SUBJECT, genuine)), 'batch');
   });
 
   for (const secret of [SECRET, null]) {
-    test(`a frame that is ${secret === null ? 'not ' : ''}signed, with one bit changed anywhere, is dropped`, () => {
-      const genuine = frameOf(BATCH, { secret });
+    test(`a frame that is ${secret === null ? 'not ' : ''}signed is dropped if any one bit is flipped`, () => {
+      const genuine = buildFrame(BATCH, { secret });
       for (let at = 0; at < genuine.length; at += 1) {
         const changed = Buffer.from(genuine);
         changed[at] = (changed[at] ?? 0) ^ (1 << (at % 8));
-        assert.match(causeOf(judgeOfN2(secret).judge(SUBJECT, changed)), /^(?:forged|garbled)$/, `byte ${at}`);
+        assert.match(
+          causeOf(createValidatorForN2(secret).validate(SUBJECT, changed)),
+          /^(?:forged|garbled)$/,
+          `byte ${at}`,
+        );
       }
     });
   }
 
-  test('bytes at random, or a frame cut, grown or changed at random, are dropped', () => {
-    const genuine = frameOf(BATCH);
+  test('random bytes and randomly truncated, extended or modified frames are dropped as garbled', () => {
+    const genuine = buildFrame(BATCH);
     const changed = fc
       .tuple(fc.nat(genuine.length), fc.nat(40), fc.uint8Array({ maxLength: 40 }))
       .map(([at, gone, put]) => Buffer.concat([genuine.subarray(0, at), put, genuine.subarray(at + gone)]))
       .filter((bytes) => !bytes.equals(genuine));
     fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 200 }), changed), (bytes) => {
-        assert.equal(causeOf(judgeOfN2(null).judge(SUBJECT, bytes)), 'garbled');
+        assert.equal(causeOf(createValidatorForN2(null).validate(SUBJECT, bytes)), 'garbled');
       }),
     );
   });
 
-  test('a message with any field missing, or of another type, is none', () => {
+  test('a Raft message with a field of the wrong type is dropped as garbled', () => {
     const field = fc.constantFrom(
       'prevIndex',
       'matchIndex',
@@ -125,20 +136,23 @@ describe('what a node takes of what arrives', () => {
     );
     fc.assert(
       fc.property(field, fc.jsonValue(), fc.nat(EVERY_MESSAGE.length - 1), (name, value, at) => {
-        const said: Record<string, unknown> = { ...between(EVERY_MESSAGE[at] as MessageBody) };
-        if (!(name in said) || name === 'entries' || typeof value === typeof said[name]) return;
+        const fields: Record<string, unknown> = { ...withEnvelope(EVERY_MESSAGE[at] as MessageBody) };
+        if (!(name in fields) || name === 'entries' || typeof value === typeof fields[name]) return;
         const head = { clusterId: 'c-1', instance: 'i-n1', incarnation: 1, number: 1, toInstance: 'i-n2' };
-        const raft = [{ ...said, entries: undefined, [name]: value }];
+        const raft = [{ ...fields, entries: undefined, [name]: value }];
         const json = JSON.stringify({ ...head, raft, notes: [], clockMs: 1, clusterMs: 1 });
-        assert.equal(causeOf(judgeOfN2(null).judge(SUBJECT, frameWithHead(json))), 'garbled');
+        assert.equal(causeOf(createValidatorForN2(null).validate(SUBJECT, buildFrameWithHeader(json))), 'garbled');
       }),
     );
   });
 
-  test('a head of any JSON is dropped unless it is one', () => {
+  test('a frame with a malformed or too deeply nested header is dropped as garbled', () => {
     const origin = { clusterId: 'c-1', instance: 'i-n1', incarnation: 1, number: 1 };
     const batch = { ...origin, toInstance: 'i-n2', raft: [], notes: [], clockMs: 1, clusterMs: 1 };
-    assert.equal(causeOf(judgeOfN2(null).judge(SUBJECT, frameWithHead(JSON.stringify(batch)))), 'batch');
+    assert.equal(
+      causeOf(createValidatorForN2(null).validate(SUBJECT, buildFrameWithHeader(JSON.stringify(batch)))),
+      'batch',
+    );
     const deep = `${'['.repeat(50_000)}${']'.repeat(50_000)}`;
     for (const head of [
       'null',
@@ -164,12 +178,19 @@ describe('what a node takes of what arrives', () => {
       JSON.stringify(batch).replace('"notes":[]', `"notes":[${deep}]`),
       JSON.stringify(origin).replace('}', `,"hail":${deep}}`),
     ]) {
-      assert.equal(causeOf(judgeOfN2(null).judge(SUBJECT, frameWithHead(head))), 'garbled', head.slice(0, 80));
+      assert.equal(
+        causeOf(createValidatorForN2(null).validate(SUBJECT, buildFrameWithHeader(head))),
+        'garbled',
+        head.slice(0, 80),
+      );
     }
     const [append] = [{ type: 'append', term: 1, prevIndex: 0, prevTerm: 0, commitIndex: 0 }];
     for (const entries of [[[1, 1, 'events', 9]], [[1, 1, 'events', -1]], [[1, 1, 'deeds', 2]], [[1, 1, 'events']]]) {
       const head = JSON.stringify({ ...batch, raft: [{ ...append, entries }] });
-      assert.equal(causeOf(judgeOfN2(null).judge(SUBJECT, frameWithHead(head, Buffer.from('{}')))), 'garbled');
+      assert.equal(
+        causeOf(createValidatorForN2(null).validate(SUBJECT, buildFrameWithHeader(head, Buffer.from('{}')))),
+        'garbled',
+      );
     }
   });
 });

@@ -1,20 +1,17 @@
 import type { MemberId } from '../../src/raft/types.ts';
-import { noCounts } from '../../src/transport/counts.ts';
+import { createTransportCounts } from '../../src/transport/counts.ts';
 import type { PeerBatch, Transport, TransportListener } from '../../src/transport/transport.ts';
 
-/**
- * A transport within one process. Messages arrive in order, one turn of the event
- * loop later, unless a link is cut.
- */
+/** An in-process transport for tests. Messages arrive in order, one event loop turn later, unless their link is cut. */
 export interface MemoryNetwork {
-  /** `incarnation` tells others which start of the node speaks. */
+  /** Creates a member's transport. `incarnation` is passed to the receivers of its messages. */
   join(self: MemberId, incarnation?: number): Transport;
   /** Cuts one direction: messages from `from` no longer reach `to`. */
   cut(from: MemberId, to: MemberId): void;
   heal(): void;
 }
 
-export function createMemoryNetwork(later: (run: () => void) => void = setImmediate): MemoryNetwork {
+export function createMemoryNetwork(defer: (run: () => void) => void = setImmediate): MemoryNetwork {
   const listeners = new Map<MemberId, TransportListener>();
   const cuts = new Set<string>();
   const linkOf = (from: MemberId, to: MemberId): string => `${from} ${to}`;
@@ -26,36 +23,36 @@ export function createMemoryNetwork(later: (run: () => void) => void = setImmedi
   return {
     join(self, incarnation) {
       let isOpen = true;
-      const counts = noCounts();
+      const counts = createTransportCounts();
       return {
         send(to, batch) {
           if (!isOpen) return;
           counts.sentMessages += 1;
           counts.sentBytes += JSON.stringify(batch).length;
-          // A copy, as with a real network: later changes on the sender's side must not reach the receiver.
+          // Copy the batch, as a real network would: later mutations by the sender must not reach the receiver.
           const copy = structuredClone(batch);
-          later(() => deliver(self, to, copy, incarnation));
+          defer(() => deliver(self, to, copy, incarnation));
         },
-        lookFor(peer, batch) {
+        probe(peer, batch) {
           this.send(peer, batch);
-          later(() => {
+          defer(() => {
             if (isOpen && !listeners.has(peer)) listeners.get(self)?.absent(peer);
           });
         },
-        hail(hail) {
+        broadcast(broadcast) {
           if (!isOpen) return;
-          const copy = structuredClone(hail);
-          later(() => {
+          const copy = structuredClone(broadcast);
+          defer(() => {
             for (const [to, listener] of listeners) {
-              if (to !== self && !cuts.has(linkOf(self, to))) listener.hailed(copy);
+              if (to !== self && !cuts.has(linkOf(self, to))) listener.onDiscovery(copy);
             }
           });
         },
         listen: (listener) => void listeners.set(self, listener),
-        handedOver: () => null,
-        isTaken: async () => false,
+        whenWritten: () => null,
+        detectDuplicateProcess: async () => false,
         counts: () => counts,
-        trouble: () => null,
+        connectionProblem: () => null,
         async close() {
           isOpen = false;
           listeners.delete(self);

@@ -5,14 +5,14 @@ import { createNatsTransport, type NatsTransportOptions } from '../../src/transp
 import type { Transport } from '../../src/transport/transport.ts';
 import { until } from '../whole/serving.ts';
 
-/** Nodes on a nats-server that only this test uses, with what they reported. */
+/** A set of transports on a dedicated nats-server, with a record of the events that they reported. */
 export interface NatsNetwork {
   readonly server: NatsServer;
   readonly clusterId: ClusterId;
   readonly events: string[];
-  open(nodeId: string, changes?: Partial<NatsTransportOptions>): Transport;
-  /** Resolves when the node is connected. */
-  join(nodeId: string, changes?: Partial<NatsTransportOptions>): Promise<Transport>;
+  open(nodeId: string, overrides?: Partial<NatsTransportOptions>): Transport;
+  /** Opens a transport and resolves once it is connected. */
+  join(nodeId: string, overrides?: Partial<NatsTransportOptions>): Promise<Transport>;
   close(): Promise<void>;
 }
 
@@ -23,7 +23,7 @@ export async function openNatsNetwork(given?: NatsServer): Promise<NatsNetwork> 
   const joined: Transport[] = [];
   const clusterId = 'c-1' as ClusterId;
   const events: string[] = [];
-  const open = (nodeId: string, changes: Partial<NatsTransportOptions> = {}): Transport => {
+  const open = (nodeId: string, overrides: Partial<NatsTransportOptions> = {}): Transport => {
     const transport = createNatsTransport({
       access: { servers: [server.url], credential: { kind: 'none' }, tls: null },
       names: { cluster: CLUSTER, group: 0, nodeId: nodeId as NodeId },
@@ -34,14 +34,14 @@ export async function openNatsNetwork(given?: NatsServer): Promise<NatsNetwork> 
       clock: systemClock,
       events: {
         connected: () => events.push(`${nodeId} connected`),
-        disconnected: (why) => events.push(`${nodeId} disconnected: ${why}`),
+        disconnected: (reason) => events.push(`${nodeId} disconnected: ${reason}`),
         refused: (what) => events.push(`${nodeId} refused: ${what}`),
         permitted: (what) => events.push(`${nodeId} permitted: ${what}`),
         failed: (error) => events.push(`${nodeId} failed: ${error.message}`),
-        otherProcess: () => events.push(`${nodeId} met another process`),
+        duplicateProcess: () => events.push(`${nodeId} met another process`),
         dropped: (from, cause) => events.push(`${nodeId} dropped from ${from}: ${cause}`),
       },
-      ...changes,
+      ...overrides,
     });
     joined.push(transport);
     return transport;
@@ -51,9 +51,9 @@ export async function openNatsNetwork(given?: NatsServer): Promise<NatsNetwork> 
     clusterId,
     events,
     open,
-    async join(nodeId, changes) {
-      const transport = open(nodeId, changes);
-      await connected(transport);
+    async join(nodeId, overrides) {
+      const transport = open(nodeId, overrides);
+      await waitUntilConnected(transport);
       return transport;
     },
     async close() {
@@ -63,9 +63,9 @@ export async function openNatsNetwork(given?: NatsServer): Promise<NatsNetwork> 
   };
 }
 
-export const connected = (transport: Transport): Promise<void> =>
+export const waitUntilConnected = (transport: Transport): Promise<void> =>
   until(
-    () => transport.trouble() === null,
-    () => transport.trouble() ?? '',
+    () => transport.connectionProblem() === null,
+    () => transport.connectionProblem() ?? '',
     10_000,
   );

@@ -5,7 +5,7 @@ import type { MemberId } from '../../src/raft/types.ts';
 import { UNREAD_BYTES_MAX } from '../../src/transport/limits.ts';
 import { batchOf, listening, transportContract } from '../contract/transport.ts';
 import { until } from '../whole/serving.ts';
-import { connected, openNatsNetwork } from './nats-network.ts';
+import { openNatsNetwork, waitUntilConnected } from './nats-network.ts';
 
 const [N1, N2] = ['n1/i-n1' as MemberId, 'n2/i-n2' as MemberId];
 
@@ -37,35 +37,35 @@ transportContract('NATS, signed', async () => {
   };
 });
 
-describe('a broker that dies', () => {
-  test('peers are told lost, nothing is sent meanwhile, and all goes on when it is back', async () => {
-    const mortal = await startNatsServer();
-    const network = await openNatsNetwork(mortal);
+describe('NATS server crash', () => {
+  test('after a broker crash, peers are reported unreachable and sending resumes once it restarts', async () => {
+    const crashing = await startNatsServer();
+    const network = await openNatsNetwork(crashing);
     const [first, second] = [await network.join('n1'), await network.join('n2')];
     const [n1, n2] = [listening(first, N1), listening(second, N2)];
-    let again: NatsServer | null = null;
+    let restarted: NatsServer | null = null;
     try {
       first.send(N2, batchOf([], ['before']));
       await until(
         () => n2.batches.length === 1,
         () => 'nothing arrived',
       );
-      await mortal.kill('SIGKILL');
+      await crashing.kill('SIGKILL');
       await until(
-        () => first.trouble() !== null && second.trouble() !== null,
-        () => 'the loss was not noticed',
+        () => first.connectionProblem() !== null && second.connectionProblem() !== null,
+        () => 'the disconnect was not detected',
       );
       assert.deepEqual(n1.unreachable, [N2]);
       assert.match(
-        first.trouble() ?? '',
+        first.connectionProblem() ?? '',
         /^no NATS server is connected \(nats:\S+: (?:the connection broke|connection refused)\)$/,
       );
       first.send(N2, batchOf([], ['meanwhile']));
       assert.deepEqual(n1.unreachable, [N2, N2]);
       assert.equal(first.counts().lost.disconnected, 1);
 
-      again = await startNatsServer({ port: mortal.port });
-      await Promise.all([connected(first), connected(second)]);
+      restarted = await startNatsServer({ port: crashing.port });
+      await Promise.all([waitUntilConnected(first), waitUntilConnected(second)]);
       first.send(N2, batchOf([], ['after']));
       await until(
         () => n2.batches.length === 2,
@@ -78,33 +78,33 @@ describe('a broker that dies', () => {
       assert.equal(first.counts().reconnects, 1);
     } finally {
       await network.close();
-      await again?.kill('SIGKILL');
+      await restarted?.kill('SIGKILL');
     }
   });
 
-  test('a node that starts before its broker finds it when it comes', async () => {
-    const mortal = await startNatsServer();
-    await mortal.kill('SIGKILL');
-    const network = await openNatsNetwork(mortal);
+  test('a node that starts before its broker connects once the broker is up', async () => {
+    const crashing = await startNatsServer();
+    await crashing.kill('SIGKILL');
+    const network = await openNatsNetwork(crashing);
     const joining = network.join('n1');
-    const refused = `n1 disconnected: ${mortal.url}: connection refused`;
+    const refused = `n1 disconnected: ${crashing.url}: connection refused`;
     await until(
       () => network.events.includes(refused),
       () => network.events.join(),
     );
-    const again = await startNatsServer({ port: mortal.port });
+    const restarted = await startNatsServer({ port: crashing.port });
     try {
       await joining;
       assert.deepEqual(network.events, [refused, 'n1 connected']);
     } finally {
       await network.close();
-      await again.kill('SIGKILL');
+      await restarted.kill('SIGKILL');
     }
   });
 });
 
-describe('what cannot leave', () => {
-  test('a frame that the server would not take is lost, said so, and counted; the next one leaves', async () => {
+describe('frames that cannot be sent', () => {
+  test('an oversized frame is dropped, reported and counted, and the next frame is sent', async () => {
     const network = await openNatsNetwork(server);
     const [first, second] = [await network.join('n1'), await network.join('n2')];
     const [n1, n2] = [listening(first, N1), listening(second, N2)];
@@ -121,7 +121,7 @@ describe('what cannot leave', () => {
     }
   });
 
-  test('a server that does not read fills no memory: beyond a bound, peers are told lost, until it reads again', async () => {
+  test('backpressure: frames are dropped while a hung server has too much unread data', async () => {
     const hung = await startNatsServer();
     const network = await openNatsNetwork(hung);
     const [first, second] = [await network.join('n1'), await network.join('n2')];
@@ -133,18 +133,18 @@ describe('what cannot leave', () => {
       while (n1.unreachable.length === 0) {
         first.send(N2, large);
         sent += 1;
-        assert.ok(sent < 100, 'nothing was held back');
+        assert.ok(sent < 100, 'no frame was dropped');
       }
       assert.deepEqual([n1.unreachable, first.counts().lost.unread], [[N2], 1]);
       assert.ok((sent - 1) * 512 * 1_024 <= UNREAD_BYTES_MAX);
       process.kill(hung.pid, 'SIGCONT');
-      // If that took seconds, the server was given up in the meantime, and what it had not read is lost.
+      // If that took seconds, the connection was closed in the meantime, and the unread frames are lost.
       await until(
         () => {
           first.send(N2, batchOf([], ['again']));
           return n2.batches.some(({ batch }) => batch.notes[0] === 'again');
         },
-        () => 'nothing leaves any more',
+        () => 'sending did not resume',
       );
     } finally {
       await network.close();
@@ -153,23 +153,23 @@ describe('what cannot leave', () => {
   });
 });
 
-test('a bug in whoever takes a message is told, not swallowed with all that follows', async () => {
+test('an error thrown by a message listener is reported, and later messages are still delivered', async () => {
   const network = await openNatsNetwork(server);
   const [first, second] = [await network.join('n1'), await network.join('n2')];
-  const heard: unknown[] = [];
+  const receivedNotes: unknown[] = [];
   second.listen({
     received: (_from, { notes }) => {
-      heard.push(notes[0]);
+      receivedNotes.push(notes[0]);
       if (notes[0] === 'bad') throw new Error('a broken invariant');
     },
     unreachable() {},
     absent() {},
-    hailed() {},
+    onDiscovery() {},
   });
   try {
     for (const note of ['bad', 'good']) first.send(N2, batchOf([], [note]));
     await until(
-      () => heard.length === 2,
+      () => receivedNotes.length === 2,
       () => network.events.join(),
     );
     assert.ok(network.events.includes('n2 failed: a broken invariant'));

@@ -12,8 +12,8 @@ import { openNatsNetwork } from './nats-network.ts';
 const [N1, N2] = ['n1/i-n1' as MemberId, 'n2/i-n2' as MemberId];
 const incarnation = (start: number) => ({ incarnation: start as Incarnation });
 
-/** Without timers, only what others say can be an answer. */
-const patient = { clock: { ...systemClock, setTimer: () => ({ cancel() {} }) } };
+/** A clock whose timers never fire, so that a result can only come from a response. */
+const withoutTimers = { clock: { ...systemClock, setTimer: () => ({ cancel() {} }) } };
 
 let server: NatsServer;
 before(async () => {
@@ -21,62 +21,66 @@ before(async () => {
 });
 after(() => server.kill('SIGTERM'));
 
-describe('a process that asks whether another one runs as the same member', () => {
-  test('is told at once that there is none, also if it is not connected yet', async () => {
+describe('duplicate process detection', () => {
+  test('detection reports no duplicate without waiting for a timeout, even before the node has connected', async () => {
     const network = await openNatsNetwork(server);
     try {
       await network.join('n1');
-      assert.equal(await network.open('n2', patient).isTaken(), false);
+      assert.equal(await network.open('n2', withoutTimers).detectDuplicateProcess(), false);
     } finally {
       await network.close();
     }
   });
 
-  test('is told of the one that runs, which notices that as well; another instance of the name does not count', async () => {
+  test('detection finds a running duplicate and notifies it, but ignores another instance of the node', async () => {
     const network = await openNatsNetwork(server);
     try {
       const first = await network.join('n2');
-      assert.equal(await network.open('n2', patient).isTaken(), true);
+      assert.equal(await network.open('n2', withoutTimers).detectDuplicateProcess(), true);
       assert.ok(network.events.includes('n2 met another process'));
-      assert.equal(await network.open('n2', { instance: 'i-wiped' as never }).isTaken(), false);
+      assert.equal(await network.open('n2', { instance: 'i-wiped' as never }).detectDuplicateProcess(), false);
       await first.close();
     } finally {
       await network.close();
     }
   });
 
-  test('of two that ask at the same moment, one may run', async () => {
+  test('of two processes that probe at the same time, exactly one may run', async () => {
     const network = await openNatsNetwork(server);
     try {
       const both = [await network.join('n2'), await network.join('n2')];
-      const taken = await Promise.all(both.map((one) => one.isTaken()));
-      assert.deepEqual(taken.toSorted(), [false, true]);
-      assert.equal(await both[taken.indexOf(false)]?.isTaken(), false, 'the other one waits, and does not answer');
+      const results = await Promise.all(both.map((one) => one.detectDuplicateProcess()));
+      assert.deepEqual(results.toSorted(), [false, true]);
+      assert.equal(
+        await both[results.indexOf(false)]?.detectDuplicateProcess(),
+        false,
+        'the waiting process must not respond to probes',
+      );
     } finally {
       await network.close();
     }
   });
 });
 
-describe('a process that is ignored because another one has run as the same member', () => {
-  /** The starts of other processes that `transport` was told of. */
-  function toldTo(transport: Transport): number[] {
-    const told: number[] = [];
+describe('fencing of a process whose messages are stale because of a duplicate process', () => {
+  /** Collects the incarnations that `transport` reports when it is fenced. */
+  function collectFencings(transport: Transport): number[] {
+    const fencings: number[] = [];
     transport.listen({
       received() {},
       unreachable() {},
       absent() {},
-      hailed() {},
-      outrun: (start) => told.push(start),
+      onDiscovery() {},
+      onFenced: (start) => fencings.push(start),
     });
-    return told;
+    return fencings;
   }
 
-  for (const [what, ownStart] of [
-    ['with a later number', 6],
-    ['with the same number, as from a copy that was made while the node was stopped', 7],
+  for (const [label, ownIncarnation] of [
+    ['with a later incarnation', 6],
+    ['with the same incarnation, as from a copy of a stopped node', 7],
   ] as const) {
-    test(`is told so: ${what}`, async () => {
+    test(`a process is fenced by a duplicate ${label}`, async () => {
       const network = await openNatsNetwork(server);
       try {
         const n1 = listening(await network.join('n1'), N1);
@@ -87,14 +91,14 @@ describe('a process that is ignored because another one has run as the same memb
           () => 'nothing arrived',
         );
         await other.close();
-        const ignored = await network.join('n2', incarnation(ownStart));
-        const told = toldTo(ignored);
-        ignored.send(N1, batchOf([], ['ignored']));
+        const fenced = await network.join('n2', incarnation(ownIncarnation));
+        const fencings = collectFencings(fenced);
+        fenced.send(N1, batchOf([], ['ignored']));
         await until(
-          () => told.length > 0,
-          () => 'it was not told',
+          () => fencings.length > 0,
+          () => 'the process was not fenced',
         );
-        assert.deepEqual(told, [7]);
+        assert.deepEqual(fencings, [7]);
         assert.equal(n1.batches.length, 50);
       } finally {
         await network.close();
@@ -102,39 +106,39 @@ describe('a process that is ignored because another one has run as the same memb
     });
   }
 
-  test('a message that only comes twice is no sign of another process', async () => {
+  test('a message that is merely delivered twice does not fence its sender', async () => {
     const network = await openNatsNetwork(server);
     const wire = await connect({ servers: server.url });
     try {
       const n1 = listening(await network.join('n1'), N1);
       const second = await network.join('n2', incarnation(7));
-      const told = toldTo(second);
-      const caught: { readonly subject: string; readonly data: Uint8Array }[] = [];
-      wire.subscribe('xcron.demo.raft.0.n1.n2', { callback: (_, message) => caught.push(message) });
+      const fencings = collectFencings(second);
+      const captured: { readonly subject: string; readonly data: Uint8Array }[] = [];
+      wire.subscribe('xcron.demo.raft.0.n1.n2', { callback: (_, message) => captured.push(message) });
       await wire.flush();
       for (const note of ['first', 'second']) second.send(N1, batchOf([], [note]));
       await until(
-        () => caught.length === 2 && n1.batches.length === 2,
+        () => captured.length === 2 && n1.batches.length === 2,
         () => 'nothing arrived',
       );
-      const heard: string[] = [];
+      const frames: string[] = [];
       wire.subscribe('xcron.demo.raft.0.n2.n1', {
-        callback: (_, { data }) => heard.push(Buffer.from(data).toString()),
+        callback: (_, { data }) => frames.push(Buffer.from(data).toString()),
       });
       await wire.flush();
-      wire.publish(caught[0]?.subject ?? '', caught[0]?.data);
+      wire.publish(captured[0]?.subject ?? '', captured[0]?.data);
       await until(
-        () => heard.some((frame) => frame.includes('"heard"')),
+        () => frames.some((frame) => frame.includes('"heard"')),
         () => `${network.events}`,
       );
-      // What n1 says next arrives after that.
+      // n1's next message arrives after its position report.
       const later = listening(second, N2);
       n1.transport.send(N2, batchOf([], ['next']));
       await until(
         () => later.batches.length > 0,
         () => 'nothing arrived',
       );
-      assert.deepEqual(told, []);
+      assert.deepEqual(fencings, []);
     } finally {
       await wire.close();
       await network.close();

@@ -4,15 +4,15 @@ import { connect } from 'nats';
 import type { NatsServer } from '../../ops/scripts/nats-server.ts';
 import type { DiscoveryMessage } from '../../src/raft/forming.ts';
 import type { InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
-import { refusalIn } from '../../src/transport/reconnecting-connection.ts';
+import { parsePermissionViolation } from '../../src/transport/reconnecting-connection.ts';
 import { batchOf, type Heard, listening } from '../contract/transport.ts';
 import { until } from '../whole/serving.ts';
-import { connected, type NatsNetwork, openNatsNetwork } from './nats-network.ts';
+import { type NatsNetwork, openNatsNetwork, waitUntilConnected } from './nats-network.ts';
 import { passwordOf, startShippedServers } from './shipped-servers.ts';
 
 const memberOf = (nodeId: string): MemberId => `${nodeId}/i-${nodeId}` as MemberId;
 
-describe('the servers that are shipped', () => {
+describe('the shipped NATS server configuration', () => {
   let servers: readonly NatsServer[];
   let network: NatsNetwork;
   before(async () => {
@@ -35,7 +35,7 @@ describe('the servers that are shipped', () => {
     });
     return listening(transport, memberOf(nodeId));
   }
-  const hail: DiscoveryMessage = {
+  const discovery: DiscoveryMessage = {
     state: 'empty',
     nodeId: 'n1' as NodeId,
     instance: 'i-n1' as InstanceId,
@@ -43,16 +43,15 @@ describe('the servers that are shipped', () => {
     wants: 'found',
   };
 
-  test('carry what nodes say from one to another, and none of it is refused', async () => {
+  test('the shipped NATS permissions allow batches, discovery and probes across servers', async () => {
     const [n1, n2, n3] = [await joinAs('n1', 'n1', 0), await joinAs('n2', 'n2', 1), await joinAs('n3', 'n3', 2)];
-    // Nobody knows when the servers have heard of each other's subscriptions. So the message is repeated until it
-    // arrives.
+    // It is unknown when subscriptions have propagated between the servers, so resend until the message arrives.
     const all = [n1, n2, n3];
     await until(
       () => {
         for (const from of all)
           for (const to of all) if (from !== to) from.transport.send(to.self, batchOf([], ['hello']));
-        n1.transport.hail(hail);
+        n1.transport.broadcast(discovery);
         return all.every(({ batches }) => new Set(batches.map(({ from }) => from)).size === 2) && n3.hails.length > 0;
       },
       () => JSON.stringify(all.map(({ batches, hails }) => [batches.length, hails.length])),
@@ -60,10 +59,10 @@ describe('the servers that are shipped', () => {
     await n3.transport.close();
     await until(
       () => {
-        n1.transport.lookFor(n3.self, batchOf([]));
+        n1.transport.probe(n3.self, batchOf([]));
         return n1.absent.length > 0;
       },
-      () => 'n1 is not told that nobody is where n3 was, at another server',
+      () => 'n1 got no absent report for n3, which was on another server',
     );
     assert.deepEqual(
       network.events.filter((event) => event.includes('refused')),
@@ -72,9 +71,9 @@ describe('the servers that are shipped', () => {
     await Promise.all(all.map(({ transport }) => transport.close()));
   });
 
-  test('let no node speak, or listen, under the name of another', async () => {
+  test('the shipped NATS permissions deny publishing or subscribing as another node', async () => {
     const n2 = await joinAs('n2', 'n2', 0);
-    const posing = listening(
+    const impostor = listening(
       network.open('n3', {
         access: {
           servers: [servers[0]?.url ?? ''],
@@ -91,13 +90,16 @@ describe('the servers that are shipped', () => {
     ];
     await until(
       () => {
-        posing.transport.send(n2.self, batchOf([], ['said as n3']));
-        posing.transport.hail({ ...hail, nodeId: 'n3' as NodeId });
+        impostor.transport.send(n2.self, batchOf([], ['said as n3']));
+        impostor.transport.broadcast({ ...discovery, nodeId: 'n3' as NodeId });
         return refused.every((what) => network.events.includes(`n3 refused: ${what}`));
       },
       () => network.events.join('\n'),
     );
-    assert.match(posing.transport.trouble() ?? '', /does not let this node listen to xcron\.demo\.raft\.0\.n3\.\*/);
+    assert.match(
+      impostor.transport.connectionProblem() ?? '',
+      /does not let this node listen to xcron\.demo\.raft\.0\.n3\.\*/,
+    );
     const n1 = await joinAs('n1', 'n1', 0);
     n1.transport.send(n2.self, batchOf([], ['said as n1']));
     await until(
@@ -105,31 +107,31 @@ describe('the servers that are shipped', () => {
       () => 'nothing arrived',
     );
     assert.deepEqual([n2.batches.map(({ batch }) => batch.notes), n2.hails], [[['said as n1']], []]);
-    await Promise.all([n1, n2, posing].map(({ transport }) => transport.close()));
+    await Promise.all([n1, n2, impostor].map(({ transport }) => transport.close()));
   });
 
-  test('let a node hear what is asked of it, of any and of all, and not what is asked of another', async () => {
+  test('the shipped NATS permissions let a node subscribe to its own and shared admin subjects only', async () => {
     const n2 = await connect({ servers: servers[0]?.url ?? '', user: 'n2', pass: passwordOf('n2') });
-    const heard: string[] = [];
+    const received: string[] = [];
     const refused: string[] = [];
     void (async () => {
-      for await (const status of n2.status()) refused.push(refusalIn(status)?.subject ?? '');
+      for await (const status of n2.status()) refused.push(parsePermissionViolation(status)?.subject ?? '');
     })();
-    const asked = ['read.status', 'admin.node.n2.drain', 'admin.all.trace', 'admin.node.n1.drain'];
+    const subjects = ['read.status', 'admin.node.n2.drain', 'admin.all.trace', 'admin.node.n1.drain'];
     for (const subject of ['read.status', 'admin.node.n2.*', 'admin.all.*', 'admin.node.n1.*', '>'])
       n2.subscribe(`xcron.demo.ops.${subject}`, {
-        callback: (error, message) => void (error === null && heard.push(message.subject)),
+        callback: (error, message) => void (error === null && received.push(message.subject)),
       });
     await n2.flush();
     const operator = await connect({ servers: servers[0]?.url ?? '', user: 'operator', pass: passwordOf('operator') });
-    for (const subject of asked.toReversed()) operator.publish(`xcron.demo.ops.${subject}`);
+    for (const subject of subjects.toReversed()) operator.publish(`xcron.demo.ops.${subject}`);
     await until(
-      () => heard.includes('xcron.demo.ops.read.status') && refused.length > 1,
-      () => `heard ${heard.join(', ')}; refused ${refused.join(', ')}`,
+      () => received.includes('xcron.demo.ops.read.status') && refused.length > 1,
+      () => `heard ${received.join(', ')}; refused ${refused.join(', ')}`,
     );
     assert.deepEqual(
-      heard.toSorted(),
-      asked
+      received.toSorted(),
+      subjects
         .slice(0, 3)
         .map((subject) => `xcron.demo.ops.${subject}`)
         .toSorted(),
@@ -138,13 +140,13 @@ describe('the servers that are shipped', () => {
     await Promise.all([n2.close(), operator.close()]);
   });
 
-  test('let an operator ask, and not speak as a node', async () => {
+  test('the shipped NATS permissions let an operator send requests but not Raft messages', async () => {
     const n2 = await joinAs('n2', 'n2', 0);
     const pass = passwordOf('operator');
     const operator = await connect({ servers: servers[0]?.url ?? '', user: 'operator', pass });
     const refused: string[] = [];
     void (async () => {
-      for await (const status of operator.status()) refused.push(refusalIn(status)?.subject ?? '');
+      for await (const status of operator.status()) refused.push(parsePermissionViolation(status)?.subject ?? '');
     })();
     operator.publish('xcron.demo.raft.0.n2.n1', 'anything');
     operator.publish('xcron.demo.ops.read.status', 'anything');
@@ -158,7 +160,7 @@ describe('the servers that are shipped', () => {
     await n2.transport.close();
   });
 
-  test('let nobody in without a password, and a node says so and goes on trying', async () => {
+  test('the shipped NATS servers reject a node without a password, and the node reports why', async () => {
     const transport = network.open('n4', {
       access: { servers: [servers[0]?.url ?? ''], credential: { kind: 'none' }, tls: null },
     });
@@ -166,10 +168,10 @@ describe('the servers that are shipped', () => {
       () => network.events.some((event) => /^n4 disconnected: .*authorization violation/.test(event)),
       () => network.events.join('\n'),
     );
-    assert.match(transport.trouble() ?? '', /refuses the login of this node/);
+    assert.match(transport.connectionProblem() ?? '', /refuses the login of this node/);
   });
 
-  test('one of them dies: its nodes find another', async () => {
+  test('a node fails over to another NATS server when one crashes', async () => {
     const access = (at: readonly number[]) => ({
       servers: at.map((one) => servers[one]?.url ?? ''),
       credential: { kind: 'user', user: 'n1', password: passwordOf('n1') } as const,
@@ -182,7 +184,7 @@ describe('the servers that are shipped', () => {
     await servers[0]?.kill('SIGKILL');
     await until(
       async () => {
-        await connected(transport);
+        await waitUntilConnected(transport);
         transport.send(n2.self, batchOf([], ['still here']));
         return n2.batches.length > 0;
       },

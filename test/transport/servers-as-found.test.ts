@@ -10,7 +10,7 @@ import type { MemberId } from '../../src/raft/types.ts';
 import type { NatsAccess } from '../../src/transport/nats-access.ts';
 import { batchOf, listening, transportContract } from '../contract/transport.ts';
 import { until } from '../whole/serving.ts';
-import { connected, openNatsNetwork } from './nats-network.ts';
+import { openNatsNetwork, waitUntilConnected } from './nats-network.ts';
 
 const [N1, N2] = ['n1/i-n1' as MemberId, 'n2/i-n2' as MemberId];
 
@@ -20,14 +20,14 @@ before(() => {
 });
 after(() => removeOwn(directory));
 
-function configured(text: string): readonly string[] {
+function writeConfig(text: string): readonly string[] {
   const file = join(directory, 'nats.conf');
   writeFileSync(file, text);
   return ['-c', file];
 }
 
-transportContract('NATS that takes 1 KiB at once', async () => {
-  const server = await startNatsServer({ flags: configured('max_payload: 1KB') });
+transportContract('NATS with a max_payload of 1 KiB', async () => {
+  const server = await startNatsServer({ flags: writeConfig('max_payload: 1KB') });
   const network = await openNatsNetwork(server);
   return {
     join: (nodeId, instance) => network.join(nodeId, { instance, secret: 'of sixteen or more' }),
@@ -42,13 +42,13 @@ transportContract('NATS that takes 1 KiB at once', async () => {
   };
 });
 
-test('a limit that is lowered while the server runs costs what was on its way, and no more', async () => {
-  const server = await startNatsServer({ flags: configured('max_payload: 1MB') });
+test('the transport adapts when max_payload is lowered on a running server', async () => {
+  const server = await startNatsServer({ flags: writeConfig('max_payload: 1MB') });
   const network = await openNatsNetwork(server);
   const [first, second] = [await network.join('n1'), listening(await network.join('n2'), N2)];
   const large = batchOf([], ['x'.repeat(100_000)]);
   try {
-    configured('max_payload: 64KB');
+    writeConfig('max_payload: 64KB');
     process.kill(server.pid, 'SIGHUP');
     await until(
       () => {
@@ -71,10 +71,10 @@ test('a limit that is lowered while the server runs costs what was on its way, a
   }
 });
 
-describe('permissions that change while the server runs', () => {
+describe('NATS permissions that change at run time', () => {
   const PUBLISH = { n1: 'xcron.demo.raft.0.*.n1', n2: 'xcron.demo.raft.0.*.n2' };
-  const HEAR = ['xcron.demo.raft.0.n2.*', 'xcron.demo.raft.0.all.*', 'xcron.demo.bulk.0.n2.*'];
-  const of = (publish: readonly string[], subscribe: readonly string[]): string =>
+  const SUBSCRIBE = ['xcron.demo.raft.0.n2.*', 'xcron.demo.raft.0.all.*', 'xcron.demo.bulk.0.n2.*'];
+  const permissionsConfig = (publish: readonly string[], subscribe: readonly string[]): string =>
     `authorization { users: [
       { user: n1, password: p }
       { user: n2, password: p, permissions: { publish: ${JSON.stringify(publish)}, subscribe: ${JSON.stringify(subscribe)} } }
@@ -83,45 +83,45 @@ describe('permissions that change while the server runs', () => {
     access: { servers: [server.url], credential: { kind: 'user', user, password: 'p' }, tls: null },
   });
 
-  test('what is forbidden is said, and works once it is permitted; the same after it was taken away', async () => {
-    const server = await startNatsServer({ flags: configured(of([PUBLISH.n2], HEAR.slice(1))) });
+  test('the transport reports denied subjects and recovers once they are permitted, also after a revocation', async () => {
+    const server = await startNatsServer({ flags: writeConfig(permissionsConfig([PUBLISH.n2], SUBSCRIBE.slice(1))) });
     const reload = (text: string): void => {
-      configured(text);
+      writeConfig(text);
       process.kill(server.pid, 'SIGHUP');
     };
     const network = await openNatsNetwork(server);
     const first = listening(await network.join('n1', access(server, 'n1')), N1);
     const second = listening(network.open('n2', access(server, 'n2')), N2);
-    const isHeard = async (): Promise<void> => {
+    const waitForDelivery = async (): Promise<void> => {
       const before = second.batches.length;
       await until(
         () => {
           first.transport.send(N2, batchOf([], ['hello']));
-          return second.batches.length > before && second.transport.trouble() === null;
+          return second.batches.length > before && second.transport.connectionProblem() === null;
         },
         () => network.events.join('\n'),
       );
     };
-    const says = (what: RegExp): Promise<void> =>
+    const waitForProblem = (what: RegExp): Promise<void> =>
       until(
         () => {
           second.transport.send(N1, batchOf([], ['hello']));
-          return what.test(second.transport.trouble() ?? '');
+          return what.test(second.transport.connectionProblem() ?? '');
         },
-        () => `${second.transport.trouble()}\n${network.events.join('\n')}`,
+        () => `${second.transport.connectionProblem()}\n${network.events.join('\n')}`,
       );
     try {
-      await says(/does not let this node listen to xcron\.demo\.raft\.0\.n2\.\*/);
-      reload(of([PUBLISH.n2], HEAR));
-      await isHeard();
+      await waitForProblem(/does not let this node listen to xcron\.demo\.raft\.0\.n2\.\*/);
+      reload(permissionsConfig([PUBLISH.n2], SUBSCRIBE));
+      await waitForDelivery();
       assert.ok(network.events.includes('n2 permitted: subscription xcron.demo.raft.0.n2.*'));
 
-      reload(of([PUBLISH.n2], HEAR.slice(1)));
-      await says(/listen to xcron\.demo\.raft\.0\.n2\.\*/);
-      reload(of([PUBLISH.n1], HEAR));
-      await says(/does not let this node publish to xcron\.demo\.raft\.0\.n1\.n2/);
-      reload(of([PUBLISH.n2], HEAR));
-      await isHeard();
+      reload(permissionsConfig([PUBLISH.n2], SUBSCRIBE.slice(1)));
+      await waitForProblem(/listen to xcron\.demo\.raft\.0\.n2\.\*/);
+      reload(permissionsConfig([PUBLISH.n1], SUBSCRIBE));
+      await waitForProblem(/does not let this node publish to xcron\.demo\.raft\.0\.n1\.n2/);
+      reload(permissionsConfig([PUBLISH.n2], SUBSCRIBE));
+      await waitForDelivery();
     } finally {
       await network.close();
       await server.kill('SIGKILL');
@@ -129,15 +129,15 @@ describe('permissions that change while the server runs', () => {
   });
 });
 
-describe('a server that hangs', () => {
-  test('is left for the next one, however much is unsent, and keeps no socket', async () => {
+describe('a hung NATS server', () => {
+  test('a node with a full send buffer fails over from a hung server and closes its sockets', async () => {
     const [hung, other] = [await startNatsServer(), await startNatsServer()];
     const network = await openNatsNetwork(other);
     const servers = [hung, other].map(({ url }) => url.replace('127.0.0.1', 'localhost'));
     const both = { access: { servers, credential: { kind: 'none' }, tls: null } as const };
     const n2 = listening(await network.join('n2'), N2);
     try {
-      // The client chooses one of the two servers at random. The other one is stopped, so it must be this one.
+      // The client picks a server at random. Stopping `other` forces it to connect to `hung`.
       process.kill(other.pid, 'SIGSTOP');
       const transport = await network.join('n1', both);
       process.kill(other.pid, 'SIGCONT');
@@ -151,9 +151,9 @@ describe('a server that hangs', () => {
         },
         () => network.events.join('\n'),
       );
-      await connected(transport);
+      await waitUntilConnected(transport);
       const open = process.getActiveResourcesInfo().filter((kind) => kind === 'TCPSocketWrap');
-      // Two sockets for each connected node. Those to the server that hangs must have been closed.
+      // Each connected node has two sockets. The sockets to the hung server must be closed.
       await until(
         () => process.getActiveResourcesInfo().filter((kind) => kind === 'TCPSocketWrap').length <= 4,
         () => `${open.length} sockets are open`,
@@ -166,24 +166,28 @@ describe('a server that hangs', () => {
   });
 });
 
-describe('servers given by name', () => {
-  type Found = (error: Error | null, found?: string | LookupAddress[], family?: number) => void;
-  /** Stands for the resolver of the system. It knows one name, and does not answer for another. */
-  function resolver(scene: TestContext): { readonly hanging: () => number } {
+describe('NATS servers addressed by host name', () => {
+  type LookupCallback = (error: Error | null, callback?: string | LookupAddress[], family?: number) => void;
+  /** Mocks the system resolver: lookups of `silent.test` hang, and all other names resolve to localhost. */
+  function mockResolver(t: TestContext): { readonly hanging: () => number } {
     let hanging = 0;
-    const lookup = (hostname: string, options: { readonly all?: boolean } | Found, found?: Found): void => {
-      const answer = typeof options === 'function' ? options : found;
+    const lookup = (
+      hostname: string,
+      options: { readonly all?: boolean } | LookupCallback,
+      callback?: LookupCallback,
+    ): void => {
+      const respond = typeof options === 'function' ? options : callback;
       const all = typeof options !== 'function' && options.all === true;
       if (hostname === 'silent.test') hanging += 1;
-      else setImmediate(() => answer?.(null, all ? [{ address: '127.0.0.1', family: 4 }] : '127.0.0.1', 4));
+      else setImmediate(() => respond?.(null, all ? [{ address: '127.0.0.1', family: 4 }] : '127.0.0.1', 4));
     };
-    scene.mock.method(dns, 'lookup', lookup as typeof dns.lookup);
+    t.mock.method(dns, 'lookup', lookup as typeof dns.lookup);
     return { hanging: () => hanging };
   }
 
-  test('are found as the system finds them; one whose name hangs is left for the next, and asked for once', async (scene) => {
+  test('a server whose DNS lookup hangs is skipped, and all connections share that one lookup', async (t) => {
     const server = await startNatsServer();
-    const { hanging } = resolver(scene);
+    const { hanging } = mockResolver(t);
     const network = await openNatsNetwork(server);
     const named = (host: string) => server.url.replace('127.0.0.1', host);
     const access = (...hosts: string[]) => ({
@@ -191,10 +195,10 @@ describe('servers given by name', () => {
     });
     try {
       await network.join('n1', access('silent.test', 'known.test'));
-      const lost = network.open('n2', access('silent.test'));
+      const unresolved = network.open('n2', access('silent.test'));
       await until(
-        () => /silent\.test:\d+: it does not answer/.test(lost.trouble() ?? ''),
-        () => `${lost.trouble()}`,
+        () => /silent\.test:\d+: it does not answer/.test(unresolved.connectionProblem() ?? ''),
+        () => `${unresolved.connectionProblem()}`,
       );
       assert.ok(hanging() <= 1, `${hanging()} lookups hang`);
     } finally {

@@ -2,7 +2,7 @@ import { fileURLToPath } from 'node:url';
 import { freePort } from '../../ops/scripts/free-port.ts';
 import { type NatsServer, startNatsServer } from '../../ops/scripts/nats-server.ts';
 
-/** Three servers in a cluster, with the configuration in ops/nats. Only addresses and ports are different. */
+/** Starts a cluster of three NATS servers with the configuration in ops/nats. Only addresses and ports differ. */
 const CONFIGURATION = fileURLToPath(new URL('../../ops/nats/nats-server.conf', import.meta.url));
 export const passwordOf = (user: string): string => `password-of-${user}`;
 

@@ -6,22 +6,22 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { systemClock } from '../../src/clock.ts';
 import { ReconnectingConnection } from '../../src/transport/reconnecting-connection.ts';
 
-const ENDS_WITHIN_MS = 5_000;
+const CLOSE_TIMEOUT_MS = 5_000;
 
-test('a server that answers no more does not keep a node from ending', async () => {
-  let isSilent = false;
+test('an unresponsive NATS server does not block the node’s shutdown', async () => {
+  let isUnresponsive = false;
   const sockets: Socket[] = [];
   const server = createServer((socket) => {
     sockets.push(socket);
     socket.on('error', () => undefined);
     socket.write('INFO {"server_id":"S","version":"2.10.0","proto":1,"headers":true,"max_payload":1048576}\r\n');
     socket.on('data', (data) => {
-      if (!isSilent) for (const _ of data.toString().matchAll(/PING\r\n/g)) socket.write('PONG\r\n');
+      if (!isUnresponsive) for (const _ of data.toString().matchAll(/PING\r\n/g)) socket.write('PONG\r\n');
     });
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const connected = Promise.withResolvers<void>();
-  const kept = new ReconnectingConnection({
+  const connection = new ReconnectingConnection({
     access: {
       servers: [`nats://127.0.0.1:${(server.address() as AddressInfo).port}`],
       credential: { kind: 'none' },
@@ -29,7 +29,7 @@ test('a server that answers no more does not keep a node from ending', async () 
     },
     name: 'test',
     clock: systemClock,
-    listensTo: [{ subject: 'a', take: () => undefined }],
+    subscriptions: [{ subject: 'a', onMessage: () => undefined }],
     connected: () => connected.resolve(),
     disconnected: () => undefined,
     refused: () => undefined,
@@ -37,12 +37,12 @@ test('a server that answers no more does not keep a node from ending', async () 
   });
   try {
     await connected.promise;
-    isSilent = true;
-    const ended = kept.stopListening().then(() => kept.close());
-    assert.equal(await Promise.race([ended.then(() => 'ended'), pause(ENDS_WITHIN_MS, 'hangs')]), 'ended');
+    isUnresponsive = true;
+    const closed = connection.stopListening().then(() => connection.close());
+    assert.equal(await Promise.race([closed.then(() => 'ended'), pause(CLOSE_TIMEOUT_MS, 'hangs')]), 'ended');
   } finally {
     for (const socket of sockets) socket.destroy();
     server.close();
-    await kept.close();
+    await connection.close();
   }
 });

@@ -3,10 +3,10 @@ import { randomBytes } from 'node:crypto';
 import { test } from 'node:test';
 import { connect, type Msg } from 'nats';
 import type { ClusterId } from '../../src/raft/types.ts';
-import { readOrigin } from '../../src/transport/batch-codec.ts';
-import { createSigning, unpackFrame } from '../../src/transport/frame.ts';
+import { parseOrigin } from '../../src/transport/batch-codec.ts';
+import { createFrameSigner, unpackFrame } from '../../src/transport/frame.ts';
 import { batchOf } from '../contract/transport.ts';
-import { frameOf, SUBJECT } from '../transport/frames.ts';
+import { buildFrame, SUBJECT } from '../transport/frames.ts';
 import { createTask, readJson, YEARLY } from './client.ts';
 import { clusterSeenBy, type NatsCluster } from './nats-cluster.ts';
 import { type Serving, until } from './serving.ts';
@@ -23,8 +23,8 @@ async function droppedBy({ url }: Serving): Promise<Readonly<Record<string, numb
 function instanceOf(nodeId: string, heard: readonly Msg[]): string {
   const said = heard.find(({ subject }) => subject.endsWith(`.${nodeId}`));
   assert.ok(said !== undefined, `${nodeId} says nothing`);
-  const frame = unpackFrame(said.subject, said.data, createSigning(SECRET));
-  const origin = frame.ok ? readOrigin(frame.parts.head) : null;
+  const frame = unpackFrame(said.subject, said.data, createFrameSigner(SECRET));
+  const origin = frame.ok ? parseOrigin(frame.parts.head) : null;
   assert.ok(origin !== null);
   return origin.instance;
 }
@@ -63,7 +63,7 @@ export function strangers(given: () => NatsCluster): void {
         ['another', SECRET],
       ] as const) {
         const origin = { ...names, clusterId: clusterId as ClusterId, secret, incarnation: 2 ** 50 };
-        const frame = frameOf(batchOf([vote as never]), origin);
+        const frame = buildFrame(batchOf([vote as never]), origin);
         for (const subject of [SUBJECT, 'xcron.demo.raft.0.n3.n1', 'xcron.demo.raft.0.all.n1'])
           stranger.publish(subject, frame);
       }

@@ -27,7 +27,8 @@ export function natsEvents(log: Logger, servers: readonly string[], broken: Brok
       oncePerCause(`${from} ${cause}`, () =>
         log.warn({ from, cause }, 'dropped an invalid message from NATS; logged once'),
       ),
-    otherProcess: () => oncePerCause('other process', () => log.warn(`another process ${WAS_STARTED}. ${ONE_EACH}`)),
+    duplicateProcess: () =>
+      oncePerCause('other process', () => log.warn(`another process ${WAS_STARTED}. ${ONE_EACH}`)),
     failed: broken,
   };
 }

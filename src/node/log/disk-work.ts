@@ -115,10 +115,10 @@ export type LogWriter = (write: LogWrite, durable: () => void, failed: (error: E
  * it would be late by an fsync, in which time the others could have written as well. If the turn sent nothing, it
  * writes at once.
  */
-export function writeAfterSends(log: LogStore, transport: Pick<Transport, 'handedOver'>): LogWriter {
+export function writeAfterSends(log: LogStore, transport: Pick<Transport, 'whenWritten'>): LogWriter {
   let waiting = 0;
   return (write, durable, failed) => {
-    const handedOver = transport.handedOver();
+    const handedOver = transport.whenWritten();
     // A write must not overtake one that still waits.
     if (handedOver === null && waiting === 0) {
       log.persist(write);

@@ -10,7 +10,7 @@ import {
 import type { ClusterId, Configuration, InstanceId, NodeId } from '../../raft/types.ts';
 import { refused } from '../../result.ts';
 import type { SchedulePlanner } from '../../tasks/due-times.ts';
-import { tooNarrow } from '../../transport/counts.ts';
+import { maxPayloadWarning } from '../../transport/counts.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { ClusterStatus, NodeHealth, NodeMetrics, Overview, ReadOutcome, SchedulerNode } from '../api.ts';
 import { type EventFeed, NO_FEED } from '../events/event-feed.ts';
@@ -66,10 +66,10 @@ export function findCluster(options: FindingOptions): Finding {
     if (outcome.kind === 'found') {
       // The node's health says that messages are too small for a cluster. This is looked at again when the NATS server
       // was restarted.
-      if (tooNarrow(transport.counts()) !== null) return;
+      if (maxPayloadWarning(transport.counts()) !== null) return;
       // The others may not have heard yet that this node agrees. Without this, they would wait for a node that does not
       // call any more.
-      transport.hail(createDiscoveryRequest(forming));
+      transport.broadcast(createDiscoveryRequest(forming));
       end(outcome);
     } else if (outcome.kind === 'join') end({ clusterId: outcome.clusterId, configuration: null });
     else if (outcome.for.join() !== awaited) {
@@ -79,7 +79,7 @@ export function findCluster(options: FindingOptions): Finding {
   }
 
   function call(): void {
-    transport.hail(createDiscoveryRequest(forming));
+    transport.broadcast(createDiscoveryRequest(forming));
     timer = clock.setTimer(HAIL_EVERY_MS, call);
   }
 
@@ -87,7 +87,7 @@ export function findCluster(options: FindingOptions): Finding {
     received() {},
     unreachable() {},
     absent() {},
-    hailed(said) {
+    onDiscovery(said) {
       const hail = parseDiscoveryMessage(said);
       if (hail === null || ended) return;
       onDiscoveryMessage(forming, hail);

@@ -12,7 +12,7 @@ import type { NodeEvents, NodeParts } from '../node-parts.ts';
 export interface LaterStartOptions {
   readonly identity: NodeParts['identity'];
   readonly meta: () => StateMeta;
-  readonly transport: Pick<Transport, 'isTaken'>;
+  readonly transport: Pick<Transport, 'detectDuplicateProcess'>;
   readonly clock: Clock;
   /**
    * Called once. From now on this process must promise nothing, and the next start needs a number above this one (I8).
@@ -62,7 +62,7 @@ export class LaterStart {
 
   async #look(): Promise<void> {
     const { transport, clock, events } = this.#options;
-    const isRunning = await transport.isTaken();
+    const isRunning = await transport.detectDuplicateProcess();
     if (this.#isStopped) return;
     if (!isRunning || !this.#isRunning) events.otherProcess(isRunning);
     this.#isRunning = isRunning;

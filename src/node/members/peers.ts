@@ -5,7 +5,7 @@ import { allVoters, isSoleVoter } from '../../raft/quorum.ts';
 import type { MemberId } from '../../raft/types.ts';
 import type { EntryContent } from '../../tasks/entry.ts';
 import type { TaskEvent } from '../../tasks/event.ts';
-import { tooNarrow } from '../../transport/counts.ts';
+import { maxPayloadWarning } from '../../transport/counts.ts';
 import type { PeerBatch, Transport } from '../../transport/transport.ts';
 import { NODE_LOST_MS, NOTES_WAITING_BYTES_MAX, NOTES_WAITING_MAX, SIGHTING_KNOWN_MS } from '../limits.ts';
 import { batchesOf, type MeasuredNote, type PeerNote, readNote } from '../log/peer-notes.ts';
@@ -46,8 +46,8 @@ export class Peers {
         this.hearing.gone(peer);
         take({ type: 'absent', peer });
       },
-      hailed: (said) => options.hailed(said),
-      outrun: (incarnation) => options.outrun(incarnation),
+      onDiscovery: (said) => options.hailed(said),
+      onFenced: (incarnation) => options.outrun(incarnation),
     });
   }
 
@@ -92,7 +92,7 @@ export class Peers {
 
   lookFor(peer: MemberId): void {
     const { transport, clock } = this.#options;
-    transport.lookFor(peer, { raft: [], notes: [], clockMs: clock.ownMs(), clusterMs: clock.nowMs() });
+    transport.probe(peer, { raft: [], notes: [], clockMs: clock.ownMs(), clusterMs: clock.nowMs() });
   }
 
   /** Others have to act on what was committed, so they are told soon. */
@@ -204,13 +204,13 @@ export class Hearing {
   warnings({ self, voters }: Pick<RaftCore, 'self' | 'voters'>): readonly string[] {
     const { transport } = this.#options;
     if (isSoleVoter(voters, self)) return [];
-    return [transport.trouble(), tooNarrow(transport.counts())].filter((words) => words !== null);
+    return [transport.connectionProblem(), maxPayloadWarning(transport.counts())].filter((words) => words !== null);
   }
 
   /** Returns the probable reason why this node has no leader, or null. */
   whyNoLeader({ self, voters }: Pick<RaftCore, 'self' | 'voters'>): string | null {
     const { transport } = this.#options;
-    const trouble = transport.trouble();
+    const trouble = transport.connectionProblem();
     if (trouble !== null) return trouble;
     const { forged, foreign } = transport.counts().dropped;
     if (forged > this.#forged) return WRONG_SECRET;

@@ -67,7 +67,14 @@ export class TakingIn {
   #call(): void {
     const { identity, transport, wants } = this.#options;
     const { nodeId, instance } = identity;
-    transport.hail({ state: 'empty', nodeId, instance, sees: {}, wants, answers: Object.fromEntries(this.#heard) });
+    transport.broadcast({
+      state: 'empty',
+      nodeId,
+      instance,
+      sees: {},
+      wants,
+      answers: Object.fromEntries(this.#heard),
+    });
   }
 
   /** A member has answered. This node calls again at once, and repeats the greeting of that member. */
@@ -103,7 +110,7 @@ export class TakingIn {
     }
     // A node that belongs to no cluster cannot speak for one.
     if (!this.#belongs()) return;
-    transport.hail({ state: 'member', nodeId, instance, clusterId, greeting: this.#greeting });
+    transport.broadcast({ state: 'member', nodeId, instance, clusterId, greeting: this.#greeting });
     const member = memberToAdmit(replica.core.configuration, hail);
     // One node is taken in at a time. The others will call again.
     if (member === null || !leadership.mayDecide || this.#changing) return;

@@ -11,7 +11,7 @@ import {
   type SettingValues,
   variableOf,
 } from '../../../src/cli/serve/settings.ts';
-import { operatorMode, userSeed } from '../../transport/nats-credentials.ts';
+import { createOperatorModeConfig, createUserSeed } from '../../transport/nats-credentials.ts';
 import { load, loaded, problems, type Sources, toml } from './sources.ts';
 
 describe('where a value comes from', () => {
@@ -433,8 +433,8 @@ function peering(values: Partial<Record<SettingName, unknown>>, files: Readonly<
 
 test('without a server a node is alone; with one it has the way in that it was given', () => {
   assert.deepEqual(peering({ natsUrl: [] }), { ok: true, value: null });
-  const { creds } = operatorMode();
-  const { seed } = userSeed();
+  const { creds } = createOperatorModeConfig();
+  const { seed } = createUserSeed();
   const clusterSecret = 'sixteen-or-more-of-them';
   for (const [values, credential] of [
     [{}, { kind: 'none' }],

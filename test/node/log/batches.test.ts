@@ -25,7 +25,7 @@ import { decodeEntry, encodeEntry, encodePair } from '../../../src/tasks/entry-t
 import { ENTRY_VERSION, FIRST_RELEASED } from '../../../src/tasks/entry-version.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { BATCH_BYTES_MAX } from '../../../src/transport/limits.ts';
-import { noTransport, type PeerBatch } from '../../../src/transport/transport.ts';
+import { noopTransport, type PeerBatch } from '../../../src/transport/transport.ts';
 import { draft, Scenario } from '../../tasks/scenario.ts';
 import { create, withNode } from '../running-node.ts';
 
@@ -161,7 +161,7 @@ test('a change that would fit no message between nodes is refused, and the node 
 const largeNote = (): MeasuredNote => measured(noteOf('x'.repeat(200_000)));
 
 function peersTo(sent: PeerBatch[], dropped: string[]): Peers {
-  const transport = { ...noTransport, send: (_to: MemberId, batch: PeerBatch) => void sent.push(batch) };
+  const transport = { ...noopTransport, send: (_to: MemberId, batch: PeerBatch) => void sent.push(batch) };
   return new Peers({
     transport,
     clock: { ...systemClock, heard: () => true, ownMs: () => 0, impossibleMs: null },

@@ -6,14 +6,14 @@ import { createMemoryLogDisk, openMemoryLogStore } from '../../sim/memory/memory
 
 /** A network that holds back messages until the test lets them go. */
 function network() {
-  const leaving: { handedOver: Promise<void> | null; leave(): void } = { handedOver: null, leave() {} };
+  const leaving: { whenWritten: Promise<void> | null; leave(): void } = { whenWritten: null, leave() {} };
   return {
-    handedOver: () => leaving.handedOver,
+    whenWritten: () => leaving.whenWritten,
     send() {
       const { promise, resolve } = Promise.withResolvers<void>();
-      leaving.handedOver = promise;
+      leaving.whenWritten = promise;
       leaving.leave = () => {
-        leaving.handedOver = null;
+        leaving.whenWritten = null;
         resolve();
       };
     },

@@ -56,7 +56,7 @@ test('a member that answers tells of the cluster that is there', async () => {
     instance: 'i1' as InstanceId,
     clusterId: 'c7' as ClusterId,
   };
-  member.listen({ received() {}, unreachable() {}, absent() {}, hailed: () => member.hail(hail) });
+  member.listen({ received() {}, unreachable() {}, absent() {}, onDiscovery: () => member.broadcast(hail) });
   const found: FoundCluster | null = await find(network, 'n1' as NodeId).found;
   assert.deepEqual(found, { clusterId: 'c7', configuration: null });
 });

@@ -4,20 +4,20 @@ import { SIGHTING_KNOWN_MS } from '../../../src/node/limits.ts';
 import { Hearing } from '../../../src/node/members/peers.ts';
 import { voterSetsOf } from '../../../src/raft/quorum.ts';
 import type { MemberId } from '../../../src/raft/types.ts';
-import { noCounts } from '../../../src/transport/counts.ts';
-import { noTransport } from '../../../src/transport/transport.ts';
+import { createTransportCounts } from '../../../src/transport/counts.ts';
+import { noopTransport } from '../../../src/transport/transport.ts';
 import { votersNamed } from '../../raft/cluster/cluster.ts';
 import { memberOf } from '../../raft/cluster/node.ts';
 
 /** A node without a leader says what is missing, because each case needs a different remedy. */
 
 function n1Hears({ foreignBefore = 0 } = {}) {
-  const counts = noCounts();
+  const counts = createTransportCounts();
   counts.dropped.foreign = foreignBefore;
   let trouble: string | null = null;
   let nowMs = 0;
   const hearing = new Hearing({
-    transport: { ...noTransport, counts: () => counts, trouble: () => trouble },
+    transport: { ...noopTransport, counts: () => counts, connectionProblem: () => trouble },
     clock: { monotonicMs: () => nowMs },
   });
   const core = { self: memberOf('n1'), voters: voterSetsOf(votersNamed('n1', 'n2', 'n3')) };
@@ -78,7 +78,7 @@ test('no server, or none configured, comes before all else', () => {
   counts.dropped.forged += 1;
   cutOff('no NATS server among a, b');
   assert.equal(why(), 'no NATS server among a, b');
-  assert.match(noTransport.trouble() ?? '', /started without --nats-url/);
+  assert.match(noopTransport.connectionProblem() ?? '', /started without --nats-url/);
 });
 
 test('whoever spoke once is not remembered for ever (I10)', () => {

@@ -22,7 +22,7 @@ function thirdStart(...others: boolean[]) {
       incarnation: 3 as Incarnation,
     },
     meta: () => ({ nodes }) as unknown as StateMeta,
-    transport: { isTaken: async () => others.shift() ?? false },
+    transport: { detectDuplicateProcess: async () => others.shift() ?? false },
     clock,
     outrun(incarnation) {
       told.push(`above ${incarnation}`);

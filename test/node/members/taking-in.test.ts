@@ -23,7 +23,7 @@ function node(nodeId: string, incarnation: number) {
       instance: 'i1' as never,
       incarnation: incarnation as never,
     },
-    transport: { hail: (hail: DiscoveryMessage) => said.push(structuredClone(hail)) } as never,
+    transport: { broadcast: (hail: DiscoveryMessage) => said.push(structuredClone(hail)) } as never,
     replica: {
       core,
       changeMembers: async ({ member }: { readonly member: { readonly nodeId: string; readonly kind: string } }) => {

@@ -8,7 +8,7 @@ import { createRaftCore, type RaftCore } from '../../../src/raft/core.ts';
 import { step } from '../../../src/raft/step.ts';
 import type { InstanceId, MemberId, NodeId } from '../../../src/raft/types.ts';
 import { memberId } from '../../../src/raft/types.ts';
-import { noTransport, type TransportListener } from '../../../src/transport/transport.ts';
+import { noopTransport, type TransportListener } from '../../../src/transport/transport.ts';
 
 const members = ['a', 'b', 'c'].map((name) => ({
   nodeId: name as NodeId,
@@ -263,7 +263,7 @@ test('a leader that was started again, and acts as none, gives no time to those 
   let listener: TransportListener | undefined;
   new Peers({
     transport: {
-      ...noTransport,
+      ...noopTransport,
       listen: (given) => {
         listener = given;
       },

@@ -14,7 +14,7 @@ import type { HostedProcess } from '../../../src/sim/process.ts';
 import type { Random } from '../../../src/sim/random.ts';
 import type { LogStore } from '../../../src/store/log/log-store.ts';
 import type { Projection } from '../../../src/store/state/projection.ts';
-import { noTransport, type Transport, type TransportListener } from '../../../src/transport/transport.ts';
+import { noopTransport, type Transport, type TransportListener } from '../../../src/transport/transport.ts';
 import { openMemoryLogStore } from '../memory/memory-log-store.ts';
 import { openMemoryProjection } from '../memory/memory-projection.ts';
 import { createMemorySnapshotStore } from '../memory/memory-snapshot-store.ts';
@@ -42,7 +42,7 @@ export interface NodeProcessDeps {
   readonly queueLimits?: QueueLimits;
   readonly maxInFlight?: number;
   readonly featureLevel: number;
-  readonly send: Pick<Transport, 'send' | 'lookFor' | 'hail'>;
+  readonly send: Pick<Transport, 'send' | 'probe' | 'broadcast'>;
   readonly sender: Sender;
   readonly receivers: ProgramsHere;
   readonly applied: (index: LogIndex, entry: Entry, process: NodeProcess) => void;
@@ -178,15 +178,15 @@ export class NodeProcess implements HostedProcess {
 
   #transport(world: NodeProcessDeps): Transport {
     return {
-      ...noTransport,
+      ...noopTransport,
       send: (to, batch) => {
         if (this.#isAlive) world.send.send(to, batch);
       },
-      lookFor: (peer, batch) => {
-        if (this.#isAlive) world.send.lookFor(peer, batch);
+      probe: (peer, batch) => {
+        if (this.#isAlive) world.send.probe(peer, batch);
       },
-      hail: (broadcast) => {
-        if (this.#isAlive) world.send.hail(broadcast);
+      broadcast: (broadcast) => {
+        if (this.#isAlive) world.send.broadcast(broadcast);
       },
       listen: (listener) => {
         this.#listener = listener;

@@ -184,11 +184,11 @@ export class NodeWorld implements FaultyWorld {
       queue: this.queue,
       send: {
         send: (to, batch) => this.#send(host, to, { kind: 'batch', from: member, to, batch }),
-        lookFor: (peer, batch) => {
+        probe: (peer, batch) => {
           this.#send(host, peer, { kind: 'batch', from: member, to: peer, batch });
           pingPeer(this, host, peer, this.#random);
         },
-        hail: (payload) => {
+        broadcast: (payload) => {
           for (const { number } of this.hosts) {
             if (number !== host.number) this.network.send(host.number, number, starts, { kind: 'hail', payload });
           }
@@ -293,7 +293,7 @@ export class NodeWorld implements FaultyWorld {
   }
 
   fence(host: NodeHost): void {
-    if (host.isOutdated) host.now(() => host.process?.listener?.outrun?.(host.disk.highestIncarnation));
+    if (host.isOutdated) host.now(() => host.process?.listener?.onFenced?.(host.disk.highestIncarnation));
   }
 
   loseTail(host: NodeHost, count: number): void {
@@ -353,7 +353,7 @@ export class NodeWorld implements FaultyWorld {
     if (host === undefined || host.process === null) return;
     const { process } = host;
     if (message.kind === 'hail') {
-      host.now(() => process.listener?.hailed(message.payload));
+      host.now(() => process.listener?.onDiscovery(message.payload));
       return;
     }
     const { from, batch } = message;
