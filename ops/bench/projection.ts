@@ -51,10 +51,10 @@ const definitionOf = (nth: number): TaskDefinition => ({
 async function apply(projection: SqliteProjection, pairs: readonly Pair[]): Promise<void> {
   const content: EntryContent = { v: ENTRY_VERSION, atMs: START_MS, pairs };
   const needs = needsOf(content);
-  while (projection.missing(needs).length > 0) await projection.load(needs);
+  while (projection.findMissing(needs).length > 0) await projection.load(needs);
   applyEntry(projection.entities, content);
-  projection.applied(projection.appliedIndex + 1);
-  await projection.untilRoom();
+  projection.markApplied(projection.appliedIndex + 1);
+  await projection.waitForCapacity();
   // A node's turn ends here, and the work of the flush runs in between.
   await nextTurn();
 }

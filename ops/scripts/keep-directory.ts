@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
-import { openStateFileToRead } from '../../src/store/state/projection-file.ts';
+import { openStateFileReadOnly } from '../../src/store/state/projection-file.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import { runHere } from '../../test/cli/running.ts';
@@ -132,7 +132,7 @@ async function xcron(...args: readonly string[]): Promise<void> {
 }
 
 function checkClaimsAhead(backup: string, expected: Readonly<Record<string, Execution['state']>>): void {
-  const database = openStateFileToRead(backup);
+  const database = openStateFileReadOnly(backup);
   const read = database.prepare('SELECT document FROM executions WHERE task_id = ?').pluck();
   for (const [taskId, state] of Object.entries(expected)) {
     const document = String(read.get(BigInt(taskId)));

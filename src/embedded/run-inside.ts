@@ -10,7 +10,7 @@ import { storageTrouble, waitForRoom } from '../cli/serve/storage-failure.ts';
 import { readManifest } from '../cli/version.ts';
 import { connect, XcronError } from '../client/client.ts';
 import type { SchedulerNode } from '../node/api.ts';
-import { createOwnFolder } from '../node/maintenance.ts';
+import { createTempDir } from '../node/maintenance.ts';
 import { insideOf } from './movable-clock.ts';
 import { type NodeSettings, settingsOf } from './node-settings.ts';
 import { receiveInside } from './receiving-inside.ts';
@@ -23,7 +23,7 @@ import type { EmbeddedNode, LogEntry, NodeOptions } from './types.ts';
 export async function runInside(options: NodeOptions, lookEveryMs?: number): Promise<EmbeddedNode> {
   const settings = settingsOf(options);
   if (options.dataDir !== undefined) return runOn(resolve(options.dataDir), settings, options, lookEveryMs);
-  const folder = createOwnFolder(join(tmpdir(), 'xcron-embedded-'));
+  const folder = createTempDir(join(tmpdir(), 'xcron-embedded-'));
   try {
     const node = await runOn(folder.path, settings, options);
     let stopped: Promise<void> | null = null;

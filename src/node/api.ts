@@ -7,11 +7,11 @@ import type {
   DeadLetter,
   DuePosition,
   FailingTask,
-  Failure,
+  MissedCursor,
   MissedDueTimes,
-  MissedPlace,
-  Part,
   ProjectionCounts,
+  ProjectionPage,
+  RunFailure,
   TaskFilter,
 } from '../store/state/projection.ts';
 import type { ClusterRecord } from '../tasks/cluster-history.ts';
@@ -32,7 +32,7 @@ import type { BackupMade } from './state/online-backup.ts';
 import type { TokenChecks } from './token-checks.ts';
 import type { StatisticsSeen, StatisticsWindow } from './watching/statistics.ts';
 
-export type { DeadLetter, DuePosition, FailingTask, Failure, MissedPlace, Part, TaskFilter };
+export type { DeadLetter, DuePosition, FailingTask, MissedCursor, ProjectionPage, RunFailure, TaskFilter };
 
 /** One node, as HTTP, the command line and operations of the cluster see it. It does not matter whether it leads. */
 export interface SchedulerNode {
@@ -74,13 +74,13 @@ export interface SchedulerNode {
     below: DeadLetter | null,
     limit: number,
     consistency?: Consistency,
-  ): Promise<ReadOutcome<Part<RunOfTask, DeadLetter>>>;
+  ): Promise<ReadOutcome<ProjectionPage<RunOfTask, DeadLetter>>>;
   /** Returns due times that were passed over, the last ones first. `below` says where the list goes on. */
   listMissed(
-    below: MissedPlace | null,
+    below: MissedCursor | null,
     limit: number,
     consistency?: Consistency,
-  ): Promise<ReadOutcome<Part<MissedOfTask, MissedPlace>>>;
+  ): Promise<ReadOutcome<ProjectionPage<MissedOfTask, MissedCursor>>>;
   /** Answers questions about all tasks at once. */
   readonly overview: Overview;
   /** A request with the same `requestId` is carried out only once. Null means that it gets an id here. */
@@ -185,20 +185,20 @@ export interface Overview {
     below: FailingTask | null,
     limit: number,
     consistency?: Consistency,
-  ): Promise<ReadOutcome<Part<Failing, FailingTask>>>;
+  ): Promise<ReadOutcome<ProjectionPage<Failing, FailingTask>>>;
   /** Scheduled tasks, in the order of their next due times. */
   soonest(
     filter: TaskFilter,
     after: DuePosition | null,
     limit: number,
     consistency?: Consistency,
-  ): Promise<ReadOutcome<Part<Task, DuePosition>>>;
+  ): Promise<ReadOutcome<ProjectionPage<Task, DuePosition>>>;
   /** Why runs failed for good, newest first. */
   failures(
     below: DeadLetter | null,
     limit: number,
     consistency?: Consistency,
-  ): Promise<ReadOutcome<readonly Failure[]>>;
+  ): Promise<ReadOutcome<readonly RunFailure[]>>;
   /** Runs with an open attempt. Those that have run for longest come first. */
   running(limit: number, consistency?: Consistency): Promise<ReadOutcome<Running>>;
   forecast(consistency?: Consistency): Promise<ReadOutcome<Forecast>>;

@@ -1,8 +1,8 @@
-import { beginProjectionThread, type ProjectionThread } from '../store/state/projection-link.ts';
+import { type ProjectionThread, startProjectionThread } from '../store/state/projection-link.ts';
 
 /** Work that takes long and does not need the code of the node. It begins before that code is loaded. */
 export interface BegunAhead {
   readonly projectionThread: ProjectionThread;
 }
 
-export const beginAhead = (): BegunAhead => ({ projectionThread: beginProjectionThread() });
+export const beginAhead = (): BegunAhead => ({ projectionThread: startProjectionThread() });

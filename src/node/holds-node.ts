@@ -1,13 +1,13 @@
 import { existsSync } from 'node:fs';
 import { writeFileDurably } from '../store/durable-file.ts';
-import { groupPaths, identityPaths, originalLogPath, takenOverPath } from '../store/store-layout.ts';
+import { groupPaths, identityPaths, legacyLogPath, migratedTasksPath } from '../store/store-layout.ts';
 
 /** Whether a node has ever been started in this directory. This loads no heavy module. */
 export const holdsNode = (directory: string): boolean =>
   [...identityPaths(directory), groupPaths(directory).log].some((file) => existsSync(file));
 
 /** Whether the original xcron has left its log in this directory. */
-export const holdsOriginal = (directory: string): boolean => existsSync(originalLogPath(directory));
+export const holdsOriginal = (directory: string): boolean => existsSync(legacyLogPath(directory));
 
 /**
  * Call this before a node is created in this directory. If it takes the place of the original xcron, it is to take over
@@ -15,6 +15,6 @@ export const holdsOriginal = (directory: string): boolean => existsSync(original
  * then each would be called twice.
  */
 export function expectOriginal(directory: string): void {
-  const path = takenOverPath(directory);
+  const path = migratedTasksPath(directory);
   if (holdsOriginal(directory) && !holdsNode(directory) && !existsSync(path)) writeFileDurably(path, '{}\n');
 }

@@ -3,16 +3,16 @@
  * through here.
  */
 
-export { describeDamage } from '../store/log/log-inspection.ts';
+export { describeLogCorruption } from '../store/log/log-inspection.ts';
 export type { StorageRefused } from '../store/log/log-store.ts';
-export { createOwnFolder } from '../store/own-folder.ts';
+export { createTempDir } from '../store/own-folder.ts';
 export { verifyBackup } from '../store/repair/backup-file.ts';
 export { type ForcedCluster, forceNewCluster } from '../store/repair/force-new-cluster.ts';
-export { checkStore, type StoreDamage, type StoreReport } from '../store/repair/store-check.ts';
+export { checkStore, type StoreCorruption, type StoreReport } from '../store/repair/store-check.ts';
 export { restoreStore } from '../store/repair/store-restore.ts';
-export { type PossiblePlan, truncateStore } from '../store/repair/store-truncate.ts';
+export { type FeasibleTruncationPlan, truncateStore } from '../store/repair/store-truncate.ts';
 export type { TruncationPlan } from '../store/repair/truncation-plan.ts';
-export { sqliteHere } from '../store/sqlite-here.ts';
+export { detectSqliteVersion } from '../store/sqlite-here.ts';
 export { backupStore } from './state/backup-store.ts';
 export { rebuildState } from './state/rebuild-state.ts';
 export { type VerifyReport, verifyState } from './state/verify-state.ts';

@@ -292,7 +292,7 @@ export class Node implements SchedulerNode {
     if (this.#state === 'serving') this.#life.send({ type: 'LEADER_LOST' });
     let mayRestart = false;
     try {
-      if (!quorumNeedsAllVoters(core.voters)) log.tailLost();
+      if (!quorumNeedsAllVoters(core.voters)) log.markTailLost();
       mayRestart = true;
       startAbove(incarnation);
     } catch (error) {

@@ -3,14 +3,14 @@ import { type Clock, systemClock, type Timer } from '../clock.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import type { Configuration, IndexedConfiguration } from '../raft/types.ts';
 import type { DataDirectory } from '../store/data-directory.ts';
-import { isDamage, type LogStore, StorageRefused } from '../store/log/log-store.ts';
+import { isCorruptionError, type LogStore, StorageRefused } from '../store/log/log-store.ts';
 import { openLogStore } from '../store/log/sqlite-log-store.ts';
-import { removeLeftFolders } from '../store/own-folder.ts';
-import { finishInstall } from '../store/snapshots/snapshot-install.ts';
+import { removeStaleTempDirs } from '../store/own-folder.ts';
+import { finishSnapshotInstall } from '../store/snapshots/snapshot-install.ts';
 import type { Projection } from '../store/state/projection.ts';
-import { checkReach } from '../store/state/projection-repair.ts';
+import { assertNoLogGap } from '../store/state/projection-repair.ts';
 import { openProjection } from '../store/state/sqlite-projection.ts';
-import { NewerData } from '../store/store-format.ts';
+import { NewerDataError } from '../store/store-format.ts';
 import { groupPaths } from '../store/store-layout.ts';
 import { ENTRY_VERSION } from '../tasks/entry-version.ts';
 import type { BegunAhead } from './begun-ahead.ts';
@@ -42,13 +42,13 @@ export interface Opened {
 
 export async function openStores(options: OpenStoresOptions, directory: DataDirectory): Promise<Opened> {
   const clock = options.clock ?? systemClock;
-  removeLeftFolders(groupPaths(directory.path, GROUP).mending);
-  finishInstall(directory, { group: GROUP });
+  removeStaleTempDirs(groupPaths(directory.path, GROUP).repairDirPrefix);
+  finishSnapshotInstall(directory, { group: GROUP });
   const projection = await openState(options, directory, clock);
   try {
     const log = await openLog(options, directory, projection, clock);
     try {
-      projection.standOn(log);
+      projection.attachLog(log);
       checkTogether(log, projection, options.dataDirectory);
       checkLevel(log, directory);
       return { directory, log, projection, clock };
@@ -70,7 +70,7 @@ async function openState(options: OpenStoresOptions, directory: DataDirectory, c
   try {
     return await openProjection({ directory: directory.path, clock, thread: options.begun?.projectionThread });
   } catch (error) {
-    if (!isDamage(error)) throw error;
+    if (!isCorruptionError(error)) throw error;
     options.events.mending(error);
     // If that fails as well, the first error says more than the second.
     await rebuildStateIn(directory).catch(() => {
@@ -100,7 +100,7 @@ async function openLog(
   try {
     return open();
   } catch (error) {
-    if (!isDamage(error)) throw error;
+    if (!isCorruptionError(error)) throw error;
     const { regainLog } = await import('./rescue/regained-log.ts');
     const damagedCopy = regainLog(directory, projection, clock.nowMs());
     if (damagedCopy === null) throw error;
@@ -111,7 +111,7 @@ async function openLog(
 
 /** The state must not miss entries that the log has already forgotten, nor know entries that the log does not have. */
 function checkTogether(log: LogStore, projection: Projection, dataDirectory: string): void {
-  checkReach(dataDirectory, projection.appliedIndex, log.base.index);
+  assertNoLogGap(dataDirectory, projection.appliedIndex, log.base.index);
   if (projection.appliedIndex > log.lastIndex) {
     throw new StorageRefused(
       'damaged',
@@ -130,7 +130,7 @@ function checkLevel(log: LogStore, directory: DataDirectory): void {
   if (latest === undefined) return;
   const level = featureLevelOf(latest);
   if (level > ENTRY_VERSION)
-    throw new NewerData(
+    throw new NewerDataError(
       `the log in ${resolve(directory.path)} has entries of version ${level}; this xcron only reads up to version ${ENTRY_VERSION}`,
     );
   directory.raiseFormat(latest);

@@ -3,7 +3,7 @@ import { type Command, type Reach, type Refusal, refusal } from '../tasks/comman
 import { isWithin, reachOf, takenBeyond } from '../tasks/reach.ts';
 import type { TaskId } from '../tasks/task.ts';
 import type { TaskName } from '../tasks/task-name.ts';
-import type { Consistency, Part, ReadOutcome, SchedulerNode, SubmitOutcome, TaskFilter } from './api.ts';
+import type { Consistency, ProjectionPage, ReadOutcome, SchedulerNode, SubmitOutcome, TaskFilter } from './api.ts';
 import { restrictedFeed } from './events/restricted-feed.ts';
 import { asOneOfMany, refusedFor } from './requests/submitting.ts';
 
@@ -206,10 +206,10 @@ const LOOKED_AT_MAX = 2_000;
 async function fill<T, P>(
   below: P | null,
   limit: number,
-  read: (below: P | null) => Promise<ReadOutcome<Part<T, P>>>,
+  read: (below: P | null) => Promise<ReadOutcome<ProjectionPage<T, P>>>,
   placeOf: (item: T) => P,
   isSeen: (item: T) => boolean,
-): Promise<ReadOutcome<Part<T, P>>> {
+): Promise<ReadOutcome<ProjectionPage<T, P>>> {
   const found: T[] = [];
   let looked = 0;
   for (let from = below; ; ) {

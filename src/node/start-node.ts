@@ -8,7 +8,7 @@ import type { Secrets } from '../dispatch/secrets.ts';
 import { createSender } from '../dispatch/sender.ts';
 import type { ClusterId, NodeId } from '../raft/types.ts';
 import { type DataDirectory, openDataDirectory } from '../store/data-directory.ts';
-import { isDamage, StorageRefused } from '../store/log/log-store.ts';
+import { isCorruptionError, StorageRefused } from '../store/log/log-store.ts';
 import { createFileSnapshotStore } from '../store/snapshots/file-snapshot-store.ts';
 import { snapshotPath } from '../store/state/projection-repair.ts';
 import { groupPaths } from '../store/store-layout.ts';
@@ -106,7 +106,7 @@ async function startWithoutState(
 ): Promise<SchedulerNode> {
   const { begun: _, ...again } = options;
   const { peering, events, clock = systemClock } = options;
-  const members = peering !== null && isDamage(error) ? otherMembersOf(directory) : null;
+  const members = peering !== null && isCorruptionError(error) ? otherMembersOf(directory) : null;
   if (peering === null || members === null || !(error instanceof Error)) throw error;
   const connect = async (): Promise<Transport> =>
     (await connectOverNats(peering, { directory, clock }))(() => directory.identity.clusterId);
@@ -229,7 +229,7 @@ function beginNode(options: StartNodeOptions, opened: Opened, transport: Transpo
     backUp: createOnlineBackup({ directory, log, projection, clock }),
     stateMender: createStateMender({ dataDirectory: path, log, projection, clock }),
     group: GROUP,
-    startAbove: (incarnation) => directory.startAbove(incarnation),
+    startAbove: (incarnation) => directory.raiseIncarnation(incarnation),
     closed: () => {
       maintenance.cancel();
       zones.cancel();

@@ -6,10 +6,10 @@ import { type LogIndex, type MemberId, memberId } from '../raft/types.ts';
 import type { DataDirectory } from '../store/data-directory.ts';
 import { lastIncludedAt, StorageRefused } from '../store/log/log-store.ts';
 import { openLogStore } from '../store/log/sqlite-log-store.ts';
-import { finishInstall, markInstall } from '../store/snapshots/snapshot-install.ts';
-import { NO_META } from '../store/state/projection.ts';
-import { makeReadyForState, putStateInPlace } from '../store/state/projection-copy.ts';
-import { setAside } from '../store/state/projection-repair.ts';
+import { finishSnapshotInstall, writeInstallMarker } from '../store/snapshots/snapshot-install.ts';
+import { INITIAL_STATE_META } from '../store/state/projection.ts';
+import { enableWalInHeader, replaceStateFile } from '../store/state/projection-copy.ts';
+import { quarantineStateFile } from '../store/state/projection-repair.ts';
 import { groupPaths } from '../store/store-layout.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { SchedulerNode } from './api.ts';
@@ -121,7 +121,7 @@ export async function fetchStateFirst(
   return node;
 }
 
-const NOTHING = { meta: () => NO_META, task: () => undefined, execution: () => undefined };
+const NOTHING = { meta: () => INITIAL_STATE_META, task: () => undefined, execution: () => undefined };
 
 function trouble(transport: Transport): string {
   const said = transport.connectionProblem();
@@ -139,14 +139,14 @@ function putInPlace(directory: DataDirectory, { index, term, configuration }: Sn
   // There were elections without this node. It knows of their term now, but has not voted in it.
   if (term > log.hardState.term) log.persist({ hardState: { term, votedFor: null }, entries: [] });
   log.close();
-  makeReadyForState(paths.partial);
-  setAside(paths.state);
+  enableWalInHeader(paths.partial);
+  quarantineStateFile(paths.state);
   if (goesOn) {
-    putStateInPlace(paths.partial, paths.state);
-    rmSync(paths.partialHead, { force: true });
+    replaceStateFile(paths.partial, paths.state);
+    rmSync(paths.partialHeader, { force: true });
     return;
   }
   directory.raiseFormat(configuration);
-  markInstall(paths, { index, term, configuration });
-  finishInstall(directory);
+  writeInstallMarker(paths, { index, term, configuration });
+  finishSnapshotInstall(directory);
 }

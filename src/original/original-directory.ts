@@ -1,6 +1,6 @@
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, readlinkSync, readSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { originalLogPath } from '../store/store-layout.ts';
+import { legacyLogPath } from '../store/store-layout.ts';
 import { openBolt } from './bolt-file.ts';
 import type { ReadAt } from './byte-source.ts';
 import { type Found, operationsOfLog, operationsOfSnapshot } from './operations.ts';
@@ -12,7 +12,7 @@ import { type Found, operationsOfLog, operationsOfSnapshot } from './operations.
  * locked, and only about processes that this one can see.
  */
 export function userOf(directory: string, locks = lockedFiles()): number | null {
-  const file = statSync(originalLogPath(directory), { throwIfNoEntry: false });
+  const file = statSync(legacyLogPath(directory), { throwIfNoEntry: false });
   const holders = locks.matchAll(new RegExp(String.raw`\sFLOCK\s.*?(\d+) \S+:${file?.ino}\s`, 'g'));
   return [...holders].map(([, pid]) => Number(pid)).find(mayHaveLog) ?? null;
 }
@@ -26,7 +26,7 @@ const lockedFiles = (): string => (existsSync('/proc/locks') ? readFileSync('/pr
 function mayHaveLog(processId: number): boolean {
   const open = `/proc/${processId}/fd`;
   try {
-    return readdirSync(open).some((file) => basename(targetOf(join(open, file))) === basename(originalLogPath('')));
+    return readdirSync(open).some((file) => basename(targetOf(join(open, file))) === basename(legacyLogPath('')));
   } catch {
     return true;
   }
@@ -43,7 +43,7 @@ function targetOf(link: string): string {
 
 /** Changes whenever the original writes to its log. Throws `Unreadable` if there is no valid log. */
 export const versionOf = (directory: string): string =>
-  withFile(originalLogPath(directory), (read) => openBolt(read).version);
+  withFile(legacyLogPath(directory), (read) => openBolt(read).version);
 
 /**
  * Everything that the log and the newest snapshot tell. The order does not matter for tasks, because their states only
@@ -53,7 +53,7 @@ export function* operationsOf(directory: string): Generator<Found> {
   const { newest, isDamaged } = newestSnapshot(join(directory, 'snapshots'));
   if (isDamaged) yield { kind: 'damage', what: 'the newest snapshot is not whole' };
   if (newest !== null) yield* ofFile(newest, operationsOfSnapshot);
-  yield* ofFile(originalLogPath(directory), operationsOfLog);
+  yield* ofFile(legacyLogPath(directory), operationsOfLog);
 }
 
 function* ofFile(path: string, operations: (read: ReadAt) => Generator<Found>): Generator<Found> {

@@ -4,7 +4,7 @@ import { type Clock, givingTurns } from '../clock.ts';
 import type { SchedulerNode } from '../node/api.ts';
 import type { Result } from '../result.ts';
 import { writeFileDurably } from '../store/durable-file.ts';
-import { takenOverPath } from '../store/store-layout.ts';
+import { migratedTasksPath } from '../store/store-layout.ts';
 import type { TaskDraft } from '../tasks/command.ts';
 import { FINISHED_TASKS_KEPT_MS } from '../tasks/limits.ts';
 import { operationsOf, userOf, versionOf } from './original-directory.ts';
@@ -92,7 +92,7 @@ export function takeOver(options: TakingOverOptions): TakingOver {
 
 async function run(options: TakingOverOptions, signal: AbortSignal): Promise<void> {
   const { directory, events } = options;
-  const mark = takenOverPath(directory);
+  const mark = migratedTasksPath(directory);
   if (!existsSync(mark)) return events.leftAlone(mark);
   for (let said = false; ; said = true) {
     const version = versionOf(directory);
@@ -159,7 +159,7 @@ async function takeAll(all: Survey, options: TakingOverOptions, signal: AbortSig
     }
   }
   await Promise.all(underWay);
-  return { ...counts, leftFirst, damage: all.damage, list: takenOverPath(directory) };
+  return { ...counts, leftFirst, damage: all.damage, list: migratedTasksPath(directory) };
 }
 
 type Created = 'created' | 'existing' | { readonly refused: string };

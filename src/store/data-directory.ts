@@ -5,8 +5,8 @@ import type { ClusterId, Configuration, Incarnation, InstanceId, NodeId } from '
 import { makeDirectoryDurably, writeFileDurably } from './durable-file.ts';
 import { checkAccess, lockDirectory } from './exclusive-lock.ts';
 import { StorageRefused } from './log/log-store.ts';
-import { isCount, seal, unseal } from './sealed-json.ts';
-import { formatFor, newerFormat, STORE_FORMAT } from './store-format.ts';
+import { isNonNegativeInteger, parseChecksummedJson, toChecksummedJson } from './sealed-json.ts';
+import { newerFormatError, STORE_FORMAT, storeFormatFor } from './store-format.ts';
 import { groupPaths, identityPaths } from './store-layout.ts';
 
 const ID_BYTES = 12;
@@ -14,26 +14,32 @@ const ID_BYTES = 12;
 export interface Identity {
   readonly clusterId: ClusterId;
   readonly nodeId: NodeId;
-  /** A random id, made together with the directory. So a node whose disk was wiped is another member (I8). */
+  /**
+   * A random id, generated when the directory is created. A node whose disk was wiped is therefore a different member
+   * (I8).
+   */
   readonly instance: InstanceId;
   /**
-   * Counts the starts, beginning with 1. It is durable before it is used, so that two starts
-   * never have the same number (I6).
+   * The number of times that the node has started, beginning with 1. It is persisted before use, so two starts never
+   * share a number (I6).
    */
   readonly incarnation: Incarnation;
   /**
-   * Set if the node became the only member of a new cluster that continues with the state of an old one. This is
-   * its first start in that cluster.
+   * Set if the node was forced into a new single-node cluster that keeps the state of its old cluster. The value is the
+   * node's first incarnation in the new cluster.
    */
   readonly aloneFrom?: Incarnation;
 }
 
 export interface IdentityRecord extends Identity {
-  /** It never goes back (`store-format.ts`). */
+  /** The store format version, which never decreases (see `store-format.ts`). */
   readonly format: number;
   /** Once this is true, a missing log means that the log was lost, not that the directory is new. */
   readonly logCreated: boolean;
-  /** The cluster has other members. The log comes from them or was founded together with them. */
+  /**
+   * True if the cluster has other members. The log was then either replicated from them or bootstrapped together with
+   * them.
+   */
   readonly joined?: boolean;
   /** True while a backup is being restored. The files do not form a usable store yet. */
   readonly restoring?: boolean;
@@ -44,20 +50,17 @@ export interface DataDirectory {
   readonly identity: Identity;
   readonly format: number;
   readonly logCreated: boolean;
-  /** Whether `joinCluster` was called, in this start or an earlier one. */
+  /** Whether `joinCluster` was called in this incarnation or an earlier one. */
   readonly joined: boolean;
-  /**
-   * Sets the cluster to which this node belongs from now on. This is durable when it returns. Only for a
-   * directory that has no data yet.
-   */
+  /** Persists the id of the cluster that this node joins. Only valid for a directory that has no data yet. */
   joinCluster(clusterId: ClusterId): void;
   /** Records durably that the log exists. `openLogStore` calls this before it accepts the first write. */
   markLogCreated(): void;
-  /** Makes sure that the next start has a number above this one. This is durable when it returns. */
-  startAbove(incarnation: number): void;
+  /** Durably ensures that the next incarnation is greater than `incarnation`. */
+  raiseIncarnation(incarnation: number): void;
   /**
-   * Raises the format to that of a cluster with this configuration. Call it before anything of such a cluster is
-   * written here. It is durable when this returns.
+   * Durably raises the store format to the version that this cluster configuration requires. Must be called before any
+   * data of that cluster is written.
    */
   raiseFormat(configuration: Configuration): void;
   /** Releases the lock. Close the stores first. */
@@ -65,26 +68,26 @@ export interface DataDirectory {
 }
 
 /**
- * Locks the directory and counts this start. If a crash interrupted the creation of the directory, it is
- * completed. The identity is written before anything else, atomically and twice, so that one flipped bit cannot
- * cost a single node all its tasks.
+ * Locks the data directory and increments the incarnation. Completes the creation of the directory if a crash
+ * interrupted it. The identity is written first, atomically and in two copies, so that one flipped bit cannot cost a
+ * single node all its tasks.
  */
 export function openDataDirectory(path: string, nodeId: NodeId): DataDirectory {
   try {
     makeDirectoryDurably(path);
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    const what = code === 'EEXIST' || code === 'ENOTDIR' ? 'a file has this name, or is part of the path' : message;
+    const reason = code === 'EEXIST' || code === 'ENOTDIR' ? 'a file has this name, or is part of the path' : message;
     throw new StorageRefused(
       'io',
-      `cannot create the data directory ${resolve(path)}: ${what}`,
+      `cannot create the data directory ${resolve(path)}: ${reason}`,
       'Give a path that this user can write with --data-dir.',
       error,
     );
   }
   const lock = lockDirectory(path);
   try {
-    let record = nextStart(path, nodeId);
+    let record = nextIncarnationRecord(path, nodeId);
     writeIdentity(path, record);
     return {
       path,
@@ -109,12 +112,12 @@ export function openDataDirectory(path: string, nodeId: NodeId): DataDirectory {
         record = { ...record, logCreated: true };
         writeIdentity(path, record);
       },
-      startAbove(incarnation) {
+      raiseIncarnation(incarnation) {
         record = { ...record, incarnation: Math.max(record.incarnation, incarnation) as Incarnation };
         writeIdentity(path, record);
       },
       raiseFormat(configuration) {
-        const format = formatFor(configuration);
+        const format = storeFormatFor(configuration);
         if (format <= record.format) return;
         record = { ...record, format };
         writeIdentity(path, record);
@@ -128,10 +131,10 @@ export function openDataDirectory(path: string, nodeId: NodeId): DataDirectory {
 }
 
 /**
- * A new identity for a node that leaves its old cluster and becomes the only member of a new one. It must be
- * written before the next start.
+ * Returns a new identity for a node that leaves its cluster and becomes the only member of a new one. The caller must
+ * persist it before the next start.
  */
-export const madeAlone = (identity: Identity): Identity => ({
+export const toSingleNodeIdentity = (identity: Identity): Identity => ({
   ...identity,
   clusterId: randomId() as ClusterId,
   aloneFrom: (identity.incarnation + 1) as Incarnation,
@@ -139,9 +142,9 @@ export const madeAlone = (identity: Identity): Identity => ({
 
 const FIRST_INCARNATION = 1 as Incarnation;
 
-function nextStart(path: string, nodeId: NodeId): IdentityRecord {
-  const found = readIdentity(path);
-  if (found === undefined) {
+function nextIncarnationRecord(path: string, nodeId: NodeId): IdentityRecord {
+  const stored = readIdentity(path);
+  if (stored === undefined) {
     return {
       format: 1,
       clusterId: randomId() as ClusterId,
@@ -151,18 +154,18 @@ function nextStart(path: string, nodeId: NodeId): IdentityRecord {
       logCreated: false,
     };
   }
-  if (found.nodeId !== nodeId)
+  if (stored.nodeId !== nodeId)
     throw new StorageRefused(
       'format',
-      `${resolve(path)} is the data directory of node ${found.nodeId}, not of ${nodeId}`,
-      `Start it with --node-id ${found.nodeId}, or give ${nodeId} a directory of its own with --data-dir.`,
+      `${resolve(path)} is the data directory of node ${stored.nodeId}, not of ${nodeId}`,
+      `Start it with --node-id ${stored.nodeId}, or give ${nodeId} a directory of its own with --data-dir.`,
     );
-  return { ...found, incarnation: (found.incarnation + 1) as Incarnation };
+  return { ...stored, incarnation: (stored.incarnation + 1) as Incarnation };
 }
 
 /**
- * Returns undefined if the directory is still empty. There are two copies of the identity, and the
- * one with the later start counts.
+ * Reads both copies of the identity and returns the one with the higher incarnation. Returns undefined if the directory
+ * is still empty.
  */
 export function readIdentity(path: string): IdentityRecord | undefined {
   const present = identityPaths(path).filter((file) => existsSync(file));
@@ -177,8 +180,8 @@ export function readIdentity(path: string): IdentityRecord | undefined {
     );
   }
   const records = present.map((file) => parseIdentity(path, readFileSync(file, 'utf8')));
-  const whole = records.filter((record) => record !== undefined);
-  const latest = whole.reduce<IdentityRecord | undefined>(
+  const intact = records.filter((record) => record !== undefined);
+  const latest = intact.reduce<IdentityRecord | undefined>(
     (best, record) => (best === undefined || record.incarnation > best.incarnation ? record : best),
     undefined,
   );
@@ -197,12 +200,13 @@ export function readIdentity(path: string): IdentityRecord | undefined {
 }
 
 function parseIdentity(path: string, text: string): IdentityRecord | undefined {
-  const record = unseal(text);
+  const record = parseChecksummedJson(text);
   if (record === undefined) return undefined;
   const { format, clusterId, nodeId, instance, incarnation, logCreated, joined, restoring, aloneFrom } = record;
-  if (!isCount(format) || format > STORE_FORMAT) throw newerFormat(resolve(path), format, STORE_FORMAT);
+  if (!isNonNegativeInteger(format) || format > STORE_FORMAT)
+    throw newerFormatError(resolve(path), format, STORE_FORMAT);
   if (typeof clusterId !== 'string' || typeof nodeId !== 'string' || typeof instance !== 'string') return undefined;
-  if (!isCount(incarnation) || typeof logCreated !== 'boolean') return undefined;
+  if (!isNonNegativeInteger(incarnation) || typeof logCreated !== 'boolean') return undefined;
   return {
     format,
     clusterId: clusterId as ClusterId,
@@ -212,7 +216,7 @@ function parseIdentity(path: string, text: string): IdentityRecord | undefined {
     logCreated,
     ...(joined === true ? { joined } : {}),
     ...(restoring === true ? { restoring } : {}),
-    ...(isCount(aloneFrom) ? { aloneFrom: aloneFrom as Incarnation } : {}),
+    ...(isNonNegativeInteger(aloneFrom) ? { aloneFrom: aloneFrom as Incarnation } : {}),
   };
 }
 
@@ -221,7 +225,7 @@ export const randomId = (): string => randomBytes(ID_BYTES).toString('hex');
 export function writeIdentity(path: string, record: IdentityRecord): void {
   for (const file of identityPaths(path)) {
     try {
-      writeFileDurably(file, `${seal({ ...record })}\n`);
+      writeFileDurably(file, `${toChecksummedJson({ ...record })}\n`);
     } catch (error) {
       throw new StorageRefused(
         'io',

@@ -2,8 +2,8 @@ import { closeSync, fsyncSync, mkdirSync, openSync, renameSync, statSync, writeS
 import { dirname, resolve } from 'node:path';
 
 /**
- * Makes new file names durable. They survive a power cut only after the directory itself was fsynced (fsync(2), notes).
- * Windows refuses to flush a directory (EPERM). There, NTFS writes names into its journal.
+ * Fsyncs a directory. New file names survive a power failure only after that (fsync(2), notes). Windows rejects the
+ * call with EPERM, and NTFS journals names instead.
  */
 export function syncDirectory(path: string): void {
   if (process.platform === 'win32') return;
@@ -44,20 +44,20 @@ export function writeFileDurably(path: string, content: string): void {
 const isDirectory = (path: string): boolean => statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
 
 /**
- * Creates the missing folders one by one. Node's own recursive function never returns if a parent folder exists but
- * does not allow new entries, such as /proc.
+ * Creates missing directories one level at a time. Node's recursive mkdir never returns if a parent exists but does not
+ * allow new entries, such as /proc.
  */
 export function makeDirectoryDurably(path: string): void {
   const directory = resolve(path);
   if (isDirectory(directory)) return;
-  const above = dirname(directory);
-  if (above !== directory) makeDirectoryDurably(above);
+  const parent = dirname(directory);
+  if (parent !== directory) makeDirectoryDurably(parent);
   try {
     mkdirSync(directory, { mode: 0o700 });
   } catch (error) {
     // Another process may have created it in the meantime.
     if (!isDirectory(directory)) throw error;
   }
-  // Makes the new name in the parent folder durable.
-  syncDirectory(above);
+  // Persists the new entry in the parent directory.
+  syncDirectory(parent);
 }

@@ -2,7 +2,7 @@ import { accessSync, constants, existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import Database from 'better-sqlite3';
 import { StorageRefused } from './log/log-store.ts';
-import { unfitBinary } from './sqlite-here.ts';
+import { incompatibleBinaryError } from './sqlite-here.ts';
 import { lockPath } from './store-layout.ts';
 
 interface DirectoryLock {
@@ -10,9 +10,9 @@ interface DirectoryLock {
 }
 
 /**
- * Makes sure that only one process uses a data directory. Two processes would both vote under the same name (I8). The
- * lock is an open exclusive transaction on an empty SQLite database. The operating system releases it however the
- * process ends. If the directory is in use, this fails at once.
+ * Takes an exclusive lock on a data directory, because two processes would vote under the same identity (I8). The lock
+ * is an open exclusive transaction on an empty SQLite database, so the operating system releases it when the process
+ * exits for any reason. Throws immediately if the directory is in use.
  */
 export function lockDirectory(directory: string): DirectoryLock {
   const path = lockPath(directory);
@@ -27,9 +27,9 @@ export function lockDirectory(directory: string): DirectoryLock {
     }
     return { release: () => database.close() };
   } catch (error) {
-    if (isInUse(error)) throw inUse(directory, path, error);
-    const unfit = unfitBinary(error);
-    if (unfit !== null) throw unfit;
+    if (isInUse(error)) throw directoryInUseError(directory, path, error);
+    const incompatible = incompatibleBinaryError(error);
+    if (incompatible !== null) throw incompatible;
     checkAccess(directory);
     throw new StorageRefused(
       'io',
@@ -41,10 +41,10 @@ export function lockDirectory(directory: string): DirectoryLock {
 }
 
 /**
- * Prevents a node from starting with this directory, and fails if one is running. It writes nothing, so it also works
- * on a read-only disk. If the lock file is missing or damaged, there is nothing to lock.
+ * Takes a shared lock that prevents a node from starting in this directory. Throws if a node is running. Writes
+ * nothing, so it also works on a read-only disk. Does nothing if the lock file is missing or corrupt.
  */
-export function holdStopped(directory: string): DirectoryLock {
+export function lockDirectoryReadOnly(directory: string): DirectoryLock {
   const path = lockPath(directory);
   let database: Database.Database | undefined;
   try {
@@ -52,20 +52,21 @@ export function holdStopped(directory: string): DirectoryLock {
     database.exec('BEGIN');
     // SQLite takes the lock only when the transaction reads something.
     database.prepare('SELECT count(*) FROM sqlite_schema').get();
-    const held = database;
-    return { release: () => held.close() };
+    const lockHolder = database;
+    return { release: () => lockHolder.close() };
   } catch (error) {
     database?.close();
-    if (isInUse(error)) throw inUse(directory, path, error);
-    const unfit = unfitBinary(error);
-    if (unfit !== null) throw unfit;
+    if (isInUse(error)) throw directoryInUseError(directory, path, error);
+    const incompatible = incompatibleBinaryError(error);
+    if (incompatible !== null) throw incompatible;
     return { release: () => undefined };
   }
 }
 
 /**
- * Throws `StorageRefused` if the directory or its lock belongs to another user, as after a start with sudo. SQLite only
- * says that it cannot open the file, and files that nobody may look for seem to be missing.
+ * Throws `StorageRefused` if the directory or its lock file belongs to another user, for example after a start with
+ * sudo. Without this check, SQLite only reports that it cannot open the file, and files in an unsearchable directory
+ * appear to be missing.
  */
 export function checkAccess(directory: string): void {
   for (const path of [directory, lockPath(directory)].filter((one) => existsSync(one))) {
@@ -82,7 +83,7 @@ export function checkAccess(directory: string): void {
 const isInUse = (error: unknown): boolean =>
   error instanceof Database.SqliteError && /^SQLITE_(?:BUSY|LOCKED)/.test(error.code);
 
-const inUse = (directory: string, path: string, error: unknown): StorageRefused =>
+const directoryInUseError = (directory: string, path: string, error: unknown): StorageRefused =>
   new StorageRefused(
     'locked',
     `the data directory ${resolve(directory)} is in use by another xcron process`,

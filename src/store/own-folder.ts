@@ -2,44 +2,43 @@ import { existsSync, lstatSync, mkdtempSync, readdirSync, rmSync } from 'node:fs
 import { basename, dirname, join } from 'node:path';
 
 /**
- * Creates a folder whose name starts with `beginning`. `remove` removes it with its content. If something else has
- * taken the folder's place in the meantime, that stays. This file contains the only code of xcron that removes folders
- * with their content.
+ * Creates a temporary directory whose path starts with `prefix`. `remove` deletes it recursively, unless another file
+ * has replaced it in the meantime. This file contains the only recursive directory removal in xcron.
  */
-export function createOwnFolder(beginning: string): { readonly path: string; readonly remove: () => void } {
-  const path = mkdtempSync(beginning);
-  const made = lstatSync(path);
+export function createTempDir(prefix: string): { readonly path: string; readonly remove: () => void } {
+  const path = mkdtempSync(prefix);
+  const created = lstatSync(path);
   return {
     path,
     remove() {
-      const found = lstatSync(path, { throwIfNoEntry: false });
-      if (found?.isDirectory() === true && found.ino === made.ino && found.dev === made.dev)
+      const current = lstatSync(path, { throwIfNoEntry: false });
+      if (current?.isDirectory() === true && current.ino === created.ino && current.dev === created.dev)
         rmSync(path, { recursive: true, force: true });
     },
   };
 }
 
-export async function inOwnFolder<T>(beginning: string, work: (folder: string) => Promise<T>): Promise<T> {
-  const folder = createOwnFolder(beginning);
+export async function withTempDir<T>(prefix: string, work: (tempDir: string) => Promise<T>): Promise<T> {
+  const tempDir = createTempDir(prefix);
   try {
-    return await work(folder.path);
+    return await work(tempDir.path);
   } finally {
-    folder.remove();
+    tempDir.remove();
   }
 }
 
-/** The part that mkdtemp adds to the beginning of the name. */
-const RANDOM_PART = /^[A-Za-z0-9]{6}$/;
+/** The suffix that mkdtemp appends to the prefix. */
+const RANDOM_SUFFIX = /^[A-Za-z0-9]{6}$/;
 
 /**
- * Removes the folders that `inOwnFolder` could not remove because its process was killed. Call this only when no
- * other process may be using them.
+ * Removes temporary directories that `withTempDir` left behind because its process was killed. Call this only when no
+ * other process can be using them.
  */
-export function removeLeftFolders(beginning: string): void {
-  const within = dirname(beginning);
-  if (!existsSync(within)) return;
-  const name = basename(beginning);
-  for (const found of readdirSync(within, { withFileTypes: true }))
-    if (found.isDirectory() && found.name.startsWith(name) && RANDOM_PART.test(found.name.slice(name.length)))
-      rmSync(join(within, found.name), { recursive: true, force: true });
+export function removeStaleTempDirs(prefix: string): void {
+  const parent = dirname(prefix);
+  if (!existsSync(parent)) return;
+  const name = basename(prefix);
+  for (const entry of readdirSync(parent, { withFileTypes: true }))
+    if (entry.isDirectory() && entry.name.startsWith(name) && RANDOM_SUFFIX.test(entry.name.slice(name.length)))
+      rmSync(join(parent, entry.name), { recursive: true, force: true });
 }

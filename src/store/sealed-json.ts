@@ -1,17 +1,20 @@
 import { crc32 } from 'node:zlib';
 
 /**
- * Small records that are either read completely or refused: identity, guard, base and hard state. A record is 8 hex
- * digits of a CRC-32, a space, and one line of JSON, so people can read it with `cat`. This rule is the same in every
- * version of the format. So a newer format can be told from damage.
+ * Serializes a small record (identity, guard, log base or hard state) with a checksum: 8 hex digits of CRC-32, a space,
+ * and one line of JSON, so that `cat` can show it. The encoding is the same in every format version, so a newer format
+ * can be distinguished from corruption.
  */
-export function seal(record: Readonly<Record<string, unknown>>): string {
+export function toChecksummedJson(record: Readonly<Record<string, unknown>>): string {
   const json = JSON.stringify(record);
   return `${formatChecksum(crc32(json))} ${json}`;
 }
 
-/** Returns undefined if the text is not exactly what `seal` wrote. White space at the end is allowed. */
-export function unseal(text: string): Readonly<Record<string, unknown>> | undefined {
+/**
+ * Parses the output of `toChecksummedJson`, allowing trailing whitespace. Returns undefined if the checksum or the JSON
+ * is invalid.
+ */
+export function parseChecksummedJson(text: string): Readonly<Record<string, unknown>> | undefined {
   const json = text.slice(9).trimEnd();
   if (text.slice(0, 9) !== `${formatChecksum(crc32(json))} `) return undefined;
   try {
@@ -22,7 +25,8 @@ export function unseal(text: string): Readonly<Record<string, unknown>> | undefi
   }
 }
 
-export const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
+export const isNonNegativeInteger = (value: unknown): value is number =>
+  Number.isSafeInteger(value) && (value as number) >= 0;
 
 /** Checksums are written as 8 hex digits. */
 export const formatChecksum = (checksum: number): string => checksum.toString(16).padStart(8, '0');

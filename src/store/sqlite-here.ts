@@ -5,20 +5,25 @@ import Database from 'better-sqlite3';
 import { ok, type Result, refused } from '../result.ts';
 import { StorageRefused } from './log/log-store.ts';
 
-/** The version of SQLite, or why it does not run on this machine. */
-export function sqliteHere(): Result<string, StorageRefused> {
+/** Returns the SQLite version, or an error that explains why SQLite does not run on this machine. */
+export function detectSqliteVersion(): Result<string, StorageRefused> {
   try {
     const database = new Database(':memory:');
     const version = database.prepare('SELECT sqlite_version()').pluck().get();
     database.close();
     return ok(String(version));
   } catch (error) {
-    return refused(unfitBinary(error) ?? new StorageRefused('io', String(error), 'Install the packages again.', error));
+    return refused(
+      incompatibleBinaryError(error) ?? new StorageRefused('io', String(error), 'Install the packages again.', error),
+    );
   }
 }
 
-/** Explains that the binary of better-sqlite3 is not for this machine. Null if the error has another cause. */
-export function unfitBinary(error: unknown): StorageRefused | null {
+/**
+ * Returns an error that explains why the better-sqlite3 binary is incompatible with this machine, or null if `error`
+ * has another cause.
+ */
+export function incompatibleBinaryError(error: unknown): StorageRefused | null {
   if (!(error instanceof Error) || !('code' in error)) return null;
   const isMissing = error.code === 'MODULE_NOT_FOUND' && error.message.includes('better_sqlite3.node');
   if (error.code !== 'ERR_DLOPEN_FAILED' && !isMissing) return null;
@@ -26,7 +31,7 @@ export function unfitBinary(error: unknown): StorageRefused | null {
   const cause =
     binary === undefined
       ? `does not run on this machine (${process.platform} ${process.arch}): ${error.message.split('\n')[0]}`
-      : `needs glibc ${glibcNeededBy(binary)}, and this machine has ${glibcHere()}`;
+      : `needs glibc ${requiredGlibcVersion(binary)}, and this machine has ${installedGlibcVersion()}`;
   const folder = dirname(fileURLToPath(import.meta.resolve('better-sqlite3/package.json')));
   return new StorageRefused(
     'unfit_binary',
@@ -36,13 +41,15 @@ export function unfitBinary(error: unknown): StorageRefused | null {
   );
 }
 
-/** The loader names only the first version that it misses. This is the newest that the binary asks for. */
-export function glibcNeededBy(binary: string): string {
+/**
+ * Returns the newest glibc version that the binary requires. The dynamic loader reports only the first missing version.
+ */
+export function requiredGlibcVersion(binary: string): string {
   const minors = readFileSync(binary, 'latin1').matchAll(/\bGLIBC_2\.(\d+)/g);
   return `2.${Math.max(...Array.from(minors, ([, minor]) => Number(minor)))}`;
 }
 
-function glibcHere(): string {
+function installedGlibcVersion(): string {
   const { header } = process.report.getReport() as { readonly header: { readonly glibcVersionRuntime?: string } };
   return header.glibcVersionRuntime ?? 'none';
 }

@@ -2,26 +2,27 @@ import type { Configuration } from '../raft/types.ts';
 import { StorageRefused } from './log/log-store.ts';
 
 /**
- * The format of a data directory and of a backup. Every version of xcron checks it before it reads anything else. It is
- * raised with every version of entries since 9. Otherwise an older xcron would start on a state with newer content, and
- * would drop what it does not know.
+ * The format version of data directories and backups. xcron checks it before reading anything else. It is raised with
+ * every log entry version since 9, because an older xcron would otherwise start on newer state and drop the content
+ * that it does not know.
  */
 export const STORE_FORMAT = 3;
 
 /**
- * Until all members are new, the format stays as it is, so that each of them can still go back to the version before.
+ * Returns the store format for a cluster configuration. The format stays unchanged until all members are upgraded, so
+ * that each member can still be downgraded.
  */
-export const formatFor = ({ featureLevel = 1 }: Configuration): number => Math.max(1, featureLevel - 7);
+export const storeFormatFor = ({ featureLevel = 1 }: Configuration): number => Math.max(1, featureLevel - 7);
 
-export const NEWER_REMEDY =
+export const NEWER_DATA_REMEDY =
   'Run the newer xcron that wrote it. The only way back to this version is a backup that it made, restored for the whole cluster.';
 
-/** Nothing is damaged, but a newer version of xcron has written the data. */
-export class NewerData extends StorageRefused {
+/** Thrown when the data is intact but was written by a newer version of xcron. */
+export class NewerDataError extends StorageRefused {
   constructor(message: string) {
-    super('format', message, NEWER_REMEDY);
+    super('format', message, NEWER_DATA_REMEDY);
   }
 }
 
-export const newerFormat = (what: string, format: unknown, known: number): NewerData =>
-  new NewerData(`${what} has format ${String(format)}; this xcron knows up to ${known}`);
+export const newerFormatError = (subject: string, format: unknown, supportedFormat: number): NewerDataError =>
+  new NewerDataError(`${subject} has format ${String(format)}; this xcron knows up to ${supportedFormat}`);

@@ -6,7 +6,7 @@ import type { IdentityRecord } from '../../src/store/data-directory.ts';
 import type { GuardRecord } from '../../src/store/log/guard-file.ts';
 import type { LastIncluded } from '../../src/store/log/log-store.ts';
 import type { BackupRecord } from '../../src/store/repair/backup-file.ts';
-import type { SnapshotHead } from '../../src/store/snapshots/snapshot.ts';
+import type { SnapshotMetadata } from '../../src/store/snapshots/snapshot.ts';
 import type { ProjectionCounts } from '../../src/store/state/projection.ts';
 import type { IdempotencyRecord, StateMeta } from '../../src/tasks/entities.ts';
 import type { EntryContent } from '../../src/tasks/entry.ts';
@@ -33,7 +33,7 @@ export interface SerializedTypes {
   readonly file: {
     readonly identity: IdentityRecord;
     readonly guard: GuardRecord;
-    readonly snapshot: SnapshotHead;
+    readonly snapshot: SnapshotMetadata;
     readonly backup: BackupRecord;
   };
   readonly peer: {

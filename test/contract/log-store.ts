@@ -6,24 +6,24 @@ import type { Configuration, Entry, EntryKind, InstanceId, MemberId, NodeId } fr
 import { type LogStore, StorageFailed } from '../../src/store/log/log-store.ts';
 import { anyCharacter } from '../any-character.ts';
 
-/** What every implementation of this port must do. Each one runs these tests on a disk of its own. */
+/** The fixture for the log store contract tests. Each implementation runs them on its own disk. */
 export interface LogStoreUnderTest {
-  /** Opens a store on the same disk each time. The one before must be closed. */
+  /** Opens a store on the same disk each time. The previous store must be closed. */
   open(): LogStore;
   /** Makes the next write of the open store fail, as on a full disk. */
   failNextWrite(): void;
   remove(): void;
 }
 
-export const entry = (index: number, term = 1, data = `entry ${index}`, kind: EntryKind = 'events'): Entry => ({
+export const logEntry = (index: number, term = 1, data = `entry ${index}`, kind: EntryKind = 'events'): Entry => ({
   index,
   term,
   kind,
   data,
 });
 
-export const entries = (from: number, to: number, term = 1, data?: string): Entry[] =>
-  Array.from({ length: to - from + 1 }, (_, i) => entry(from + i, term, data));
+export const logEntries = (from: number, to: number, term = 1, data?: string): Entry[] =>
+  Array.from({ length: to - from + 1 }, (_, i) => logEntry(from + i, term, data));
 
 const EVERYTHING = Number.MAX_SAFE_INTEGER;
 const n1 = 'n1/a' as MemberId;
@@ -49,7 +49,7 @@ export function logStoreContract(name: string, create: () => LogStoreUnderTest):
       store = disk.open();
     };
 
-    test('begins empty', () => {
+    test('a new log store is empty', () => {
       assert.deepEqual(store.hardState, { term: 0, votedFor: null });
       assert.deepEqual(store.base, { index: 0, term: 0, checksum: '00000000', configuration: null });
       assert.equal(store.lastIndex, 0);
@@ -61,12 +61,12 @@ export function logStoreContract(name: string, create: () => LogStoreUnderTest):
       assert.equal(store.lastOfKind('configuration', 10), undefined);
     });
 
-    test('reads back what it persisted, at once and after reopening', () => {
-      store.persist({ hardState: { term: 1, votedFor: n1 }, entries: entries(1, 3) });
-      store.persist({ hardState: { term: 2, votedFor: null }, entries: entries(4, 5, 2, 'ä') });
+    test('the log store reads back persisted entries and hard state, also after reopening', () => {
+      store.persist({ hardState: { term: 1, votedFor: n1 }, entries: logEntries(1, 3) });
+      store.persist({ hardState: { term: 2, votedFor: null }, entries: logEntries(4, 5, 2, 'ä') });
       for (const again of [false, true]) {
         if (again) reopen();
-        assert.deepEqual(store.read(1, EVERYTHING), [...entries(1, 3), ...entries(4, 5, 2, 'ä')]);
+        assert.deepEqual(store.read(1, EVERYTHING), [...logEntries(1, 3), ...logEntries(4, 5, 2, 'ä')]);
         assert.deepEqual(store.hardState, { term: 2, votedFor: null });
         assert.equal(store.lastIndex, 5);
         assert.equal(store.lastTerm, 2);
@@ -77,8 +77,8 @@ export function logStoreContract(name: string, create: () => LogStoreUnderTest):
       }
     });
 
-    test('reads at least one entry, then no more than maxBytes of data', () => {
-      store.persist({ entries: entries(1, 10, 1, '0123456789') });
+    test('a log read returns at least one entry, and otherwise at most maxBytes of data', () => {
+      store.persist({ entries: logEntries(1, 10, 1, '0123456789') });
       const indexes = (from: number, maxBytes: number): number[] =>
         store.read(from, maxBytes).map(({ index }) => index);
       assert.deepEqual(indexes(3, 0), [3]);
@@ -88,29 +88,29 @@ export function logStoreContract(name: string, create: () => LogStoreUnderTest):
       assert.deepEqual(indexes(11, EVERYTHING), []);
     });
 
-    test('§5.3: an entry at an index that is held replaces it and all that follow', () => {
-      store.persist({ hardState: { term: 1, votedFor: n1 }, entries: entries(1, 9) });
-      store.persist({ hardState: { term: 3, votedFor: null }, entries: entries(4, 5, 3, 'other') });
+    test('persisting at an existing index replaces that entry and all later ones (§5.3)', () => {
+      store.persist({ hardState: { term: 1, votedFor: n1 }, entries: logEntries(1, 9) });
+      store.persist({ hardState: { term: 3, votedFor: null }, entries: logEntries(4, 5, 3, 'other') });
       for (const again of [false, true]) {
         if (again) reopen();
-        assert.deepEqual(store.read(1, EVERYTHING), [...entries(1, 3), ...entries(4, 5, 3, 'other')]);
+        assert.deepEqual(store.read(1, EVERYTHING), [...logEntries(1, 3), ...logEntries(4, 5, 3, 'other')]);
         assert.equal(store.lastIndex, 5);
         assert.equal(store.sizeBytes, 3 * 'entry 1'.length + 2 * 'other'.length);
         assert.equal(store.termAt(6), undefined);
       }
-      store.persist({ entries: entries(1, 1, 3, 'all of it') });
+      store.persist({ entries: logEntries(1, 1, 3, 'all of it') });
       reopen();
-      assert.deepEqual(store.read(1, EVERYTHING), entries(1, 1, 3, 'all of it'));
+      assert.deepEqual(store.read(1, EVERYTHING), logEntries(1, 1, 3, 'all of it'));
     });
 
-    test('finds the newest entry of a kind, and forgets one that was replaced', () => {
+    test('lastOfKind finds the latest entry of a kind and ignores replaced entries', () => {
       store.persist({
         entries: [
-          entry(1, 1, '', 'term-started'),
-          entry(2, 1, '"first"', 'configuration'),
-          entry(3),
-          entry(4, 1, '"second"', 'configuration'),
-          entry(5),
+          logEntry(1, 1, '', 'term-started'),
+          logEntry(2, 1, '"first"', 'configuration'),
+          logEntry(3),
+          logEntry(4, 1, '"second"', 'configuration'),
+          logEntry(5),
         ],
       });
       const found = (kind: EntryKind, through: number): number | undefined => store.lastOfKind(kind, through)?.index;
@@ -121,14 +121,14 @@ export function logStoreContract(name: string, create: () => LogStoreUnderTest):
       assert.equal(found('term-started', 5), 1);
       assert.equal(found('events', 4), 3);
       assert.equal(found('events', 2), undefined);
-      store.persist({ entries: [entry(4, 2)] });
+      store.persist({ entries: [logEntry(4, 2)] });
       assert.equal(found('configuration', 1000), 2);
       reopen();
       assert.equal(found('configuration', 1000), 2);
       assert.equal(store.lastOfKind('configuration', 2)?.data, '"first"');
     });
 
-    test('I8: hard state alone is durable; terms and votes never go back', () => {
+    test('a hard state without entries is durable, and terms and votes never go back (I8)', () => {
       store.persist({ hardState: { term: 5, votedFor: null }, entries: [] });
       store.persist({ hardState: { term: 5, votedFor: n1 }, entries: [] });
       reopen();
@@ -139,23 +139,23 @@ export function logStoreContract(name: string, create: () => LogStoreUnderTest):
       store.persist({ hardState: { term: 6, votedFor: n2 }, entries: [] });
     });
 
-    test('refuses a gap, an index out of order, a falling term, text that would not come back; and goes on', () => {
-      store.persist({ entries: entries(1, 3, 2) });
-      for (const wrong of [
-        [entry(5, 2)],
-        [entry(0, 2)],
-        [entry(4, 2), entry(6, 2)],
-        [entry(4, 1)],
-        [entry(4, 3), entry(5, 2)],
-        [entry(4, 2, '\ud800')],
+    test('the log store rejects gaps, wrong order, decreasing terms and lone surrogates, and stays usable', () => {
+      store.persist({ entries: logEntries(1, 3, 2) });
+      for (const invalid of [
+        [logEntry(5, 2)],
+        [logEntry(0, 2)],
+        [logEntry(4, 2), logEntry(6, 2)],
+        [logEntry(4, 1)],
+        [logEntry(4, 3), logEntry(5, 2)],
+        [logEntry(4, 2, '\ud800')],
       ])
-        assert.throws(() => store.persist({ entries: wrong }), InvariantBroken);
-      store.persist({ entries: [entry(4, 2)] });
+        assert.throws(() => store.persist({ entries: invalid }), InvariantBroken);
+      store.persist({ entries: [logEntry(4, 2)] });
       assert.equal(store.lastIndex, 4);
     });
 
-    test('compacts, bounded per call, and the log goes on from its base', () => {
-      store.persist({ hardState: { term: 1, votedFor: n1 }, entries: entries(1, 100) });
+    test('compaction deletes a bounded number of rows per call, and the log continues from its new base', () => {
+      store.persist({ hardState: { term: 1, votedFor: n1 }, entries: logEntries(1, 100) });
       const checksums = expectedChecksums(store.read(1, EVERYTHING));
       let calls = 0;
       while (store.compact(60, configuration, 7)) {
@@ -170,30 +170,30 @@ export function logStoreContract(name: string, create: () => LogStoreUnderTest):
         assert.equal(store.termAt(60), 1);
         assert.equal(store.termAt(59), undefined);
         assert.throws(() => store.read(60, EVERYTHING), RangeError);
-        assert.deepEqual(store.read(61, EVERYTHING), entries(61, 100));
+        assert.deepEqual(store.read(61, EVERYTHING), logEntries(61, 100));
         assert.equal(store.sizeBytes, 39 * 'entry 61'.length + 'entry 100'.length);
       }
-      assert.equal(store.compact(10, configuration, 7), false, 'already forgotten');
+      assert.equal(store.compact(10, configuration, 7), false, 'already compacted');
       assert.equal(store.base.index, 60);
       assert.throws(() => store.compact(101, configuration, 7), RangeError);
       assert.throws(
-        () => store.persist({ entries: [entry(60, 2)] }),
+        () => store.persist({ entries: [logEntry(60, 2)] }),
         InvariantBroken,
         'below the base nothing is replaced',
       );
-      store.persist({ entries: entries(61, 62, 2, 'after the base') });
+      store.persist({ entries: logEntries(61, 62, 2, 'after the base') });
       assert.equal(store.compact(62, configuration, 1000), false);
       reopen();
       assert.equal(store.lastIndex, 62);
       assert.equal(store.lastTerm, 2);
       assert.equal(store.sizeBytes, 0);
-      store.persist({ entries: [entry(63, 2)] });
+      store.persist({ entries: [logEntry(63, 2)] });
       reopen();
-      assert.deepEqual(store.read(63, EVERYTHING), [entry(63, 2)]);
+      assert.deepEqual(store.read(63, EVERYTHING), [logEntry(63, 2)]);
     });
 
-    test('a compacted configuration entry is no longer found; the base has it', () => {
-      store.persist({ entries: [entry(1, 1, '{}', 'configuration'), entry(2), entry(3)] });
+    test('a compacted configuration entry is available from the base instead of lastOfKind', () => {
+      store.persist({ entries: [logEntry(1, 1, '{}', 'configuration'), logEntry(2), logEntry(3)] });
       while (store.compact(2, configuration, 1));
       reopen();
       assert.equal(store.lastOfKind('configuration', 3), undefined);
@@ -202,8 +202,8 @@ export function logStoreContract(name: string, create: () => LogStoreUnderTest):
       assert.equal(store.lastOfKind('events', 2), undefined);
     });
 
-    test('§7: begins anew behind a snapshot: ahead of the log, inside it, and with nothing left of what followed', () => {
-      store.persist({ hardState: { term: 3, votedFor: n1 }, entries: entries(1, 100, 2) });
+    test('resetTo restarts the log after a snapshot inside or beyond it, and drops later entries (§7)', () => {
+      store.persist({ hardState: { term: 3, votedFor: n1 }, entries: logEntries(1, 100, 2) });
       for (const [index, term] of [
         [40, 2],
         [41, 3],
@@ -214,7 +214,7 @@ export function logStoreContract(name: string, create: () => LogStoreUnderTest):
           if (again) reopen();
           const { checksum, ...base } = store.base;
           assert.deepEqual(base, { index, term, configuration });
-          assert.equal(checksum, expectedReset(index, term), 'the chain goes on from the snapshot');
+          assert.equal(checksum, expectedResetChecksum(index, term), 'the chain continues from the snapshot');
           assert.deepEqual([store.lastIndex, store.lastTerm, store.sizeBytes], [index, term, 0]);
           assert.deepEqual(store.hardState, { term: 3, votedFor: n1 }, 'I8: no vote is forgotten');
           assert.deepEqual(store.read(index + 1, EVERYTHING), []);
@@ -222,9 +222,9 @@ export function logStoreContract(name: string, create: () => LogStoreUnderTest):
           assert.deepEqual([index - 1, index, index + 1].map(store.termAt.bind(store)), [undefined, term, undefined]);
           assert.equal(store.lastOfKind('events', index), undefined);
         }
-        assert.throws(() => store.persist({ entries: [entry(index, 3)] }), InvariantBroken);
-        assert.throws(() => store.persist({ entries: [entry(index + 2, 3)] }), InvariantBroken);
-        const next = [entry(index + 1, 3, 'first'), entry(index + 2, 3, '{}', 'configuration')];
+        assert.throws(() => store.persist({ entries: [logEntry(index, 3)] }), InvariantBroken);
+        assert.throws(() => store.persist({ entries: [logEntry(index + 2, 3)] }), InvariantBroken);
+        const next = [logEntry(index + 1, 3, 'first'), logEntry(index + 2, 3, '{}', 'configuration')];
         store.persist({ entries: next });
         reopen();
         assert.deepEqual(store.read(index + 1, EVERYTHING), next);
@@ -232,8 +232,8 @@ export function logStoreContract(name: string, create: () => LogStoreUnderTest):
       }
     });
 
-    test('what a reset left behind is forgotten bit by bit, in a number of calls that does not grow with the gap', () => {
-      store.persist({ entries: entries(1, 20, 0) });
+    test('rows left by a reset are deleted in batches, independently of the size of the index gap', () => {
+      store.persist({ entries: logEntries(1, 20, 0) });
       store.resetTo({ index: 1_000_000_000, term: 0, configuration });
       let calls = 1;
       while (store.compact(1_000_000_000, configuration, 7)) calls += 1;
@@ -242,8 +242,8 @@ export function logStoreContract(name: string, create: () => LogStoreUnderTest):
       assert.deepEqual([store.base.index, store.lastIndex], [1_000_000_000, 1_000_000_000]);
     });
 
-    test('a log does not begin behind its base, nor in a term that this node has not seen', () => {
-      store.persist({ hardState: { term: 2, votedFor: null }, entries: entries(1, 10, 2) });
+    test('resetTo rejects an index before the base and a term outside the known range', () => {
+      store.persist({ hardState: { term: 2, votedFor: null }, entries: logEntries(1, 10, 2) });
       store.compact(5, configuration, 100);
       for (const [index, term] of [
         [4, 2],
@@ -253,37 +253,37 @@ export function logStoreContract(name: string, create: () => LogStoreUnderTest):
         [7.5, 2],
       ] as const)
         assert.throws(() => store.resetTo({ index, term, configuration }), InvariantBroken, `${index} of term ${term}`);
-      assert.deepEqual(store.read(6, EVERYTHING), entries(6, 10, 2));
+      assert.deepEqual(store.read(6, EVERYTHING), logEntries(6, 10, 2));
       store.resetTo({ index: 5, term: 2, configuration: null });
       assert.deepEqual([store.lastIndex, store.base.configuration], [5, null]);
     });
 
-    test('a failed write stops the store: it throws StorageFailed, then refuses every write, and is whole when reopened', () => {
-      store.persist({ hardState: { term: 1, votedFor: n1 }, entries: entries(1, 20) });
+    test('after a failed write, the log store rejects all writes and is intact when reopened', () => {
+      store.persist({ hardState: { term: 1, votedFor: n1 }, entries: logEntries(1, 20) });
       disk.failNextWrite();
-      assert.throws(() => store.persist({ entries: entries(21, 400, 1, 'x'.repeat(2000)) }), StorageFailed);
+      assert.throws(() => store.persist({ entries: logEntries(21, 400, 1, 'x'.repeat(2000)) }), StorageFailed);
       assert.equal(store.lastIndex >= 20, true);
       for (let i = 0; i < 2; i += 1) {
-        assert.throws(() => store.persist({ entries: [entry(21)] }), StorageFailed);
+        assert.throws(() => store.persist({ entries: [logEntry(21)] }), StorageFailed);
         assert.throws(() => store.compact(10, configuration, 100), StorageFailed);
         assert.throws(() => store.resetTo({ index: 30, term: 1, configuration }), StorageFailed);
         assert.throws(() => store.maintain(), StorageFailed);
       }
       reopen();
-      assert.deepEqual(store.read(1, EVERYTHING).slice(0, 20), entries(1, 20));
+      assert.deepEqual(store.read(1, EVERYTHING).slice(0, 20), logEntries(1, 20));
       assert.deepEqual(store.hardState, { term: 1, votedFor: n1 });
-      store.persist({ entries: [entry(21)] });
+      store.persist({ entries: [logEntry(21)] });
       assert.equal(store.lastIndex, 21);
     });
 
-    test('maintain changes nothing that is read', () => {
-      store.persist({ entries: entries(1, 5) });
+    test('log maintenance does not change the entries', () => {
+      store.persist({ entries: logEntries(1, 5) });
       store.maintain();
       store.maintain();
-      assert.deepEqual(store.read(1, EVERYTHING), entries(1, 5));
+      assert.deepEqual(store.read(1, EVERYTHING), logEntries(1, 5));
     });
 
-    test('any text comes back as it was, in any division into writes', () => {
+    test('any Unicode text round-trips through the log, however it is split into writes', () => {
       fc.assert(
         fc.property(
           fc.array(fc.array(fc.string({ unit: anyCharacter, maxLength: 40 }), { maxLength: 6 }), { maxLength: 8 }),
@@ -291,7 +291,7 @@ export function logStoreContract(name: string, create: () => LogStoreUnderTest):
             const start = store.lastIndex + 1;
             const expected: Entry[] = [];
             for (const texts of writes) {
-              const next = texts.map((text, i) => entry(start + expected.length + i, store.lastTerm, text));
+              const next = texts.map((text, i) => logEntry(start + expected.length + i, store.lastTerm, text));
               store.persist({ entries: next });
               expected.push(...next);
             }
@@ -313,12 +313,12 @@ function expectedChecksums(all: readonly Entry[]): (index: number) => string {
   };
 }
 
-const expectedReset = (index: number, term: number): string =>
+const expectedResetChecksum = (index: number, term: number): string =>
   independentCrc32(`${index} ${term} last included`, 0).toString(16).padStart(8, '0');
 
 /**
- * CRC-32 computed bit by bit from its definition (reflected polynomial 0xEDB88320). It shares no code with zlib, and so
- * can judge it.
+ * CRC-32 computed bit by bit from its definition (reflected polynomial 0xEDB88320). It shares no code with zlib, so it
+ * serves as an independent oracle.
  */
 function independentCrc32(text: string, seed: number): number {
   let crc = ~seed;

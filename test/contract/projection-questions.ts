@@ -1,10 +1,10 @@
 import type {
   DeadLetter,
   DuePosition,
-  Failure,
+  MissedCursor,
   MissedDueTimes,
-  MissedPlace,
   Projection,
+  RunFailure,
   RunRef,
   TaskFilter,
 } from '../../src/store/state/projection.ts';
@@ -13,16 +13,16 @@ import { createMemoryQueries } from '../sim/memory/memory-projection-reads.ts';
 import type { EntitiesInMaps } from '../tasks/entities-in-maps.ts';
 import { START_MS } from '../tasks/scenario.ts';
 
-export const FAR_MS = START_MS + 10 * 365 * 86_400_000;
+export const FAR_FUTURE_MS = START_MS + 10 * 365 * 86_400_000;
 
-/** Everything that can be read from a projection, as `askEverything` asks it. */
-export type Reads = Pick<
+/** The read methods of a projection that `queryEverything` calls. */
+export type ProjectionReadMethods = Pick<
   Projection,
   | 'listTasks'
   | 'listExecutions'
   | 'dueAfter'
   | 'openClaims'
-  | 'prunable'
+  | 'listPrunable'
   | 'newestDeadLetters'
   | 'newestFailures'
   | 'newestMissed'
@@ -34,36 +34,36 @@ export type Reads = Pick<
   | 'readKey'
 >;
 
-/** The simplest possible answers, computed from plain maps. */
-export function oracle(state: EntitiesInMaps): Reads {
+/** Creates the reference implementation of the reads, computed from plain maps. */
+export function createReadOracle(state: EntitiesInMaps): ProjectionReadMethods {
   const reads = createMemoryQueries({
     tasks: state.tasks,
     executions: state.executions,
     keys: state.keys,
   });
-  const later =
-    <Q extends unknown[], A>(read: (...question: Q) => A) =>
-    async (...question: Q): Promise<A> =>
-      read(...question);
+  const toAsync =
+    <Q extends unknown[], A>(read: (...args: Q) => A) =>
+    async (...args: Q): Promise<A> =>
+      read(...args);
   return {
-    listTasks: later(reads.listTasks),
-    listExecutions: later(reads.listExecutions),
-    dueAfter: later(reads.dueAfter),
-    openClaims: later(reads.openClaims),
-    prunable: later(reads.prunable),
-    newestDeadLetters: later(reads.newestDeadLetters),
-    newestFailures: later(reads.newestFailures),
-    newestMissed: later(reads.newestMissed),
-    deadLettersBefore: later(reads.deadLettersBefore),
-    finishedTasksBefore: later(reads.finishedTasksBefore),
-    keysExpiredBefore: later(reads.keysExpiredBefore),
+    listTasks: toAsync(reads.listTasks),
+    listExecutions: toAsync(reads.listExecutions),
+    dueAfter: toAsync(reads.dueAfter),
+    openClaims: toAsync(reads.openClaims),
+    listPrunable: toAsync(reads.prunable),
+    newestDeadLetters: toAsync(reads.newestDeadLetters),
+    newestFailures: toAsync(reads.newestFailures),
+    newestMissed: toAsync(reads.newestMissed),
+    deadLettersBefore: toAsync(reads.deadLettersBefore),
+    finishedTasksBefore: toAsync(reads.finishedTasksBefore),
+    keysExpiredBefore: toAsync(reads.keysExpiredBefore),
     readTask: async (taskId) => state.task(taskId),
     readExecution: async (taskId, run) => state.execution(taskId, run),
     readKey: async (key) => state.key(key),
   };
 }
 
-export const FILTERS: readonly TaskFilter[] = [
+export const TASK_FILTERS: readonly TaskFilter[] = [
   {},
   { state: 'scheduled' },
   { state: 'paused' },
@@ -101,10 +101,10 @@ export const FILTERS: readonly TaskFilter[] = [
   { newestFirst: true, name: 'n' },
 ];
 
-/** Reads page after page until the end. */
-export async function allPages<T, P>(
+/** Reads all pages of a list. */
+export async function readAllPages<T, P>(
   read: (after: P | null) => Promise<readonly T[]>,
-  at: (item: T) => P,
+  cursorOf: (item: T) => P,
 ): Promise<T[]> {
   const all: T[] = [];
   for (let after: P | null = null; ; ) {
@@ -112,60 +112,61 @@ export async function allPages<T, P>(
     all.push(...page);
     const last = page.at(-1);
     if (last === undefined) return all;
-    after = at(last);
+    after = cursorOf(last);
   }
 }
 
-/**
- * Asks every question that a projection answers, with small and with large pages, and returns the answers in a form
- * that can be compared.
- */
-export async function askEverything(reads: Reads, known: EntitiesInMaps): Promise<Record<string, unknown>> {
-  const answers: Record<string, unknown> = {};
+/** Runs every projection query with small and large pages, and returns the results in a comparable form. */
+export async function queryEverything(
+  reads: ProjectionReadMethods,
+  known: EntitiesInMaps,
+): Promise<Record<string, unknown>> {
+  const results: Record<string, unknown> = {};
   const taskIds = [...known.tasks.keys(), '1' as TaskId];
   for (const limit of [2, 100]) {
-    for (const filter of FILTERS)
-      answers[`tasks ${JSON.stringify(filter)} by ${limit}`] = await allPages<Task, TaskId>(
+    for (const filter of TASK_FILTERS)
+      results[`tasks ${JSON.stringify(filter)} by ${limit}`] = await readAllPages<Task, TaskId>(
         (after) => reads.listTasks(filter, after, limit),
         ({ taskId }) => taskId,
       );
-    for (const untilMs of [START_MS + 60_000, FAR_MS])
-      answers[`due until ${untilMs} by ${limit}`] = await allPages<DuePosition, DuePosition>(
+    for (const untilMs of [START_MS + 60_000, FAR_FUTURE_MS])
+      results[`due until ${untilMs} by ${limit}`] = await readAllPages<DuePosition, DuePosition>(
         (after) => reads.dueAfter(after, untilMs, limit),
         (position) => position,
       );
-    answers[`claims by ${limit}`] = await allPages<RunRef, RunRef>(
+    results[`claims by ${limit}`] = await readAllPages<RunRef, RunRef>(
       (after) => reads.openClaims(after, limit),
       (claim) => claim,
     );
-    answers[`newest letters by ${limit}`] = await allPages<DeadLetter, DeadLetter>(
+    results[`newest letters by ${limit}`] = await readAllPages<DeadLetter, DeadLetter>(
       (below) => reads.newestDeadLetters(below, limit),
       (letter) => letter,
     );
-    answers[`newest failures by ${limit}`] = await allPages<Failure, DeadLetter>(
+    results[`newest failures by ${limit}`] = await readAllPages<RunFailure, DeadLetter>(
       (below) => reads.newestFailures(below, limit),
       (failure) => failure,
     );
-    answers[`missed by ${limit}`] = await allPages<MissedDueTimes, MissedPlace>(
+    results[`missed by ${limit}`] = await readAllPages<MissedDueTimes, MissedCursor>(
       (below) => reads.newestMissed(below, limit),
       (missed) => missed,
     );
-    for (const kept of [0, 2, 60]) answers[`prunable ${kept}, ${limit}`] = await reads.prunable(kept, 1, limit);
-    for (const beforeMs of [START_MS + 120_000, FAR_MS]) {
-      answers[`letters ${beforeMs}, ${limit}`] = await reads.deadLettersBefore(beforeMs, limit);
-      answers[`finished ${beforeMs}, ${limit}`] = await reads.finishedTasksBefore(beforeMs, limit);
-      answers[`keys ${beforeMs}, ${limit}`] = await reads.keysExpiredBefore(beforeMs, limit);
-      answers[`later keys ${beforeMs}, ${limit}`] = await reads.keysExpiredBefore(beforeMs, limit, START_MS + 60_000);
+    for (const retained of [0, 2, 60])
+      results[`prunable ${retained}, ${limit}`] = await reads.listPrunable(retained, 1, limit);
+    for (const beforeMs of [START_MS + 120_000, FAR_FUTURE_MS]) {
+      results[`letters ${beforeMs}, ${limit}`] = await reads.deadLettersBefore(beforeMs, limit);
+      results[`finished ${beforeMs}, ${limit}`] = await reads.finishedTasksBefore(beforeMs, limit);
+      results[`keys ${beforeMs}, ${limit}`] = await reads.keysExpiredBefore(beforeMs, limit);
+      results[`later keys ${beforeMs}, ${limit}`] = await reads.keysExpiredBefore(beforeMs, limit, START_MS + 60_000);
     }
     for (const taskId of taskIds)
-      answers[`executions of ${taskId} by ${limit}`] = await allPages(
+      results[`executions of ${taskId} by ${limit}`] = await readAllPages(
         (before: number | null) => reads.listExecutions(taskId, before, limit),
         ({ run }) => run,
       );
   }
-  for (const taskId of taskIds) answers[`task ${taskId}`] = await reads.readTask(taskId);
+  for (const taskId of taskIds) results[`task ${taskId}`] = await reads.readTask(taskId);
   for (const { taskId, run } of known.executions.values())
-    answers[`run ${taskId}/${run}`] = await reads.readExecution(taskId, run);
-  for (const key of [...known.keys.keys(), 'no such key']) answers[`key ${key}`] = await reads.readKey(key);
-  return answers;
+    results[`run ${taskId}/${run}`] = await reads.readExecution(taskId, run);
+  for (const key of [...known.keys.keys(), 'no such key']) results[`key ${key}`] = await reads.readKey(key);
+  return results;
 }

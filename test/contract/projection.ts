@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, test } from 'node:test';
 import fc from 'fast-check';
 import { InvariantBroken } from '../../src/invariant.ts';
 import type { Configuration } from '../../src/raft/types.ts';
-import type { LogEnds } from '../../src/store/log/log-store.ts';
+import type { LastIncludedSource } from '../../src/store/log/log-store.ts';
 import type { DeadLetter, DuePosition, Projection, ProjectionStart } from '../../src/store/state/projection.ts';
 import { applyEntry, type EntryContent, needsOf, type Pair, refusedPlaces } from '../../src/tasks/entry.ts';
 import { encodeEntry } from '../../src/tasks/entry-text.ts';
@@ -14,64 +14,64 @@ import { type HistoryStep, historyOf, historySteps } from '../store/projection-h
 import { EntitiesInMaps } from '../tasks/entities-in-maps.ts';
 import { answered, Scenario, START_MS } from '../tasks/scenario.ts';
 import { isThorough } from '../thorough.ts';
-import { allPages, askEverything, FAR_MS, oracle } from './projection-questions.ts';
+import { createReadOracle, FAR_FUTURE_MS, queryEverything, readAllPages } from './projection-questions.ts';
 
-/** What every implementation of this port must do. Each one runs these tests on a disk of its own. */
+/** The fixture for the projection contract tests. Each implementation runs them on its own disk. */
 export interface ProjectionUnderTest {
-  /**
-   * Opens a projection on the same disk each time. The one before must be closed. It flushes only when a test asks for
-   * it.
-   */
+  /** Opens a projection on the same disk each time. The previous one must be closed. It flushes only on request. */
   open(): Promise<Projection & { readonly start: ProjectionStart }>;
   /** Makes all writes of the open projection fail from now on, as on a full disk. */
   failWrites(): Promise<void>;
   /** Makes every replacement of the state fail from now on, at the point when the old file is already closed. */
   failReplacements(): void;
-  /** Brings a copy of another projection, made by `copyTo`, to this disk. Returns its name. */
+  /** Builds another projection from these entries and copies it to this disk with `copyTo`. Returns the file name. */
   receive(from: readonly EntryContent[], configuration?: Configuration | null): Promise<string>;
   remove(): Promise<void>;
 }
 
-/** Applies an entry as a node does: loads what the entry needs, and then folds it in one go. */
-export async function applyTo(projection: Projection, index: number, content: EntryContent): Promise<void> {
+/** Applies an entry as a node does: loads the entities that it needs, and then applies it synchronously. */
+export async function applyToProjection(projection: Projection, index: number, content: EntryContent): Promise<void> {
   // Entries are still applied when the state can no longer be written.
-  await projection.untilRoom().catch(() => undefined);
-  for (let missing = projection.missing(needsOf(content)); missing.length > 0; ) {
+  await projection.waitForCapacity().catch(() => undefined);
+  for (let missing = projection.findMissing(needsOf(content)); missing.length > 0; ) {
     await projection.load(needsOf(content));
-    missing = projection.missing(needsOf(content));
+    missing = projection.findMissing(needsOf(content));
   }
-  projection.refused.add(index, refusedPlaces(applyEntry(projection.entities, content)));
-  projection.applied(index, encodeEntry(content));
+  projection.rejectedDecisions.add(index, refusedPlaces(applyEntry(projection.entities, content)));
+  projection.markApplied(index, encodeEntry(content));
 }
 
-/** The little that a projection asks about its log. Every entry has term 0, and there is one configuration. */
-export const logOf = (configuration: Configuration | null): LogEnds => ({
+/** A minimal log stub for a projection. Every entry has term 0, and there is one configuration. */
+export const createLogStub = (configuration: Configuration | null): LastIncludedSource => ({
   base: { index: 0, term: 0, checksum: '00000000', configuration },
   termAt: () => 0,
   lastOfKind: () => undefined,
 });
 
-export async function replay(projection: Projection, entries: readonly EntryContent[]): Promise<void> {
+export async function replayEntries(projection: Projection, entries: readonly EntryContent[]): Promise<void> {
   for (const [at, content] of entries.entries())
-    if (at + 1 > projection.appliedIndex) await applyTo(projection, at + 1, content);
+    if (at + 1 > projection.appliedIndex) await applyToProjection(projection, at + 1, content);
 }
 
-/** The state hash after these entries, computed by the implementation that has no file. */
+/** Returns the state hash after these entries, as computed by the in-memory projection. */
 export async function referenceHash(entries: readonly EntryContent[]): Promise<string> {
   const reference = openMemoryProjection();
-  await replay(reference, entries);
+  await replayEntries(reference, entries);
   return (await reference.stateHash()).hash;
 }
 
 type Create = () => Promise<ProjectionUnderTest>;
 type Interruption = 'none' | 'flush' | 'begin-flush' | 'reopen' | 'crash' | 'ask';
-interface Beat {
+interface InterruptedStep {
   readonly step: HistoryStep;
   readonly afterwards: Interruption;
 }
 
-/** `runs` is the number of random histories, of which `npm run verify` tries ten times as many. Unless `whole`, hardly more than these is tested. */
-export function projectionContract(name: string, runs: number, create: Create, whole = true): void {
+/**
+ * The contract tests for a projection. `runs` is the number of random histories, and `npm run verify` runs ten times as
+ * many. Without `isFullSuite`, little more than those histories is tested.
+ */
+export function projectionContract(name: string, runs: number, create: Create, isFullSuite = true): void {
   describe(`projection contract: ${name}`, () => {
     let disk: ProjectionUnderTest;
     let projection: Projection & { readonly start: ProjectionStart };
@@ -87,53 +87,56 @@ export function projectionContract(name: string, runs: number, create: Create, w
       await projection.close({ flush });
       projection = await disk.open();
     };
-    /** Applies what has happened in a scenario since the last call. */
-    const follow = async ({ entries }: Scenario): Promise<void> => replay(projection, entries);
-    const dueNow = async (untilMs = FAR_MS): Promise<readonly string[]> =>
+    /** Applies the entries that the scenario has added since the last call. */
+    const applyNewEntries = async ({ entries }: Scenario): Promise<void> => replayEntries(projection, entries);
+    const dueNow = async (untilMs = FAR_FUTURE_MS): Promise<readonly string[]> =>
       (await projection.dueAfter(null, untilMs, 1_000)).map(({ taskId, run }) => `${taskId}/${run}`);
 
-    test('begins empty', async () => {
+    test('a new projection is empty', async () => {
       assert.deepEqual(projection.start, { appliedIndex: 0, meta: { lastTaskId: '0', logTimeMs: 0, nodes: {} } });
       assert.deepEqual([projection.appliedIndex, projection.durableIndex, projection.overlaySize], [0, 0, 0]);
       assert.deepEqual(projection.counts.executions, 0);
       const empty = new EntitiesInMaps();
-      assert.deepEqual(await askEverything(projection, empty), await askEverything(oracle(empty), empty));
+      assert.deepEqual(await queryEverything(projection, empty), await queryEverything(createReadOracle(empty), empty));
       assert.equal((await projection.stateHash()).hash, await referenceHash([]));
     });
 
-    test('what came to nothing is known of every entry since the beginning, whatever was flushed or lost', async () => {
+    test('rejected decisions are recorded for every entry across flushes, crashes and replacements', async () => {
       const given = new Scenario().create();
       const created = given.entries[0] as EntryContent;
-      // Here the id is already taken, so one of the two pairs does nothing.
+      // The task id is already taken, so one of the two decisions is rejected.
       const again: EntryContent = { ...created, pairs: [...created.pairs, { requires: [], events: [], by: 'test' }] };
-      await applyTo(projection, 1, created);
-      await applyTo(projection, 2, again);
+      await applyToProjection(projection, 1, created);
+      await applyToProjection(projection, 2, again);
       await reopen(true);
-      await applyTo(projection, 3, again);
-      const known = (): unknown => [projection.refused.knownAfter, ...[1, 2, 3].map((at) => projection.refused.at(at))];
+      await applyToProjection(projection, 3, again);
+      const known = (): unknown => [
+        projection.rejectedDecisions.knownAfter,
+        ...[1, 2, 3].map((at) => projection.rejectedDecisions.at(at)),
+      ];
       assert.deepEqual(known(), [0, [], [0], [0]]);
       await reopen(false);
       assert.deepEqual(known(), [0, [], [0], []], 'the third is to be applied again');
       await projection.replaceWith(await disk.receive([created]));
-      assert.ok(projection.refused.knownAfter <= 1);
-      assert.deepEqual(projection.refused.at(2), []);
+      assert.ok(projection.rejectedDecisions.knownAfter <= 1);
+      assert.deepEqual(projection.rejectedDecisions.at(2), []);
     });
 
-    test('I4: whatever happened, and whenever it was flushed, reopened or lost: the same answers, the same hash', async () => {
-      const beats = fc.array(
-        fc.record<Beat>({
+    test('queries and state hash match the reference for any history of flushes, reopens and crashes (I4)', async () => {
+      const interruptedSteps = fc.array(
+        fc.record<InterruptedStep>({
           step: historySteps(1).map(([only]) => only as HistoryStep),
           afterwards: fc.constantFrom<Interruption>(
             ...(['none', 'none', 'none', 'none', 'none', 'none', 'none'] as const),
             ...(['flush', 'flush', 'begin-flush', 'begin-flush', 'ask', 'reopen', 'crash'] as const),
           ),
         }),
-        // fast-check prefers short histories, but bugs need several steps to show.
+        // fast-check prefers short histories, but bugs need several steps to appear.
         { maxLength: 80, size: 'max' },
       );
       await fc.assert(
         fc.asyncProperty(
-          beats.map((all) => all.filter(({ step }) => step !== undefined)),
+          interruptedSteps.map((all) => all.filter(({ step }) => step !== undefined)),
           async (all) => {
             await projection.close({ flush: false });
             await disk.remove();
@@ -143,12 +146,15 @@ export function projectionContract(name: string, runs: number, create: Create, w
             const state = new EntitiesInMaps();
             for (const [at, content] of entries.entries()) {
               applyEntry(state, content);
-              await applyTo(projection, at + 1, content);
+              await applyToProjection(projection, at + 1, content);
               const afterwards = all[at]?.afterwards ?? 'none';
               if (afterwards === 'flush') await projection.flush();
               else if (afterwards === 'begin-flush') projection.flush().catch(() => undefined);
               else if (afterwards === 'ask')
-                assert.deepEqual(await askEverything(projection, state), await askEverything(oracle(state), state));
+                assert.deepEqual(
+                  await queryEverything(projection, state),
+                  await queryEverything(createReadOracle(state), state),
+                );
               else if (afterwards === 'reopen' || afterwards === 'crash') {
                 await reopen(afterwards === 'reopen');
                 const { appliedIndex } = projection.start;
@@ -156,14 +162,20 @@ export function projectionContract(name: string, runs: number, create: Create, w
                 if (afterwards === 'reopen') assert.equal(appliedIndex, at + 1);
                 // The state is exactly that of some earlier index. The rest is replayed from the log.
                 assert.equal((await projection.stateHash()).hash, await referenceHash(entries.slice(0, appliedIndex)));
-                await replay(projection, entries.slice(0, at + 1));
+                await replayEntries(projection, entries.slice(0, at + 1));
               }
             }
-            assert.deepEqual(await askEverything(projection, state), await askEverything(oracle(state), state));
+            assert.deepEqual(
+              await queryEverything(projection, state),
+              await queryEverything(createReadOracle(state), state),
+            );
             const { index, hash } = await projection.stateHash();
             assert.equal(index, entries.length);
             assert.equal(hash, await referenceHash(entries));
-            assert.deepEqual(await askEverything(projection, state), await askEverything(oracle(state), state));
+            assert.deepEqual(
+              await queryEverything(projection, state),
+              await queryEverything(createReadOracle(state), state),
+            );
             const tasks = [...state.tasks.values()];
             for (const kind of ['scheduled', 'paused', 'completed', 'cancelled'] as const)
               assert.equal(projection.counts.tasks[kind], tasks.filter((task) => task.state === kind).length, kind);
@@ -174,22 +186,22 @@ export function projectionContract(name: string, runs: number, create: Create, w
         { numRuns: isThorough ? 10 * runs : runs, endOnFailure: true },
       );
     });
-    if (!whole) return;
+    if (!isFullSuite) return;
 
-    test('what is due: a pause takes the waiting executions of its task with it, a resume brings them back', async () => {
+    test('pausing a task removes its waiting executions from the due list, and resuming restores them', async () => {
       const given = new Scenario().create();
       given.when({ type: 'RunTask', version: null });
       const [task, run] = [`${given.taskId}/0`, `${given.taskId}/1`];
-      await follow(given);
+      await applyNewEntries(given);
       assert.deepEqual(await dueNow(), [run, task]);
       given.when({ type: 'PauseTask', version: null });
-      await follow(given);
+      await applyNewEntries(given);
       assert.deepEqual(await dueNow(), [], 'while nothing is flushed');
       await projection.flush();
       assert.deepEqual(await dueNow(), [], 'from the file');
       await reopen(true);
       given.when({ type: 'ResumeTask', version: null });
-      await follow(given);
+      await applyNewEntries(given);
       assert.deepEqual(await dueNow(), [run, task], 'resumed in memory, the execution is in the file');
       const flushing = projection.flush();
       assert.deepEqual(await dueNow(), [run, task], 'while it is being flushed');
@@ -199,11 +211,11 @@ export function projectionContract(name: string, runs: number, create: Create, w
       assert.deepEqual(await dueNow(), [run, task]);
     });
 
-    test('thousands due at one instant come in the order of their ids, page by page, from memory and file', async () => {
+    test('thousands of tasks due at one instant are paged in id order, from memory and from the file', async () => {
       const count = 2_500;
-      const ids = await createMany(projection, count, START_MS + 60_000);
+      const ids = await createTasksDueAt(projection, count, START_MS + 60_000);
       await projection.flush();
-      // Every third task gets a run by hand, which is due before its schedule.
+      // Every third task gets a manual run, which is due before its schedule.
       const pairs = ids
         .filter((_, at) => at % 3 === 0)
         .map(
@@ -213,28 +225,36 @@ export function projectionContract(name: string, runs: number, create: Create, w
             by: 'test',
           }),
         );
-      await applyTo(projection, projection.appliedIndex + 1, { v: ENTRY_VERSION, atMs: START_MS + 1, pairs });
+      await applyToProjection(projection, projection.appliedIndex + 1, { v: ENTRY_VERSION, atMs: START_MS + 1, pairs });
       const expected = [
         ...ids.filter((_, at) => at % 3 === 0).map((taskId) => ({ dueAtMs: START_MS + 1, taskId, run: 1 })),
         ...ids.map((taskId) => ({ dueAtMs: START_MS + 60_000, taskId, run: 0 })),
       ];
       const page = (after: DuePosition | null) => projection.dueAfter(after, START_MS + 60_000, 777);
-      assert.deepEqual(await allPages<DuePosition, DuePosition>(page, (position) => position), expected);
+      assert.deepEqual(await readAllPages<DuePosition, DuePosition>(page, (position) => position), expected);
       const flushing = projection.flush();
-      assert.deepEqual(await allPages<DuePosition, DuePosition>(page, (position) => position), expected, 'meanwhile');
+      assert.deepEqual(
+        await readAllPages<DuePosition, DuePosition>(page, (position) => position),
+        expected,
+        'meanwhile',
+      );
       await flushing;
-      assert.deepEqual(await allPages<DuePosition, DuePosition>(page, (position) => position), expected, 'afterwards');
+      assert.deepEqual(
+        await readAllPages<DuePosition, DuePosition>(page, (position) => position),
+        expected,
+        'afterwards',
+      );
       assert.deepEqual(await projection.dueAfter(null, START_MS, 10), []);
     });
 
-    test('the scan returns the routing of each run, from memory and from the file, without loading its task', async () => {
+    test('scanDue returns the routing of each run from memory and from the file, without loading its task', async () => {
       const callback = { url: 'https://a.example/x?"\\', method: 'POST', headers: {}, body: null } as const;
       const routing = { namespace: 'shop', overlap: 'skip', delivery: 'at_most_once', completion: 'report' } as const;
       const given = new Scenario().create({ ...routing, callback });
       given.when({ type: 'RunTask', version: null });
-      await follow(given);
+      await applyNewEntries(given);
       const scan = async () =>
-        (await projection.scanDue(null, FAR_MS, 10)).map(({ run, routing: found }) => {
+        (await projection.scanDue(null, FAR_FUTURE_MS, 10)).map(({ run, routing: found }) => {
           const { namespace, overlap, delivery, completion, limit } = found ?? assert.fail('no routing');
           return { run, url: found.callback.url, namespace, overlap, delivery, completion, limit };
         });
@@ -243,11 +263,11 @@ export function projectionContract(name: string, runs: number, create: Create, w
       assert.deepEqual(await scan(), expected);
       await reopen(true);
       assert.deepEqual(await scan(), expected);
-      assert.equal(projection.missing([{ kind: 'task', taskId: given.taskId }]).length, 1);
+      assert.equal(projection.findMissing([{ kind: 'task', taskId: given.taskId }]).length, 1);
     });
 
-    test('a scan for runs omits the due times of tasks, page by page, from memory and from the file', async () => {
-      const ids = await createMany(projection, 30, START_MS + 60_000);
+    test('scanDue for runs only omits the due times of tasks, across pages, memory and file', async () => {
+      const ids = await createTasksDueAt(projection, 30, START_MS + 60_000);
       // The runs are due before, at and after the due time of all tasks.
       const expected = [1, 60_000, 90_000].flatMap((afterMs, group) =>
         ids.slice(5 * group, 5 * group + 5).map((taskId) => ({ dueAtMs: START_MS + afterMs, taskId, run: 1 })),
@@ -258,11 +278,11 @@ export function projectionContract(name: string, runs: number, create: Create, w
             { type: 'ExecutionRequested', taskId, run, executionId: `${taskId}-run-1` as never },
           ] as const;
           const pairs: Pair[] = [{ requires: [{ type: 'task-exists', taskId }], events, by: 'test' }];
-          await applyTo(projection, projection.appliedIndex + 1, { v: ENTRY_VERSION, atMs, pairs });
+          await applyToProjection(projection, projection.appliedIndex + 1, { v: ENTRY_VERSION, atMs, pairs });
         }
       };
-      const scan = (untilMs = FAR_MS) =>
-        allPages<DuePosition, DuePosition>(
+      const scan = (untilMs = FAR_FUTURE_MS) =>
+        readAllPages<DuePosition, DuePosition>(
           async (after) =>
             (await projection.scanDue(after, untilMs, 2, 'runs')).map(({ routing: _routing, ...position }) => position),
           (position) => position,
@@ -278,17 +298,17 @@ export function projectionContract(name: string, runs: number, create: Create, w
       assert.deepEqual(await scan(START_MS + 60_000), expected.slice(0, 10));
     });
 
-    test('what is named as due is in memory: the leader decides on it next', async () => {
+    test('dueAfter loads the due tasks and runs into memory for the leader', async () => {
       const given = new Scenario().create();
       given.when({ type: 'RunTask', version: null });
-      await follow(given);
+      await applyNewEntries(given);
       await reopen(true);
-      await projection.dueAfter(null, FAR_MS, 10);
+      await projection.dueAfter(null, FAR_FUTURE_MS, 10);
       assert.equal(projection.entities.task(given.taskId)?.openRuns.length, 1);
       assert.equal(projection.entities.execution(given.taskId, 1)?.state, 'waiting');
     });
 
-    test('retention: what ended beyond the number kept may go, dead letters stay, open runs are not passed', async () => {
+    test('retention lists ended runs beyond the limit, keeps dead letters and does not pass an open run', async () => {
       const given = new Scenario().create({
         schedule: '* * * * * *',
         retry: { attempts: 1, backoffMs: 1, backoffMaxMs: 1 },
@@ -297,25 +317,25 @@ export function projectionContract(name: string, runs: number, create: Create, w
         given.after(1_000).claim();
         if (run !== 20) given.outcome(run, answered(run % 10 === 0 ? 500 : 200));
       }
-      await follow(given);
+      await applyNewEntries(given);
       const ended = Array.from({ length: 70 }, (_, at) => at + 1).filter((run) => run % 10 !== 0);
-      for (const kept of [50, 5]) {
-        const [found, ...others] = await projection.prunable(kept, 10, 5);
+      for (const retained of [50, 5]) {
+        const [found, ...others] = await projection.listPrunable(retained, 10, 5);
         assert.deepEqual(others, []);
         assert.deepEqual(found, {
           taskId: given.taskId,
-          runs: ended.slice(0, ended.length - kept),
-          throughRun: kept === 50 ? 14 : 19,
+          runs: ended.slice(0, ended.length - retained),
+          throughRun: retained === 50 ? 14 : 19,
         });
       }
-      assert.deepEqual(await projection.prunable(60, 10, 5), []);
+      assert.deepEqual(await projection.listPrunable(60, 10, 5), []);
       assert.deepEqual(
-        (await projection.deadLettersBefore(FAR_MS, 3)).map(({ run }) => run),
+        (await projection.deadLettersBefore(FAR_FUTURE_MS, 3)).map(({ run }) => run),
         [10, 30, 40],
       );
     });
 
-    test('dead letters are listed from the last one down, also those of one instant', async () => {
+    test('dead letters are paged newest first, including those that ended at the same instant', async () => {
       const given = new Scenario();
       const retry = { attempts: 1, backoffMs: 1, backoffMaxMs: 1 };
       for (let task = 0; task < 3; task += 1) {
@@ -330,27 +350,27 @@ export function projectionContract(name: string, runs: number, create: Create, w
         }
       }
       const paged = (reads: Pick<typeof projection, 'newestDeadLetters'>) =>
-        allPages<DeadLetter, DeadLetter>(
+        readAllPages<DeadLetter, DeadLetter>(
           (below) => reads.newestDeadLetters(below, 1),
           (letter) => letter,
         );
-      const expected = await paged(oracle(given.state));
+      const expected = await paged(createReadOracle(given.state));
       assert.equal(expected.length, 12);
-      await follow(given);
+      await applyNewEntries(given);
       assert.deepEqual(await paged(projection), expected);
       await reopen(true);
       assert.deepEqual(await paged(projection), expected);
     });
 
-    test('a finished task is named with its runs, a bounded number at a time', async () => {
+    test('finishedTasksBefore returns a finished task with a bounded number of its runs', async () => {
       const given = new Scenario().create({ schedule: '* * * * * *' });
       for (let run = 1; run <= 1_002; run += 1) {
         given.after(1_000).claim();
         given.outcome(run, answered(200));
       }
       given.when({ type: 'CancelTask', version: null });
-      await follow(given);
-      const [found] = await projection.finishedTasksBefore(FAR_MS, 1);
+      await applyNewEntries(given);
+      const [found] = await projection.finishedTasksBefore(FAR_FUTURE_MS, 1);
       assert.equal(found?.runs.length, 1_000);
       assert.equal(found.complete, false);
       await projection.flush();
@@ -359,15 +379,15 @@ export function projectionContract(name: string, runs: number, create: Create, w
         events: [{ type: 'HistoryPruned', taskId: given.taskId, runs: found.runs, throughRun: 1_000 }],
         by: 'retention',
       });
-      await follow(given);
-      assert.deepEqual(await projection.finishedTasksBefore(FAR_MS, 1), [
+      await applyNewEntries(given);
+      assert.deepEqual(await projection.finishedTasksBefore(FAR_FUTURE_MS, 1), [
         { taskId: given.taskId, runs: [1_001, 1_002], complete: true },
       ]);
     });
 
-    test('I4: an entity that was not loaded is not guessed at', async () => {
+    test('reading an entity that was not loaded throws instead of guessing (I4)', async () => {
       const given = new Scenario().create();
-      await follow(given);
+      await applyNewEntries(given);
       await reopen(true);
       const refs = [
         { kind: 'task', taskId: given.taskId },
@@ -375,52 +395,52 @@ export function projectionContract(name: string, runs: number, create: Create, w
         { kind: 'execution', taskId: given.taskId, run: 9 },
         { kind: 'key', key: 'k' },
       ] as const;
-      assert.deepEqual(projection.missing(refs), refs);
+      assert.deepEqual(projection.findMissing(refs), refs);
       assert.throws(() => projection.entities.task(given.taskId), InvariantBroken);
       assert.throws(() => projection.entities.execution(given.taskId, 9), InvariantBroken);
       assert.throws(() => projection.entities.key('k'), InvariantBroken);
       await projection.load(refs);
-      assert.deepEqual(projection.missing(refs), []);
+      assert.deepEqual(projection.findMissing(refs), []);
       assert.deepEqual(projection.entities.task(given.taskId), given.task);
       assert.equal(projection.entities.task('5' as TaskId), undefined, 'known to be absent');
       assert.equal(projection.entities.key('k'), undefined);
     });
 
-    test('open-executions stands for the task and all its open runs', async () => {
+    test('an open-executions ref loads the task and all its open runs', async () => {
       const given = new Scenario().create();
       for (let run = 1; run <= 3; run += 1) given.when({ type: 'RunTask', version: null });
-      await follow(given);
+      await applyNewEntries(given);
       await reopen(true);
       const refs = [{ kind: 'open-executions', taskId: given.taskId }] as const;
-      assert.deepEqual(projection.missing(refs), refs);
+      assert.deepEqual(projection.findMissing(refs), refs);
       await projection.load(refs);
       for (const run of [1, 2, 3]) assert.equal(projection.entities.execution(given.taskId, run)?.run, run);
       given.when({ type: 'CancelTask', version: null });
-      await follow(given);
+      await applyNewEntries(given);
       assert.equal((await projection.readExecution(given.taskId, 2))?.state, 'cancelled');
     });
 
-    test('I4: an index is applied once and in order, and no flush cuts an entry in two', async () => {
+    test('applying an index twice or flushing in the middle of an entry violates I4', async () => {
       const given = new Scenario().create();
-      await follow(given);
-      assert.throws(() => projection.applied(1), InvariantBroken);
+      await applyNewEntries(given);
+      assert.throws(() => projection.markApplied(1), InvariantBroken);
       projection.entities.putTask({ ...given.task, version: 9 });
       await assert.rejects(projection.flush(), InvariantBroken);
     });
 
-    test('a failed write is told once; reads go on, nothing more is written', async () => {
+    test('after a failed write, the projection reports it once, still serves reads and writes nothing more', async () => {
       const given = new Scenario().create();
-      await follow(given);
+      await applyNewEntries(given);
       await projection.flush();
       const failures: Error[] = [];
       projection.onFailure((error) => failures.push(error));
       await disk.failWrites();
       given.when({ type: 'PauseTask', version: null });
-      await follow(given);
+      await applyNewEntries(given);
       await assert.rejects(projection.flush());
       await assert.rejects(projection.flush());
       await assert.rejects(projection.stateHash());
-      await assert.rejects(projection.untilRoom());
+      await assert.rejects(projection.waitForCapacity());
       assert.equal(failures.length, 1);
       assert.equal(projection.durableIndex, 1);
       assert.equal((await projection.readTask(given.taskId))?.state, 'paused');
@@ -431,7 +451,7 @@ export function projectionContract(name: string, runs: number, create: Create, w
 }
 
 /** Creates tasks that all have the same next due time, 500 in each entry. */
-export async function createMany(projection: Projection, count: number, nextAtMs: number): Promise<TaskId[]> {
+export async function createTasksDueAt(projection: Projection, count: number, nextAtMs: number): Promise<TaskId[]> {
   const { definition } = new Scenario().create().task;
   const ids = Array.from({ length: count }, (_, at) => String(95_000 + at) as TaskId);
   for (let at = 0; at < count; at += 500) {
@@ -442,7 +462,7 @@ export async function createMany(projection: Projection, count: number, nextAtMs
         by: 'test',
       }),
     );
-    await applyTo(projection, projection.appliedIndex + 1, { v: ENTRY_VERSION, atMs: START_MS, pairs });
+    await applyToProjection(projection, projection.appliedIndex + 1, { v: ENTRY_VERSION, atMs: START_MS, pairs });
   }
   return ids;
 }

@@ -9,29 +9,29 @@ import { until } from '../whole/serving.ts';
 
 /** A network that connects the nodes of one cluster. */
 export interface NetworkUnderTest {
-  /** Resolves when the new node hears the others. */
+  /** Resolves when the new node can receive messages from the others. */
   join(nodeId: NodeId, instance: InstanceId): Promise<Transport>;
   close(): Promise<void>;
 }
 
-export interface Heard {
+export interface RecordingEndpoint {
   readonly transport: Transport;
   readonly self: MemberId;
   readonly batches: { readonly from: MemberId; readonly batch: PeerBatch }[];
-  readonly hails: unknown[];
+  readonly discoveries: unknown[];
   readonly unreachable: MemberId[];
   readonly absent: MemberId[];
 }
 
-export function listening(transport: Transport, self: MemberId): Heard {
-  const heard: Heard = { transport, self, batches: [], hails: [], unreachable: [], absent: [] };
+export function recordTransport(transport: Transport, self: MemberId): RecordingEndpoint {
+  const endpoint: RecordingEndpoint = { transport, self, batches: [], discoveries: [], unreachable: [], absent: [] };
   transport.listen({
-    received: (from, batch) => heard.batches.push({ from, batch }),
-    unreachable: (peer) => heard.unreachable.push(peer),
-    absent: (peer) => heard.absent.push(peer),
-    onDiscovery: (said) => heard.hails.push(said),
+    received: (from, batch) => endpoint.batches.push({ from, batch }),
+    unreachable: (peer) => endpoint.unreachable.push(peer),
+    absent: (peer) => endpoint.absent.push(peer),
+    onDiscovery: (message) => endpoint.discoveries.push(message),
   });
-  return heard;
+  return endpoint;
 }
 
 export const batchOf = (raft: readonly Message[], notes: readonly unknown[] = []): PeerBatch => ({
@@ -49,10 +49,10 @@ const configuration: Configuration = {
 const entry = (index: number, data: string): Entry => ({ index, term: 2, kind: 'events', data });
 
 /**
- * One message of each type, with content that is hard to transmit: text beyond ASCII, quotes, line ends, empty values
- * and bytes that are not text.
+ * One message of each type, with content that is hard to transmit: non-ASCII text, quotes, line breaks, empty values
+ * and binary data.
  */
-export const EVERY_MESSAGE: readonly MessageBody[] = [
+export const SAMPLE_MESSAGES: readonly MessageBody[] = [
   { type: 'pre-vote', forTerm: 3, lastIndex: 9, lastTerm: 2 },
   { type: 'pre-vote-answer', forTerm: 3, granted: true },
   { type: 'vote', lastIndex: 9, lastTerm: 2, transfer: false },
@@ -72,7 +72,7 @@ export const EVERY_MESSAGE: readonly MessageBody[] = [
   { type: 'append', prevIndex: 12, prevTerm: 2, commitIndex: 12, entries: [], quiet: true },
   { type: 'appended', matchIndex: 12 },
   { type: 'append-refused', prevIndex: 9, lastIndex: 4, hintIndex: 4, hintTerm: 1 },
-  // Each with and without the fields that the last released version does not send.
+  // Variants with and without the fields that the last released version does not send.
   { type: 'heartbeat', round: 7, commitIndex: 8, lastIndex: 12, logLost: false, matchIndex: 9, matchTerm: 2 },
   { type: 'heartbeat', round: 7, commitIndex: 8, lastIndex: 12, logLost: false },
   { type: 'heartbeat-answer', round: 7, durableIndex: 12, appliedIndex: 8, recovering: false, featureLevel: 2 },
@@ -88,56 +88,56 @@ const CHUNK_BYTES = 256 * 1_024;
 export function transportContract(name: string, open: () => Promise<NetworkUnderTest>): void {
   describe(`transport: ${name}`, () => {
     let network: NetworkUnderTest;
-    let n1: Heard;
-    let n2: Heard;
-    let n3: Heard;
+    let n1: RecordingEndpoint;
+    let n2: RecordingEndpoint;
+    let n3: RecordingEndpoint;
 
     beforeEach(async () => {
       network = await open();
-      const join = async (nodeId: string): Promise<Heard> => {
+      const join = async (nodeId: string): Promise<RecordingEndpoint> => {
         const self = memberId(nodeId as NodeId, `i-${nodeId}` as InstanceId);
-        return listening(await network.join(nodeId as NodeId, `i-${nodeId}` as InstanceId), self);
+        return recordTransport(await network.join(nodeId as NodeId, `i-${nodeId}` as InstanceId), self);
       };
       [n1, n2, n3] = [await join('n1'), await join('n2'), await join('n3')];
     });
     afterEach(() => network.close());
 
-    const between = (from: Heard, to: Heard, body: MessageBody): Message => ({
+    const messageBetween = (from: RecordingEndpoint, to: RecordingEndpoint, body: MessageBody): Message => ({
       from: from.self,
       to: to.self,
       term: 5,
       ...body,
     });
-    const heardBy = (node: Heard, count: number): Promise<void> =>
+    const waitForBatches = (node: RecordingEndpoint, count: number): Promise<void> =>
       until(
         () => node.batches.length >= count,
         () => `${node.self} heard ${node.batches.length} of ${count} batches`,
       );
 
-    test('a batch arrives as it was sent, under the name of its sender', async () => {
+    test('a batch arrives unchanged, with the id of its sender', async () => {
       const batch = batchOf(
-        EVERY_MESSAGE.map((body) => between(n1, n2, body)),
+        SAMPLE_MESSAGES.map((body) => messageBetween(n1, n2, body)),
         [{ kind: 'ask', askId: 'n1/a/1', ask: { text: 'ä "\n' } }],
       );
       n1.transport.send(n2.self, batch);
-      await heardBy(n2, 1);
+      await waitForBatches(n2, 1);
       assert.deepEqual(n2.batches, [{ from: n1.self, batch }]);
     });
 
-    test('a batch of notes alone arrives', async () => {
+    test('a batch that contains only RPC messages is delivered', async () => {
       n1.transport.send(n2.self, batchOf([], [{ note: 1 }]));
-      await heardBy(n2, 1);
+      await waitForBatches(n2, 1);
       assert.deepEqual(n2.batches[0]?.batch, batchOf([], [{ note: 1 }]));
     });
 
-    test('pieces of a snapshot arrive byte for byte, and what stood beside them as well', async () => {
+    test('snapshot chunks arrive byte for byte, together with the other messages of their batch', async () => {
       const data = new Uint8Array(CHUNK_BYTES);
       for (let at = 0; at < CHUNK_BYTES; at += EVERY_BYTE.length) data.set(EVERY_BYTE, at);
       const head = { snapshotId: 's', index: 8, term: 2, configuration, bytes: 2 * CHUNK_BYTES };
       const chunks = [0, CHUNK_BYTES].map((offset) =>
-        between(n1, n2, { type: 'snapshot-chunk', head, offset, data, checksum: 77 }),
+        messageBetween(n1, n2, { type: 'snapshot-chunk', head, offset, data, checksum: 77 }),
       );
-      const appended = between(n1, n2, { type: 'appended', matchIndex: 4 });
+      const appended = messageBetween(n1, n2, { type: 'appended', matchIndex: 4 });
       n1.transport.send(n2.self, batchOf([...chunks, appended], ['a note']));
       const raft = (): readonly Message[] => n2.batches.flatMap(({ batch }) => batch.raft);
       await until(
@@ -156,12 +156,18 @@ export function transportContract(name: string, open: () => Promise<NetworkUnder
       );
     });
 
-    test('between two nodes the order holds', async () => {
+    test('batches between two nodes arrive in order', async () => {
       for (let round = 1; round <= 500; round += 1) {
-        const heartbeat = between(n1, n2, { type: 'heartbeat', round, commitIndex: 0, lastIndex: 0, logLost: false });
+        const heartbeat = messageBetween(n1, n2, {
+          type: 'heartbeat',
+          round,
+          commitIndex: 0,
+          lastIndex: 0,
+          logLost: false,
+        });
         n1.transport.send(n2.self, batchOf([heartbeat]));
       }
-      await heardBy(n2, 500);
+      await waitForBatches(n2, 500);
       const rounds = n2.batches.map(({ batch: { raft } }) => (raft[0]?.type === 'heartbeat' ? raft[0].round : 0));
       assert.deepEqual(
         rounds,
@@ -169,11 +175,11 @@ export function transportContract(name: string, open: () => Promise<NetworkUnder
       );
     });
 
-    test('each hears what is said to it, and nothing else', async () => {
+    test('each node receives only the batches addressed to it', async () => {
       n1.transport.send(n2.self, batchOf([], ['for n2']));
       n3.transport.send(n2.self, batchOf([], ['for n2 too']));
       n1.transport.send(n3.self, batchOf([], ['for n3']));
-      await Promise.all([heardBy(n2, 2), heardBy(n3, 1)]);
+      await Promise.all([waitForBatches(n2, 2), waitForBatches(n3, 1)]);
       assert.deepEqual(
         [n1, n2, n3].map(({ batches }) => batches.map(({ from, batch }) => [from, batch.notes[0]]).sort()),
         [
@@ -187,65 +193,65 @@ export function transportContract(name: string, open: () => Promise<NetworkUnder
       );
     });
 
-    test('who calls out is heard by everyone but itself', async () => {
-      const hail: DiscoveryMessage = {
+    test('a discovery broadcast reaches every node except its sender', async () => {
+      const discovery: DiscoveryMessage = {
         state: 'empty',
         nodeId: 'n1' as NodeId,
         instance: 'i-n1' as InstanceId,
         sees: {},
         wants: 'found',
       };
-      n1.transport.broadcast(hail);
+      n1.transport.broadcast(discovery);
       await until(
-        () => n2.hails.length === 1 && n3.hails.length === 1,
-        () => `${n2.hails.length}, ${n3.hails.length}`,
+        () => n2.discoveries.length === 1 && n3.discoveries.length === 1,
+        () => `${n2.discoveries.length}, ${n3.discoveries.length}`,
       );
-      assert.deepEqual([n1.hails, n2.hails, n3.hails], [[], [hail], [hail]]);
+      assert.deepEqual([n1.discoveries, n2.discoveries, n3.discoveries], [[], [discovery], [discovery]]);
     });
 
-    test('what becomes of a batch after it was sent does not change what was sent', async () => {
+    test('mutating a batch after send does not change what is delivered', async () => {
       const notes = [{ text: 'as it was' }];
       n1.transport.send(n2.self, batchOf([], notes));
       (notes[0] as { text: string }).text = 'changed';
-      await heardBy(n2, 1);
+      await waitForBatches(n2, 1);
       assert.deepEqual(n2.batches[0]?.batch.notes, [{ text: 'as it was' }]);
     });
 
-    test('handing over ends, and then nothing waits', async () => {
+    test('the flush promise of a transport resolves, and is then null until the next send', async () => {
       n1.transport.send(n2.self, batchOf([], ['now']));
       await n1.transport.whenWritten();
       assert.equal(n1.transport.whenWritten(), null);
-      await heardBy(n2, 1);
+      await waitForBatches(n2, 1);
     });
 
-    test('another listener takes the place of the one before', async () => {
-      const later = listening(n2.transport, n2.self);
+    test('a new transport listener replaces the previous one', async () => {
+      const later = recordTransport(n2.transport, n2.self);
       n1.transport.send(n2.self, batchOf([], ['later']));
-      await heardBy(later, 1);
+      await waitForBatches(later, 1);
       assert.equal(n2.batches.length, 0);
     });
 
-    test('who is looked for hears what is said to it, and its absence is told once it is gone', async () => {
+    test('a ping is delivered to a live peer, and reports a closed peer as absent', async () => {
       n1.transport.probe(n2.self, batchOf([], ['are you there']));
-      await heardBy(n2, 1);
+      await waitForBatches(n2, 1);
       await n3.transport.close();
       await until(
         () => {
           for (const peer of [n2.self, n3.self]) n1.transport.probe(peer, batchOf([]));
           return n1.absent.length > 0;
         },
-        () => 'the absence of n3 was not told',
+        () => 'the absence of n3 was not reported',
       );
       assert.deepEqual([...new Set(n1.absent)], [n3.self]);
       assert.deepEqual(n1.batches, []);
     });
 
-    test('after its end a node hears nothing and says nothing, and nobody minds', async () => {
+    test('a closed transport neither sends nor receives, and causes no errors', async () => {
       await n2.transport.close();
       n1.transport.send(n2.self, batchOf([], ['to nobody']));
       n2.transport.send(n1.self, batchOf([], ['from nobody']));
       n1.transport.send(n3.self, batchOf([], ['last']));
-      await heardBy(n3, 1);
+      await waitForBatches(n3, 1);
       assert.deepEqual([n1.batches.length, n2.batches.length], [0, 0]);
     });
   });

@@ -67,7 +67,7 @@ export function removesFolders(path: string, source: string): string[] {
   const tell = (at: number): void => {
     const line = source.slice(0, at).split('\n').length;
     problems.push(
-      `${path}:${line} removes a folder: removeOwn in ops/scripts/remove-own.mjs does, or inOwnFolder in src/store`,
+      `${path}:${line} removes a folder: removeOwn in ops/scripts/remove-own.mjs does, or withTempDir in src/store`,
     );
   };
   const shell = REMOVED_BY_SHELL.exec(isSource(path) ? blank(source, 'comments') : source);

@@ -23,8 +23,8 @@ import { Statistics } from '../../src/node/watching/statistics.ts';
 import type { InstanceId, NodeId } from '../../src/raft/types.ts';
 import { refused } from '../../src/result.ts';
 import { compareMissed, type Projection } from '../../src/store/state/projection.ts';
-import { taskFilter } from '../../src/store/state/projection-reads.ts';
-import { missedBy } from '../../src/store/state/row-columns.ts';
+import { createTaskPredicate } from '../../src/store/state/projection-reads.ts';
+import { missedDueTimesOf } from '../../src/store/state/row-columns.ts';
 import { decideAttempt, decideClaim } from '../../src/tasks/claim.ts';
 import { type Command, type CommandId, type PutTask, refusal } from '../../src/tasks/command.ts';
 import { type DecisionContext, decideChange, decideCreate } from '../../src/tasks/decide.ts';
@@ -231,7 +231,7 @@ export function createFakeNode(clock = manualClock()): FakeNode {
         .filter((task) => key === undefined || wholeKeyOf(task.definition) === wholeKeyOf(key))
         .filter((task) => isWithin(task, filter))
         .filter((task) => tag === undefined || task.definition.tags.includes(tag))
-        .filter(taskFilter(search === undefined ? {} : { search }))
+        .filter(createTaskPredicate(search === undefined ? {} : { search }))
         .filter((task) => name === undefined || task.definition.name?.toLowerCase().includes(name.toLowerCase()));
       return read(found.slice(0, limit), consistency);
     },
@@ -258,7 +258,7 @@ export function createFakeNode(clock = manualClock()): FakeNode {
       );
     },
     async listMissed(below, limit, consistency) {
-      const missed = [...state.tasks.values()].flatMap(missedBy).sort((a, b) => compareMissed(b, a));
+      const missed = [...state.tasks.values()].flatMap(missedDueTimesOf).sort((a, b) => compareMissed(b, a));
       const found = missed.filter((one) => below === null || compareMissed(one, below) < 0);
       const rows = found.slice(0, limit).map((one) => ({ task: taskOf(one.taskId), missed: one }));
       return read({ rows, through: found[limit - 1] ?? null }, consistency);

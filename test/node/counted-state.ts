@@ -44,9 +44,9 @@ export async function countStatements(
         counts.set(at, counting.runs);
       }
       const needs = needsOf(content);
-      while (projection.missing(needs).length > 0) await projection.load(needs);
+      while (projection.findMissing(needs).length > 0) await projection.load(needs);
       applyEntry(projection.entities, content);
-      projection.applied(at + 1, data);
+      projection.markApplied(at + 1, data);
     }
     await projection.flush();
     return counts.set(entries.length, counting.runs);

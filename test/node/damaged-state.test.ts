@@ -120,16 +120,16 @@ describe('one byte of the state is damaged', () => {
   test('what a kill left in the midst of a mend is gone after the next start, and nothing else', async () => {
     const directory = join(root, 'killed');
     cpSync(directories.whole, directory, { recursive: true });
-    const { directory: within, mending } = groupPaths(directory);
-    const own = mkdtempSync(mending);
+    const { directory: within, repairDirPrefix } = groupPaths(directory);
+    const own = mkdtempSync(repairDirPrefix);
     writeFileSync(join(own, 'rows-0'), 'a');
     const others = ['mending-by-hand', 'mending-a.b.c.', 'mending', 'notes'];
     for (const name of others) mkdirSync(join(within, name));
-    symlinkSync(join(within, 'notes'), `${mending}abcdef`);
+    symlinkSync(join(within, 'notes'), `${repairDirPrefix}abcdef`);
     writeFileSync(join(within, 'notes', 'mine'), 'b');
     await startedOn(directory, async () => undefined);
     assert.deepEqual([...foldersIn(directory)].toSorted(), others.toSorted());
-    assert.ok(existsSync(join(`${mending}abcdef`, 'mine')));
+    assert.ok(existsSync(join(`${repairDirPrefix}abcdef`, 'mine')));
   });
 
   test('found by the check, mended by the command that it leads to', async () => {
@@ -140,7 +140,7 @@ describe('one byte of the state is damaged', () => {
     writeFileSync(state, readFileSync(state, 'latin1').replaceAll('/compacted/3"', '/compacted/x"'), 'latin1');
     const report = checkStore(directory);
     assert.ok(report.kind === 'damaged');
-    assert.match(JSON.stringify(report.damages), new RegExp(`projection-unreadable.*definition ${ids[3]}`));
+    assert.match(JSON.stringify(report.corruptions), new RegExp(`projection-unreadable.*definition ${ids[3]}`));
     assert.equal((await rebuildState(directory)).from, 'snapshot');
     const from = sink.received.length;
     await startedOn(directory, () =>

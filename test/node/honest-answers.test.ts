@@ -97,7 +97,7 @@ test('a creation that nobody answered is found in the log of the node that was a
   assert.deepEqual(await found(), { outcome: 'unknown', taskId });
   assert.equal(await found('n2/1/8' as CommandId), null);
   applyEntry(projection.entities, content);
-  projection.applied(1);
+  projection.markApplied(1);
   const known = await found();
   assert.ok(known?.outcome === 'committed' && known.task.taskId === taskId);
 
@@ -107,7 +107,7 @@ test('a creation that nobody answered is found in the log of the node that was a
   const renamed = decideUpdate(rename, created, [], context);
   assert.ok(renamed.ok);
   applyEntry(projection.entities, { ...content, pairs: [{ requires: [], events: [renamed.value], by: 'other' }] });
-  projection.applied(2);
+  projection.markApplied(2);
   assert.equal((await projection.readTask(taskId))?.version, 2);
   // With the version of somebody else's change, the next If-Match would overwrite that change.
   const late = await found();

@@ -148,7 +148,7 @@ export function startMemoryCluster(
     disk.starts += 1;
     const projection = openMemoryProjection({ disk: disk.state });
     const log = openMemoryLogStore(disk.log, { onLostTail: 'recover', state: projection });
-    projection.standOn(log);
+    projection.attachLog(log);
     if (founding && log.lastIndex === 0) {
       log.persist({ entries: [{ index: 1, term: 0, kind: 'configuration', data: JSON.stringify(configuration) }] });
     }

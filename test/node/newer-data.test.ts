@@ -11,8 +11,8 @@ import type { NodeId } from '../../src/raft/types.ts';
 import { type IdentityRecord, openDataDirectory, writeIdentity } from '../../src/store/data-directory.ts';
 import { openLogStore } from '../../src/store/log/sqlite-log-store.ts';
 import { restoreStore } from '../../src/store/repair/store-restore.ts';
-import { seal, unseal } from '../../src/store/sealed-json.ts';
-import { NEWER_REMEDY, STORE_FORMAT } from '../../src/store/store-format.ts';
+import { parseChecksummedJson, toChecksummedJson } from '../../src/store/sealed-json.ts';
+import { NEWER_DATA_REMEDY, STORE_FORMAT } from '../../src/store/store-format.ts';
 import { identityPaths } from '../../src/store/store-layout.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import { nodeOn } from './running-node.ts';
@@ -29,7 +29,7 @@ async function directoryOf(t: TestContext, featureLevel: number): Promise<string
 
 test('a directory of a later version is refused at the start, with what to do', async (t) => {
   const directory = await directoryOf(t, ENTRY_VERSION + 1);
-  const refusal = { name: 'StorageRefused', code: 'format', remedy: NEWER_REMEDY };
+  const refusal = { name: 'StorageRefused', code: 'format', remedy: NEWER_DATA_REMEDY };
   const known = `this xcron knows up to ${STORE_FORMAT}`;
   await assert.rejects(nodeOn(directory), {
     ...refusal,
@@ -37,7 +37,7 @@ test('a directory of a later version is refused at the start, with what to do', 
   });
   // Somebody has put back an older copy of the file `identity`.
   const found = readFileSync(identityPaths(directory)[0], 'utf8');
-  writeIdentity(directory, { ...(unseal(found) as unknown as IdentityRecord), format: STORE_FORMAT });
+  writeIdentity(directory, { ...(parseChecksummedJson(found) as unknown as IdentityRecord), format: STORE_FORMAT });
   await assert.rejects(nodeOn(directory), {
     ...refusal,
     message: `the log in ${directory} has entries of version ${ENTRY_VERSION + 1}; this xcron only reads up to version ${ENTRY_VERSION}`,
@@ -49,11 +49,11 @@ test('a backup of a later version is not restored, and its tasks are not rescued
   const file = join(directory, 'backup');
   assert.ok((await backupStore(directory, file, 0, () => {})).ok);
   const database = new Database(file);
-  const record = unseal(database.prepare('SELECT record FROM backup').pluck().get() as string);
+  const record = parseChecksummedJson(database.prepare('SELECT record FROM backup').pluck().get() as string);
   assert.equal(record?.format, STORE_FORMAT);
-  database.prepare('UPDATE backup SET record = ?').run(seal({ ...record, format: STORE_FORMAT + 1 }));
+  database.prepare('UPDATE backup SET record = ?').run(toChecksummedJson({ ...record, format: STORE_FORMAT + 1 }));
   database.close();
-  const isRefused = { code: 'format', message: new RegExp(`format ${STORE_FORMAT + 1}`), remedy: NEWER_REMEDY };
+  const isRefused = { code: 'format', message: new RegExp(`format ${STORE_FORMAT + 1}`), remedy: NEWER_DATA_REMEDY };
   await assert.rejects(restoreStore(file, join(directory, 'restored'), 'n1' as NodeId), isRefused);
   await assert.rejects(
     rescueStore(file, join(directory, 'rescued'), 0, () => {}),
@@ -76,7 +76,7 @@ test('a backup that meets an entry of a later version names it', async (t) => {
     {
       code: 'format',
       message: new RegExp(`^entry ${index} is an entry of version ${ENTRY_VERSION + 1}`),
-      remedy: NEWER_REMEDY,
+      remedy: NEWER_DATA_REMEDY,
     },
   );
 });

@@ -27,7 +27,7 @@ test('a place is free though its request was over before this node led, and its 
   state.putMeta({ ...state.meta(), nodes: { n1: { instance: 'i1', incarnation: 1, startedAtMs: START_MS } } });
   const projection = {
     entities: state,
-    missing: () => [],
+    findMissing: () => [],
     scanDue: async () => [],
     readExecution: async (...run: Parameters<Projection['readExecution']>) => state.execution(...run),
   } as unknown as Projection;

@@ -53,7 +53,7 @@ export function sendingOver(
   state.putMeta({ ...state.meta(), nodes: { n1: { instance: 'i1', incarnation: 1, startedAtMs: START_MS } } });
   const projection: Partial<Projection> = {
     entities: state,
-    missing: () => [],
+    findMissing: () => [],
     openClaims: async (after): Promise<readonly RunRef[]> =>
       after === null ? [{ taskId: scenario.taskId, run: 1 }] : [],
     readExecution: async (taskId, run) => state.execution(taskId, run),

@@ -7,14 +7,14 @@ import type { NodeId } from '../../src/raft/types.ts';
 import { openDataDirectory } from '../../src/store/data-directory.ts';
 import { StorageFailed, StorageRefused } from '../../src/store/log/log-store.ts';
 import { openLogStore } from '../../src/store/log/sqlite-log-store.ts';
-import { seal, unseal } from '../../src/store/sealed-json.ts';
+import { parseChecksummedJson, toChecksummedJson } from '../../src/store/sealed-json.ts';
 import { STORE_FORMAT } from '../../src/store/store-format.ts';
 import { groupPaths, identityPaths } from '../../src/store/store-layout.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
-import { entries, entry } from '../contract/log-store.ts';
+import { logEntries, logEntry } from '../contract/log-store.ts';
 import { openLog, removeDirectory, temporaryDirectory, testNode } from './log-directory.ts';
 
-const refusedWith =
+const isStorageError =
   (code: StorageRefused['code'], ...words: string[]) =>
   (error: unknown): boolean => {
     assert.ok(error instanceof StorageRefused, String(error));
@@ -36,7 +36,7 @@ describe('the data directory', () => {
     return opened.identity;
   };
 
-  test('is made with random ids, which stay; each start has the next incarnation', () => {
+  test('a data directory keeps its random ids, and each start increments the incarnation', () => {
     const first = identityOf();
     assert.match(first.clusterId, /^[0-9a-f]{24}$/);
     assert.match(first.instance, /^[0-9a-f]{24}$/);
@@ -49,58 +49,59 @@ describe('the data directory', () => {
     assert.deepEqual([first.incarnation, wiped.incarnation], [1, 1], 'claims name the instance as well');
   });
 
-  test('begins above the number of any start that it is told of', () => {
+  test('raiseIncarnation makes the next incarnation exceed the highest value it was given', () => {
     const opened = openDataDirectory(directory, testNode);
-    opened.startAbove(7);
-    opened.startAbove(3);
+    opened.raiseIncarnation(7);
+    opened.raiseIncarnation(3);
     opened.close();
     assert.equal(identityOf().incarnation, 8);
   });
 
-  test('is locked while it is open, within one process too', () => {
+  test('an open data directory is locked, even against the same process', () => {
     const opened = openDataDirectory(directory, testNode);
-    assert.throws(() => openDataDirectory(directory, testNode), refusedWith('locked', directory, '--data-dir'));
+    assert.throws(() => openDataDirectory(directory, testNode), isStorageError('locked', directory, '--data-dir'));
     opened.close();
     assert.equal(identityOf().incarnation, opened.identity.incarnation + 1, 'a refused start is not counted');
   });
 
-  test('of another node is refused', () => {
+  test('opening the data directory of another node fails', () => {
     const { incarnation } = identityOf();
-    assert.throws(() => identityOf('n2' as NodeId), refusedWith('format', 'node n1', 'n2', '--node-id n1'));
+    assert.throws(() => identityOf('n2' as NodeId), isStorageError('format', 'node n1', 'n2', '--node-id n1'));
     assert.equal(identityOf().incarnation, incarnation + 1);
   });
 
-  test('of a newer format is refused, and left as it is', () => {
+  test('a data directory with a newer format is rejected and left unchanged', () => {
     const record = { ...identityOf(), logCreated: false, format: STORE_FORMAT + 1 };
-    for (const file of identityPaths(directory)) writeFileSync(file, seal(record));
+    for (const file of identityPaths(directory)) writeFileSync(file, toChecksummedJson(record));
     const before = readFileSync(identityPaths(directory)[0], 'utf8');
     assert.throws(
       () => identityOf(),
-      refusedWith('format', `format ${STORE_FORMAT + 1}`, 'newer xcron', 'only way back'),
+      isStorageError('format', `format ${STORE_FORMAT + 1}`, 'newer xcron', 'only way back'),
     );
     assert.equal(readFileSync(identityPaths(directory)[0], 'utf8'), before);
   });
 
-  test('its format is raised before a configuration that allows newer entries is written, and never goes back', () => {
-    const formats = (): unknown[] => identityPaths(directory).map((file) => unseal(readFileSync(file, 'utf8'))?.format);
-    const allowing = (index: number, featureLevel: number) =>
-      entry(index, 1, JSON.stringify({ members: [], featureLevel }), 'configuration');
+  test('the store format is raised before a newer feature level is written, and never decreases', () => {
+    const formats = (): unknown[] =>
+      identityPaths(directory).map((file) => parseChecksummedJson(readFileSync(file, 'utf8'))?.format);
+    const configurationEntry = (index: number, featureLevel: number) =>
+      logEntry(index, 1, JSON.stringify({ members: [], featureLevel }), 'configuration');
     const opened = openLog(directory);
     const { store } = opened;
-    store.persist({ hardState: { term: 1, votedFor: null }, entries: [allowing(1, ENTRY_VERSION - 1)] });
+    store.persist({ hardState: { term: 1, votedFor: null }, entries: [configurationEntry(1, ENTRY_VERSION - 1)] });
     const before = STORE_FORMAT - 1;
     assert.deepEqual(formats(), [before, before], 'members of the version before can still start here');
-    const inTheWay = `${identityPaths(directory)[1]}.new`;
-    mkdirSync(inTheWay);
-    assert.throws(() => store.persist({ entries: [allowing(2, ENTRY_VERSION)] }), StorageFailed);
+    const blockingPath = `${identityPaths(directory)[1]}.new`;
+    mkdirSync(blockingPath);
+    assert.throws(() => store.persist({ entries: [configurationEntry(2, ENTRY_VERSION)] }), StorageFailed);
     opened.close();
-    removeOwn(inTheWay);
+    removeOwn(blockingPath);
     const { store: next, close } = openLog(directory);
     assert.equal(next.lastIndex, 1, 'it was not written while the format could not be raised');
-    next.persist({ entries: [allowing(2, ENTRY_VERSION)] });
+    next.persist({ entries: [configurationEntry(2, ENTRY_VERSION)] });
     assert.deepEqual(formats(), [STORE_FORMAT, STORE_FORMAT]);
     // A new leader may replace the entry.
-    next.persist({ entries: [allowing(2, ENTRY_VERSION - 1)] });
+    next.persist({ entries: [configurationEntry(2, ENTRY_VERSION - 1)] });
     close();
     const again = openDataDirectory(directory, testNode);
     again.joinCluster(again.identity.clusterId);
@@ -109,43 +110,43 @@ describe('the data directory', () => {
     assert.deepEqual(formats(), [STORE_FORMAT, STORE_FORMAT]);
   });
 
-  test('either copy of the identity may be damaged or gone, both may not', () => {
+  test('a data directory opens if one identity copy is corrupt or missing, but not if both are', () => {
     const { instance, incarnation: firstStart } = identityOf();
     const [first, second] = identityPaths(directory);
     let incarnation: number = firstStart;
     for (const file of [first, second])
-      for (const damage of [
+      for (const corrupt of [
         () => rmSync(file),
         () => writeFileSync(file, `${readFileSync(file, 'utf8').slice(0, 40)}!`),
       ]) {
-        damage();
+        corrupt();
         incarnation += 1;
         assert.deepEqual([identityOf().instance, readIncarnation(file)], [instance, incarnation]);
       }
     for (const file of [first, second]) writeFileSync(file, 'rubbish');
-    assert.throws(() => identityOf(), refusedWith('damaged', 'identity', 'backup'));
+    assert.throws(() => identityOf(), isStorageError('damaged', 'identity', 'backup'));
   });
-  const readIncarnation = (file: string): unknown => unseal(readFileSync(file, 'utf8'))?.incarnation;
+  const readIncarnation = (file: string): unknown => parseChecksummedJson(readFileSync(file, 'utf8'))?.incarnation;
 
-  test('with a log but no identity is refused: the log’s promises were another instance’s', () => {
+  test('a data directory that has a log but no identity file is rejected', () => {
     openLog(directory).close();
     for (const file of identityPaths(directory)) rmSync(file);
-    assert.throws(() => identityOf(), refusedWith('damaged', 'no identity'));
+    assert.throws(() => identityOf(), isStorageError('damaged', 'no identity'));
   });
 
-  test('cannot be made under a file: says what and where', () => {
+  test('creating a data directory where a file exists fails with the path and a remedy', () => {
     mkdirSync(join(directory, '..'), { recursive: true });
     writeFileSync(directory, '');
-    assert.throws(() => identityOf(), refusedWith('io', directory, '--data-dir'));
+    assert.throws(() => identityOf(), isStorageError('io', directory, '--data-dir'));
     assert.equal(existsSync(directory), true);
   });
 
-  test('cannot be made where the folder above takes no new one: that is said, and not tried for ever', () => {
-    assert.throws(() => openDataDirectory('/proc/xcron', testNode), refusedWith('io', '/proc/xcron', '--data-dir'));
+  test('creating a data directory under /proc fails instead of retrying forever', () => {
+    assert.throws(() => openDataDirectory('/proc/xcron', testNode), isStorageError('io', '/proc/xcron', '--data-dir'));
   });
 
-  test('half made, at any step a crash can leave, it is completed', () => {
-    // Stops the creation of a directory after each of its steps, with one file half written.
+  test('a data directory whose creation crashed at any step is completed on the next open', () => {
+    // Simulates a crash after each step of creating a directory, including half-written files.
     const steps: readonly (() => void)[] = [
       () => mkdirSync(directory, { recursive: true }),
       () => writeFileSync(join(directory, 'lock.db'), ''),
@@ -163,7 +164,7 @@ describe('the data directory', () => {
       for (const step of steps.slice(0, done)) step();
       const opened = openLog(directory);
       assert.equal(opened.store.lastIndex, 0, `after ${done} steps`);
-      opened.store.persist({ entries: entries(1, 3) });
+      opened.store.persist({ entries: logEntries(1, 3) });
       opened.close();
       const again = openLog(directory);
       assert.equal(again.store.lastIndex, 3);
@@ -172,7 +173,7 @@ describe('the data directory', () => {
       removeOwn(directory);
     }
   });
-  /** Copies a file as a new directory would have it, but with the instance of this one. */
+  /** Copies the log or guard file from a fresh directory that has the same instance id. */
   const copyFreshFile = (file: 'log' | 'guard'): void => {
     const scratch = temporaryDirectory();
     for (const identity of identityPaths(scratch)) cpSync(identityPaths(directory)[0], identity);
@@ -181,21 +182,21 @@ describe('the data directory', () => {
     removeDirectory(scratch);
   };
 
-  test('a log of another instance is refused', () => {
+  test('a log that belongs to another instance is rejected', () => {
     openLog(directory).close();
     const other = temporaryDirectory();
     openLog(other).close();
     cpSync(groupPaths(other).directory, groupPaths(directory).directory, { recursive: true });
     removeDirectory(other);
-    assert.throws(() => openLog(directory), refusedWith('format', 'instance'));
+    assert.throws(() => openLog(directory), isStorageError('format', 'instance'));
   });
 
-  test('a log file that cannot be written is refused as such', () => {
+  test('an unwritable log file is reported as an I/O error', () => {
     openLog(directory).close();
     const opened = openDataDirectory(directory, testNode);
     // Permissions would not stop root. So there is a directory where SQLite wants its WAL.
     mkdirSync(groupPaths(directory).wal);
-    assert.throws(() => openLogStore(opened), refusedWith('io', 'log.db'));
+    assert.throws(() => openLogStore(opened), isStorageError('io', 'log.db'));
     opened.close();
   });
 });

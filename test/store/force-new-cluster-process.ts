@@ -1,7 +1,7 @@
 import { writeSync } from 'node:fs';
 import { forceNewCluster } from '../../src/store/repair/force-new-cluster.ts';
 
-/** Makes the directory a cluster of its own. The test kills this process while it works. */
+/** A child process that runs force-new-cluster on a directory. The test kills it midway. */
 const [directory = ''] = process.argv.slice(2);
 writeSync(1, 'begin\n');
 forceNewCluster(directory, true);

@@ -2,31 +2,31 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { afterEach, before, beforeEach, describe, test } from 'node:test';
 import { groupPaths } from '../../src/store/store-layout.ts';
-import { entries } from '../contract/log-store.ts';
+import { logEntries } from '../contract/log-store.ts';
 import { openLog, removeDirectory, temporaryDirectory } from './log-directory.ts';
-import { imageOf } from './log-image.ts';
-import { callsOf, requireStrace, traceWriter } from './strace.ts';
+import { createCrashImage } from './log-image.ts';
+import { parseSyscalls, requireStrace, traceWriter } from './strace.ts';
 
 const PERSISTS = 60;
-/** These numbers follow from log-writer-process.ts. */
-const PERSISTS_OF_A_NEW_TERM = PERSISTS / 20;
-const MAINTAINED = Math.floor(PERSISTS / 25);
+/** These counts follow from the write pattern of log-writer-process.ts. */
+const NEW_TERM_PERSISTS = PERSISTS / 20;
+const MAINTENANCE_CALLS = Math.floor(PERSISTS / 25);
 
-test('a call that strace splits, because another thread calls in between, is one call', () => {
+test('parseSyscalls joins a system call that strace split around a call of another thread', () => {
   const trace = [
     '7  fdatasync(21</d/log.db-wal> <unfinished ...>',
     '12 write(9</d/other>, "x", 1) = 1',
     '7  <... fdatasync resumed>)           = 0',
     '7  write(1</d/out>, "acknowledged 30 2\\n", 18) = 18',
   ].join('\n');
-  assert.deepEqual(callsOf(trace), [
+  assert.deepEqual(parseSyscalls(trace), [
     'write(9</d/other>, "x", 1) = 1',
     'fdatasync(21</d/log.db-wal>)           = 0',
     'write(1</d/out>, "acknowledged 30 2\\n", 18) = 18',
   ]);
 });
 
-describe('I1, known bug 29: fsync before an acknowledgement, counted by the kernel', () => {
+describe('log fsync before acknowledgement, verified with strace (I1, known bug 29)', () => {
   let directory: string;
   before(requireStrace);
   beforeEach(() => {
@@ -34,7 +34,7 @@ describe('I1, known bug 29: fsync before an acknowledgement, counted by the kern
   });
   afterEach(() => removeDirectory(directory));
 
-  test('one fsync of the WAL between a persist and its acknowledgement, one of the guard for a new term', () => {
+  test('the log store fsyncs the WAL before each acknowledgement, and the guard file for a new term', () => {
     const { lines, calls } = traceWriter(directory, PERSISTS, join(directory, 'trace'));
     assert.equal(lines.at(-1), 'done');
     const start = calls.findIndex((call) => call.includes('"open '));
@@ -55,12 +55,12 @@ describe('I1, known bug 29: fsync before an acknowledgement, counted by the kern
       guardSyncs = 0;
     }
     assert.equal(acknowledged, PERSISTS);
-    // Each new term writes the guard file twice: before the entries are replaced, and when the term rises. Each
-    // maintenance writes it once.
-    assert.equal(allGuardSyncs, 2 * PERSISTS_OF_A_NEW_TERM + MAINTAINED);
+    // Each new term fsyncs the guard file twice: before the entries are replaced, and when the term increases. Each
+    // maintenance call fsyncs it once.
+    assert.equal(allGuardSyncs, 2 * NEW_TERM_PERSISTS + MAINTENANCE_CALLS);
   });
 
-  /** The calls with which a writer opens a healthy log. They are the same for each fault below. */
+  /** The system calls with which the writer opens a healthy log. They are the same for each fault below. */
   let healthy: readonly string[] | undefined;
 
   for (const [fault, call] of [
@@ -68,7 +68,7 @@ describe('I1, known bug 29: fsync before an acknowledgement, counted by the kern
     ['EIO', 'pwrite64'],
     ['ENOSPC', 'pwrite64'],
   ] as const)
-    test(`${fault} of ${call}: nothing more is acknowledged, and what was is there after a restart (known bug 24)`, () => {
+    test(`after ${fault} from ${call}, acknowledgements stop and acknowledged entries survive a restart (known bug 24)`, () => {
       openLog(directory).close();
       if (healthy === undefined) {
         const { calls } = traceWriter(directory, 5, join(directory, 'trace-healthy'));
@@ -102,16 +102,16 @@ describe('I1, known bug 29: fsync before an acknowledgement, counted by the kern
     ['guard', 'pwrite64'],
     ['log', 'pwrite64'],
   ] as const)
-    test(`a disk that is full at a start (${file}): refused as such, and whole once there is space`, () => {
+    test(`a full disk at startup (${file}) is reported as an I/O error, and the log is intact afterwards`, () => {
       const { store, close } = openLog(directory);
-      store.persist({ entries: entries(1, 10) });
-      const image = imageOf(directory);
+      store.persist({ entries: logEntries(1, 10) });
+      const image = createCrashImage(directory);
       close();
       const target = groupPaths(image)[file];
       const { lines } = traceWriter(image, 1, join(directory, 'trace'), `${call}:error=ENOSPC:when=1+`, target);
       assert.match(lines.join('\n'), /^refused io .*(ENOSPC|full)/);
       const again = openLog(image);
-      assert.deepEqual(again.store.read(1, Number.MAX_SAFE_INTEGER), entries(1, 10));
+      assert.deepEqual(again.store.read(1, Number.MAX_SAFE_INTEGER), logEntries(1, 10));
       again.close();
       removeDirectory(image);
     });

@@ -6,65 +6,69 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { removeDirectory, temporaryDirectory } from './log-directory.ts';
 
-/** The system calls that change what a crash would leave on the disk. */
-const CHANGING_CALLS = 'pwrite64,fsync,fdatasync,rename,unlink,ftruncate,write';
+/** The system calls that change what a crash would leave on disk. */
+const MUTATING_SYSCALLS = 'pwrite64,fsync,fdatasync,rename,unlink,ftruncate,write';
 
 export interface CrashTest {
-  /** A script that gets a directory as its argument, and prints `begin` before its work and `end` after it. */
+  /** A script that takes a directory as its argument, and prints `begin` before its work and `end` after it. */
   readonly script: string;
-  /** More arguments, after the directory. */
+  /** Additional arguments, which follow the directory. */
   readonly args?: readonly string[];
-  /** A directory that is copied for the process. */
+  /** The initial directory. The process works on a copy of it. */
   readonly before: string;
-  /** Only calls on these paths count. They are relative to the directory. */
+  /** Only system calls on these paths are crash points. The paths are relative to the directory. */
   readonly paths: readonly string[];
   /**
-   * Called with the files that a crash would leave, whether the process had already reported its end, and all lines
-   * that it had printed.
+   * Called for each crash point with the files that a crash would leave, whether the process had already printed `end`,
+   * and all of its output so far.
    */
-  check(directory: string, ended: boolean, said: readonly string[]): void | Promise<void>;
+  check(directory: string, ended: boolean, output: readonly string[]): void | Promise<void>;
 }
 
-/** The files as they are after one system call. */
-interface Moment {
+/** The state of the files after one system call. */
+interface CrashPoint {
   readonly directory: string;
-  /** The call with its file, and the one before it. */
+  /** The system call with its file. `callBefore` is the previous one. */
   readonly call: string;
   readonly callBefore: string;
-  readonly said: readonly string[];
+  readonly output: readonly string[];
 }
 
-const hasEnded = (moment: Moment | undefined): boolean => moment?.said.includes('end') === true;
+const hasEnded = (crashPoint: CrashPoint | undefined): boolean => crashPoint?.output.includes('end') === true;
 
 /**
- * Killing a process leaves its files as they are at that moment. Instead of killing many processes, this stops a single
- * one after each system call, copies its files and lets it continue, which takes a tenth of the time. Of many writes to
- * one file in a row, only the first and the last count. Returns the number of moments.
+ * Crash injection: runs `check` on the files as a SIGKILL after each system call would leave them. Instead of killing
+ * many processes, it stops one process after each call, copies its files and resumes it, which takes a tenth of the
+ * time. In a series of writes to one file, only the first and the last are crash points. Returns the number of crash
+ * points.
  */
-export async function killedAtEachCall({ script, args = [], before, paths, check }: CrashTest): Promise<number> {
+export async function checkEachCrashPoint({ script, args = [], before, paths, check }: CrashTest): Promise<number> {
   const parent = temporaryDirectory();
   const directory = join(parent, 'd');
-  const said = join(parent, 'said');
+  const outputPath = join(parent, 'said');
   cpSync(before, directory, { recursive: true });
-  const stdout = openSync(said, 'w');
-  // Its output counts too: `begin` marks the moment before the first call, and `end` the one after the last.
-  const counted = [said, ...paths.map((under) => join(directory, under))].flatMap((path) => ['-P', path]);
-  const stops = ['-e', `trace=${CHANGING_CALLS}`, '-e', `inject=${CHANGING_CALLS}:signal=STOP`];
-  const strace = spawn('strace', ['-f', '-y', ...stops, ...counted, process.execPath, script, directory, ...args], {
+  const stdout = openSync(outputPath, 'w');
+  // Writes to stdout are crash points too: `begin` precedes the first call, and `end` follows the last.
+  const pathFilters = [outputPath, ...paths.map((relativePath) => join(directory, relativePath))].flatMap((path) => [
+    '-P',
+    path,
+  ]);
+  const stops = ['-e', `trace=${MUTATING_SYSCALLS}`, '-e', `inject=${MUTATING_SYSCALLS}:signal=STOP`];
+  const strace = spawn('strace', ['-f', '-y', ...stops, ...pathFilters, process.execPath, script, directory, ...args], {
     stdio: ['ignore', stdout, 'pipe'],
   });
   closeSync(stdout);
   const exited = once(strace, 'exit');
   const children = `/proc/${strace.pid}/task/${strace.pid}/children`;
-  const traced = (): number => Number(readFileSync(children, 'utf8').split(' ')[0]);
+  const tracedPid = (): number => Number(readFileSync(children, 'utf8').split(' ')[0]);
 
-  let moments = 0;
-  let last: Moment | undefined;
-  const settle = async (callAfter: string): Promise<void> => {
+  let crashPoints = 0;
+  let last: CrashPoint | undefined;
+  const checkLastPoint = async (callAfter: string): Promise<void> => {
     if (last === undefined) return;
     if (last.callBefore !== last.call || last.call !== callAfter) {
-      moments += 1;
-      await check(last.directory, hasEnded(last), last.said);
+      crashPoints += 1;
+      await check(last.directory, hasEnded(last), last.output);
     }
     removeDirectory(join(last.directory, '..'));
   };
@@ -74,32 +78,32 @@ export async function killedAtEachCall({ script, args = [], before, paths, check
     for await (const line of createInterface({ input: strace.stderr })) {
       // A line looks like `pwrite64(21</tmp/…/log.db-wal>, …) = 4096`. If another thread interrupts a call, strace
       // prints it in two lines of another form.
-      const made = /(\w+)\(\d*[<"]([^>"]+)[>"]/.exec(line);
-      if (made !== null) call = `${made[1]} ${made[2]}`;
+      const match = /(\w+)\(\d*[<"]([^>"]+)[>"]/.exec(line);
+      if (match !== null) call = `${match[1]} ${match[2]}`;
       else if (line.includes(' resumed>')) call = line;
       if (!line.includes('--- stopped by SIGSTOP ---')) continue;
       threadsStopped += 1;
-      const pid = traced();
+      const pid = tracedPid();
       if (threadsStopped < readdirSync(`/proc/${pid}/task`).length) continue;
       threadsStopped = 0;
-      const words = readFileSync(said, 'utf8').split('\n');
-      if (words.includes('begin')) {
+      const lines = readFileSync(outputPath, 'utf8').split('\n');
+      if (lines.includes('begin')) {
         const image = join(temporaryDirectory(), 'd');
         cpSync(directory, image, { recursive: true });
-        await settle(call);
-        last = { directory: image, call, callBefore: last?.call ?? '', said: words };
+        await checkLastPoint(call);
+        last = { directory: image, call, callBefore: last?.call ?? '', output: lines };
       }
       process.kill(pid, hasEnded(last) ? 'SIGKILL' : 'SIGCONT');
     }
     await exited;
-    assert.ok(hasEnded(last), `the process ended before its work: ${readFileSync(said, 'utf8')}`);
-    await settle('');
+    assert.ok(hasEnded(last), `the process ended before its work: ${readFileSync(outputPath, 'utf8')}`);
+    await checkLastPoint('');
   } finally {
     if (strace.exitCode === null && strace.signalCode === null) {
-      process.kill(traced(), 'SIGKILL');
+      process.kill(tracedPid(), 'SIGKILL');
       await exited;
     }
     removeDirectory(parent);
   }
-  return moments;
+  return crashPoints;
 }

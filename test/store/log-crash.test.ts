@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline';
 import { after, before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { StorageRefused } from '../../src/store/log/log-store.ts';
-import { killedAtEachCall } from './killed-at-each-call.ts';
+import { checkEachCrashPoint } from './killed-at-each-call.ts';
 import { openLog, removeDirectory, temporaryDirectory } from './log-directory.ts';
 import { requireStrace } from './strace.ts';
 
@@ -19,8 +19,8 @@ const startWriter = (directory: string): ChildProcess =>
     stdio: ['ignore', 'pipe', 'inherit'],
   });
 
-/** All lines that the process printed until it ended. */
-async function linesOf(writer: ChildProcess): Promise<string[]> {
+/** Collects all lines that the process prints until it exits. */
+async function collectLines(writer: ChildProcess): Promise<string[]> {
   assert.ok(writer.stdout !== null);
   const lines: string[] = [];
   const ended = once(writer, 'close');
@@ -29,27 +29,27 @@ async function linesOf(writer: ChildProcess): Promise<string[]> {
   return lines;
 }
 
-describe('a process that ends at any moment', () => {
+describe('log store crash safety', () => {
   let directory: string;
   before(() => {
     directory = temporaryDirectory();
   });
   after(() => removeDirectory(directory));
 
-  test('I1, §5.3: at any system call, what it acknowledged is there, and a persist that replaces entries is whole or not at all', async (t) => {
+  test('after a crash at any system call, acknowledged entries survive and replacements are atomic (I1, §5.3)', async (t) => {
     await requireStrace();
     const terms = new Set<number>();
-    const moments = await killedAtEachCall({
+    const crashPoints = await checkEachCrashPoint({
       script: WRITER,
       args: [String(PERSISTS), '65536'],
       before: directory,
       paths: ['log.db', 'log.db-wal', 'guard'].map((file) => `group-0/${file}`),
-      check(path, _, said) {
-        const acknowledged = said.findLast((line) => line.startsWith('acknowledged')) ?? 'acknowledged 0 0';
+      check(path, _, output) {
+        const acknowledged = output.findLast((line) => line.startsWith('acknowledged')) ?? 'acknowledged 0 0';
         const [lastIndex = 0, term = 0] = acknowledged.split(' ').slice(1).map(Number);
-        const { store, close } = openLog(path, { walPregrownBytes: 65536 });
-        // One more write may be on the disk, whose acknowledgement was not printed. If it replaced entries, the log
-        // ends in a later term.
+        const { store, close } = openLog(path, { walPreallocatedBytes: 65536 });
+        // One more write may be on disk without a printed acknowledgement. If it replaced entries, the log ends in a
+        // later term.
         assert.ok(store.hardState.term >= term);
         assert.ok(store.lastIndex >= lastIndex || store.lastTerm > term, `${store.lastIndex} after ${acknowledged}`);
         assert.equal(store.lastTerm, store.hardState.term, 'entries and term in one transaction');
@@ -61,11 +61,11 @@ describe('a process that ends at any moment', () => {
         close();
       },
     });
-    t.diagnostic(`${moments} moments`);
+    t.diagnostic(`${crashPoints} moments`);
     assert.deepEqual([...terms], [0, 1]);
   });
 
-  test('a second process is refused at once, and let in when the first is killed', async () => {
+  test('a second process is locked out immediately, and can open the log once the first is killed', async () => {
     const holder = startWriter(directory);
     assert.ok(holder.stdout !== null);
     await once(createInterface(holder.stdout), 'line');
@@ -79,7 +79,7 @@ describe('a process that ends at any moment', () => {
         error.remedy.includes('--data-dir'),
     );
     assert.ok(performance.now() - startedAtMs < 1000, 'without waiting');
-    const second = await linesOf(startWriter(directory));
+    const second = await collectLines(startWriter(directory));
     assert.match(second[0] ?? '', /^refused locked/);
     holder.kill('SIGKILL');
     await once(holder, 'close');

@@ -6,12 +6,12 @@ import type { Entry, HardState, MemberId } from '../../src/raft/types.ts';
 import { inspectLog } from '../../src/store/log/log-inspection.ts';
 import { StorageRefused } from '../../src/store/log/log-store.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
-import { entry } from '../contract/log-store.ts';
+import { logEntry } from '../contract/log-store.ts';
 import { isThorough } from '../thorough.ts';
 import { openLog, removeDirectory, temporaryDirectory } from './log-directory.ts';
-import { copyOf, flipBit, imageOf, randomFrom } from './log-image.ts';
+import { copyImage, createCrashImage, createSeededRandom, flipBit } from './log-image.ts';
 
-const SMALL_WAL = { walPregrownBytes: 64 * 1024 };
+const SMALL_WAL = { walPreallocatedBytes: 64 * 1024 };
 const FLIPS_PER_FILE = isThorough ? 200 : 20;
 const SEED = 20261122;
 const WAL_HEADER_BYTES = 32;
@@ -19,14 +19,17 @@ const FRAME_BYTES = 24 + 4096;
 
 const hardState: HardState = { term: 3, votedFor: 'n1/a' as MemberId };
 
-/** A log that is half in log.db and half in its WAL, as a killed process leaves it. */
-function killedLog(path: string): Entry[] {
-  const random = randomFrom(SEED);
+/**
+ * Creates a log that is half in log.db and half in its WAL, as a killed process leaves it. Returns the acknowledged
+ * entries.
+ */
+function createCrashedLog(path: string): Entry[] {
+  const random = createSeededRandom(SEED);
   const acknowledged: Entry[] = [];
   const write = (store: ReturnType<typeof openLog>['store'], persists: number): void => {
     for (let i = 0; i < persists; i += 1) {
       const next = Array.from({ length: 1 + random(6) }, (_, k) =>
-        entry(acknowledged.length + 1 + k, 3, `${i} ${'x'.repeat(random(400))}`),
+        logEntry(acknowledged.length + 1 + k, 3, `${i} ${'x'.repeat(random(400))}`),
       );
       store.persist({ entries: next });
       acknowledged.push(...next);
@@ -39,7 +42,7 @@ function killedLog(path: string): Entry[] {
   images.oldGuard = readFileSync(groupPaths(path).guard);
   const second = openLog(path, SMALL_WAL);
   write(second.store, 150);
-  images.killed = imageOf(path);
+  images.killed = createCrashImage(path);
   second.close();
   return acknowledged;
 }
@@ -47,15 +50,15 @@ const images = { killed: '', oldGuard: Buffer.alloc(0) };
 
 type Outcome = 'refused' | 'refused when read' | 'whole';
 
-/** There are only two right outcomes: the log has everything that was acknowledged, or it is refused. */
+/** Opens and reads the log. Only two outcomes are correct: the log has every acknowledged entry, or it is rejected. */
 function outcomeOf(directory: string, acknowledged: readonly Entry[]): Outcome {
-  const isDamaged = (error: unknown): boolean =>
+  const isCorruption = (error: unknown): boolean =>
     error instanceof StorageRefused && error.code === 'damaged' && error.remedy.length > 0;
   let opened: ReturnType<typeof openLog>;
   try {
     opened = openLog(directory, { ...SMALL_WAL, verifyFrom: acknowledged.length });
   } catch (error) {
-    assert.ok(isDamaged(error), String(error));
+    assert.ok(isCorruption(error), String(error));
     return 'refused';
   }
   try {
@@ -67,47 +70,47 @@ function outcomeOf(directory: string, acknowledged: readonly Entry[]): Outcome {
     return 'whole';
   } catch (error) {
     if (error instanceof assert.AssertionError) throw error;
-    assert.ok(isDamaged(error), String(error));
+    assert.ok(isCorruption(error), String(error));
     return 'refused when read';
   } finally {
     opened.close();
   }
 }
 
-describe('a damaged log is refused, never shortened', () => {
+describe('a corrupt log is rejected and never silently truncated', () => {
   let path: string;
   let acknowledged: Entry[];
   before(() => {
     path = temporaryDirectory();
-    acknowledged = killedLog(path);
+    acknowledged = createCrashedLog(path);
   });
   after(() => {
     removeDirectory(path);
     removeDirectory(images.killed);
   });
 
-  const onCopy = <T>(damage: (copy: string) => T): T => {
-    const copy = copyOf(images.killed);
+  const withCopy = <T>(action: (copy: string) => T): T => {
+    const copy = copyImage(images.killed);
     try {
-      return damage(copy);
+      return action(copy);
     } finally {
       removeDirectory(copy);
     }
   };
 
-  test('undamaged, it is whole', () => {
+  test('an uncorrupted log of a killed process has all acknowledged entries', () => {
     assert.equal(
-      onCopy((copy) => outcomeOf(copy, acknowledged)),
+      withCopy((copy) => outcomeOf(copy, acknowledged)),
       'whole',
     );
   });
 
   for (const file of ['wal', 'log', 'guard'] as const)
-    test(`one flipped bit anywhere in ${file} (${FLIPS_PER_FILE} places, seed ${SEED})`, (t) => {
-      const random = randomFrom(SEED + file.length);
+    test(`a flipped bit in ${file} is detected or harmless (${FLIPS_PER_FILE} offsets, seed ${SEED})`, (t) => {
+      const random = createSeededRandom(SEED + file.length);
       const counts: Record<Outcome, number> = { refused: 0, 'refused when read': 0, whole: 0 };
       for (let round = 0; round < FLIPS_PER_FILE; round += 1)
-        onCopy((copy) => {
+        withCopy((copy) => {
           const target = groupPaths(copy)[file];
           const bit = random(statSync(target).size * 8);
           flipBit(target, bit);
@@ -119,10 +122,10 @@ describe('a damaged log is refused, never shortened', () => {
         });
       t.diagnostic(JSON.stringify(counts));
       if (file !== 'guard') assert.ok(counts.refused + counts['refused when read'] > FLIPS_PER_FILE / 4);
-      else assert.equal(counts.refused, 0, 'the other slot is whole');
+      else assert.equal(counts.refused, 0, 'the other slot is intact');
     });
 
-  test('after a power cut the guard is old: the scan alone sees damage before the last two commits', () => {
+  test('with a stale guard file, the WAL scan still detects corruption before the last two commits', () => {
     const { wal } = groupPaths(images.killed);
     const frames = Math.floor((statSync(wal).size - WAL_HEADER_BYTES) / FRAME_BYTES);
     const content = readFileSync(wal);
@@ -130,10 +133,10 @@ describe('a damaged log is refused, never shortened', () => {
       (frame) => content.readUInt32BE(WAL_HEADER_BYTES + frame * FRAME_BYTES + 4) !== 0,
     );
     const safeBytes = WAL_HEADER_BYTES + ((commits.at(-3) ?? 0) + 1) * FRAME_BYTES;
-    const random = randomFrom(SEED);
+    const random = createSeededRandom(SEED);
     for (let round = 0; round < FLIPS_PER_FILE; round += 1)
-      onCopy((copy) => {
-        // The guard file as it was when the second process began, 150 writes earlier.
+      withCopy((copy) => {
+        // Restores the guard file from the start of the second process, 150 writes earlier.
         writeFileSync(groupPaths(copy).guard, images.oldGuard);
         const bit = random(safeBytes * 8);
         flipBit(groupPaths(copy).wal, bit);
@@ -141,30 +144,30 @@ describe('a damaged log is refused, never shortened', () => {
       });
   });
 
-  test('a WAL cut anywhere, or gone, is a loss that the guard tells of', () => {
+  test('the guard file detects a truncated or missing WAL', () => {
     const { size } = statSync(groupPaths(images.killed).wal);
-    const random = randomFrom(SEED);
+    const random = createSeededRandom(SEED);
     for (let round = 0; round < 20; round += 1)
-      onCopy((copy) => {
+      withCopy((copy) => {
         truncateSync(groupPaths(copy).wal, round === 0 ? 0 : random(size - FRAME_BYTES));
         assert.equal(outcomeOf(copy, acknowledged), 'refused');
       });
-    onCopy((copy) => {
+    withCopy((copy) => {
       rmSync(groupPaths(copy).wal);
       assert.equal(outcomeOf(copy, acknowledged), 'refused');
     });
   });
 
-  test('a missing log, guard or group directory is a loss, not a new directory', () => {
+  test('a missing log, guard file or group directory is reported as data loss, not as a new directory', () => {
     for (const file of ['log', 'guard', 'directory'] as const)
-      onCopy((copy) => {
+      withCopy((copy) => {
         removeOwn(groupPaths(copy)[file]);
         assert.equal(outcomeOf(copy, acknowledged), 'refused', file);
       });
   });
 
-  test('a refusal leaves the files as they were, and names the commands', () => {
-    onCopy((copy) => {
+  test('rejecting a corrupt log leaves its files unchanged and names the repair commands', () => {
+    withCopy((copy) => {
       const { wal, log } = groupPaths(copy);
       flipBit(wal, (WAL_HEADER_BYTES + 3 * FRAME_BYTES + 500) * 8);
       const before = [readFileSync(wal), readFileSync(log)];
@@ -176,8 +179,8 @@ describe('a damaged log is refused, never shortened', () => {
           error.remedy.includes(`xcron store truncate --accept-loss --data-dir ${copy}`),
       );
       assert.deepEqual([readFileSync(wal), readFileSync(log)], before);
-      const found = inspectLog(copy);
-      assert.ok(found.kind === 'damaged' && found.damages.some(({ kind }) => kind === 'wal'));
+      const inspection = inspectLog(copy);
+      assert.ok(inspection.kind === 'damaged' && inspection.corruptions.some(({ kind }) => kind === 'wal'));
     });
   });
 });

@@ -13,7 +13,7 @@ export const temporaryDirectory = (): string => mkdtempSync(join(tmpdir(), 'xcro
 
 export const removeDirectory = (path: string): void => removeOwn(path);
 
-/** A data directory and its log, opened as a process does it. `close` closes both properly. */
+/** An open data directory and its log. `close` closes both cleanly. */
 export interface OpenedLog {
   readonly store: LogStore;
   closeDirectory(): void;

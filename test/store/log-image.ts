@@ -4,18 +4,18 @@ import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { groupPaths } from '../../src/store/store-layout.ts';
 import { temporaryDirectory } from './log-directory.ts';
 
-/** Damages copies of a data directory. */
+/** Helpers that copy a data directory and corrupt the copy. */
 
 /** The sizes in a WAL whose pages have 4096 bytes (https://www.sqlite.org/fileformat2.html#walformat). */
 const WAL_HEADER_BYTES = 32;
 const FRAME_BYTES = 24 + 4_096;
 
-/** Copies an open directory as a SIGKILL at this moment would leave it, without its lock. */
-export function imageOf(directory: string): string {
+/** Copies an open data directory as a SIGKILL would leave it, without the lock file. */
+export function createCrashImage(directory: string): string {
   const image = temporaryDirectory();
   cpSync(directory, image, { recursive: true, filter: (source) => basename(source) !== 'lock.db' });
   const { wal } = groupPaths(image);
-  // Copies only the part in use. The zeros after it would make copies slow, and damage to them does no harm.
+  // Keeps only the used part of the WAL. The trailing zeros would slow down copies, and corrupting them has no effect.
   const content = readFileSync(wal);
   let used = content.length;
   while (used > 0 && content[used - 1] === 0) used -= 1;
@@ -24,7 +24,7 @@ export function imageOf(directory: string): string {
   return image;
 }
 
-export function copyOf(image: string): string {
+export function copyImage(image: string): string {
   const copy = temporaryDirectory();
   removeOwn(copy);
   cpSync(image, copy, { recursive: true });
@@ -38,8 +38,8 @@ export function flipBit(file: string, bit: number): void {
   writeFileSync(file, content);
 }
 
-/** Random numbers that are the same for the same seed (mulberry32). */
-export function randomFrom(seed: number): (below: number) => number {
+/** Creates a seeded pseudorandom number generator (mulberry32). */
+export function createSeededRandom(seed: number): (below: number) => number {
   let state = seed >>> 0;
   return (below) => {
     state = (state + 0x6d2b79f5) >>> 0;

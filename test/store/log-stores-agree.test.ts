@@ -3,20 +3,23 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import type { Configuration, Entry, EntryKind, MemberId } from '../../src/raft/types.ts';
 import type { LogStore } from '../../src/store/log/log-store.ts';
-import { entry } from '../contract/log-store.ts';
+import { logEntry } from '../contract/log-store.ts';
 import { createMemoryLogDisk, openMemoryLogStore } from '../sim/memory/memory-log-store.ts';
 import { type OpenedLog, openLog, removeDirectory, temporaryDirectory } from './log-directory.ts';
 
-/** The simulator uses the log in memory. So that log must do the same as the real one, in any order of calls. */
+/**
+ * Differential test. The simulator uses the in-memory log store, so it must behave like the SQLite store for any
+ * sequence of calls.
+ */
 
 const RUNS = 20;
-const SMALL = { walPregrownBytes: 64 * 1024 };
+const SMALL_WAL = { walPreallocatedBytes: 64 * 1024 };
 const KINDS: readonly EntryKind[] = ['events', 'configuration', 'term-started'];
 
 type Step =
   | { readonly kind: 'append'; readonly kinds: readonly number[]; readonly text: string }
   | { readonly kind: 'replace'; readonly back: number; readonly kinds: readonly number[] }
-  | { readonly kind: 'vote'; readonly termsOn: number }
+  | { readonly kind: 'vote'; readonly termIncrement: number }
   | { readonly kind: 'compact'; readonly share: number; readonly maxRows: number }
   | { readonly kind: 'reset'; readonly ahead: number }
   | { readonly kind: 'reopen' }
@@ -26,7 +29,7 @@ const kinds = fc.array(fc.nat({ max: 2 }), { minLength: 1, maxLength: 8 });
 const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 4, arbitrary: fc.record({ kind: fc.constant('append' as const), kinds, text: fc.string() }) },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant('replace' as const), back: fc.nat({ max: 9 }), kinds }) },
-  { weight: 1, arbitrary: fc.record({ kind: fc.constant('vote' as const), termsOn: fc.nat({ max: 2 }) }) },
+  { weight: 1, arbitrary: fc.record({ kind: fc.constant('vote' as const), termIncrement: fc.nat({ max: 2 }) }) },
   {
     weight: 2,
     arbitrary: fc.record({
@@ -43,27 +46,27 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.constant({ kind: 'maintain' as const }) },
 );
 
-/** Only configurations have to be JSON. */
-const written = (index: number, term: number, text: string, kind: number): Entry =>
-  entry(index, term, KINDS[kind] === 'configuration' ? JSON.stringify(text) : text, KINDS[kind]);
+/** Builds an entry. Only the data of configuration entries has to be JSON. */
+const buildEntry = (index: number, term: number, text: string, kind: number): Entry =>
+  logEntry(index, term, KINDS[kind] === 'configuration' ? JSON.stringify(text) : text, KINDS[kind]);
 
-function run(store: LogStore, one: Exclude<Step, { kind: 'reopen' }>): void {
+function applyStep(store: LogStore, one: Exclude<Step, { kind: 'reopen' }>): void {
   const { term } = store.hardState;
   switch (one.kind) {
     case 'append': {
-      const entries = one.kinds.map((kind, i) => written(store.lastIndex + 1 + i, term, `${one.text}${i}`, kind));
+      const entries = one.kinds.map((kind, i) => buildEntry(store.lastIndex + 1 + i, term, `${one.text}${i}`, kind));
       store.persist({ entries });
       return;
     }
     case 'replace': {
       const from = Math.max(store.base.index + 1, store.lastIndex - one.back);
-      const entries = one.kinds.map((kind, i) => written(from + i, term + 1, `replaced ${i}`, kind));
+      const entries = one.kinds.map((kind, i) => buildEntry(from + i, term + 1, `replaced ${i}`, kind));
       store.persist({ hardState: { term: term + 1, votedFor: null }, entries });
       return;
     }
     case 'vote': {
-      const next = term + one.termsOn;
-      const votedFor = one.termsOn === 0 ? store.hardState.votedFor : (`n${next % 3}/i` as MemberId);
+      const next = term + one.termIncrement;
+      const votedFor = one.termIncrement === 0 ? store.hardState.votedFor : (`n${next % 3}/i` as MemberId);
       store.persist({ hardState: { term: next, votedFor }, entries: [] });
       return;
     }
@@ -85,7 +88,7 @@ function run(store: LogStore, one: Exclude<Step, { kind: 'reopen' }>): void {
   }
 }
 
-function everything(store: LogStore): unknown {
+function observableState(store: LogStore): unknown {
   const { hardState, base, lastIndex, lastTerm, sizeBytes } = store;
   const indexes = Array.from({ length: lastIndex - base.index + 3 }, (_, i) => base.index - 1 + i);
   return {
@@ -96,24 +99,24 @@ function everything(store: LogStore): unknown {
   };
 }
 
-test('SQLite and memory agree after any calls in any order', () => {
+test('the SQLite and in-memory log stores agree after any sequence of operations', () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 5, maxLength: 25 }), (steps) => {
       const directory = temporaryDirectory();
       const disk = createMemoryLogDisk();
       let memory = openMemoryLogStore(disk);
-      let sqlite: OpenedLog = openLog(directory, SMALL);
+      let sqlite: OpenedLog = openLog(directory, SMALL_WAL);
       try {
         for (const one of steps) {
           if (one.kind === 'reopen') {
             sqlite.close();
-            sqlite = openLog(directory, SMALL);
+            sqlite = openLog(directory, SMALL_WAL);
             memory = openMemoryLogStore(disk);
           } else {
-            run(sqlite.store, one);
-            run(memory, one);
+            applyStep(sqlite.store, one);
+            applyStep(memory, one);
           }
-          assert.deepEqual(everything(sqlite.store), everything(memory));
+          assert.deepEqual(observableState(sqlite.store), observableState(memory));
         }
       } finally {
         sqlite.close();

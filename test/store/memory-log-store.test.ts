@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { StorageRefused } from '../../src/store/log/log-store.ts';
-import { entries, logStoreContract } from '../contract/log-store.ts';
+import { logEntries, logStoreContract } from '../contract/log-store.ts';
 import { createMemoryLogDisk, openMemoryLogStore } from '../sim/memory/memory-log-store.ts';
 
 for (const outcome of ['lost', 'written'] as const)
@@ -14,23 +14,23 @@ for (const outcome of ['lost', 'written'] as const)
     };
   });
 
-const refusedAsDamaged = (error: unknown): boolean => error instanceof StorageRefused && error.code === 'damaged';
+const isCorruption = (error: unknown): boolean => error instanceof StorageRefused && error.code === 'damaged';
 
-test('a lost tail is noticed, unless what would tell is lost with it', () => {
+test('the in-memory log store detects a lost tail unless the guard is lost too', () => {
   for (const guardToo of [false, true]) {
     const disk = createMemoryLogDisk();
-    openMemoryLogStore(disk).persist({ entries: entries(1, 10) });
+    openMemoryLogStore(disk).persist({ entries: logEntries(1, 10) });
     disk.loseTail(3, guardToo);
     if (guardToo) assert.equal(openMemoryLogStore(disk).lastIndex, 7);
-    else assert.throws(() => openMemoryLogStore(disk), refusedAsDamaged);
+    else assert.throws(() => openMemoryLogStore(disk), isCorruption);
   }
 });
 
-test('a damaged entry is refused when it is read', () => {
+test('the in-memory log store rejects a corrupt entry on read', () => {
   const disk = createMemoryLogDisk();
   const store = openMemoryLogStore(disk);
-  store.persist({ entries: entries(1, 10) });
+  store.persist({ entries: logEntries(1, 10) });
   disk.corrupt(4);
-  assert.throws(() => store.read(1, Number.MAX_SAFE_INTEGER), refusedAsDamaged);
-  assert.deepEqual(store.read(5, 1_000_000), entries(5, 10));
+  assert.throws(() => store.read(1, Number.MAX_SAFE_INTEGER), isCorruption);
+  assert.deepEqual(store.read(5, 1_000_000), logEntries(5, 10));
 });

@@ -1,12 +1,12 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { logOf, type ProjectionUnderTest, projectionContract, replay } from '../contract/projection.ts';
+import { createLogStub, type ProjectionUnderTest, projectionContract, replayEntries } from '../contract/projection.ts';
 import { projectionReplacementContract } from '../contract/projection-replacement.ts';
 import { createMemoryStateDisk, openMemoryProjection } from '../sim/memory/memory-projection.ts';
 import { isThorough } from '../thorough.ts';
 
-for (const [name, whole, delay] of [
+for (const [name, isFullSuite, delay] of [
   ['memory', true, async () => undefined],
-  ['memory, every answer a turn later', isThorough, () => nextTurn()],
+  ['memory, with asynchronous responses', isThorough, () => nextTurn()],
 ] as const) {
   const create = async (): Promise<ProjectionUnderTest> => {
     const disk = createMemoryStateDisk();
@@ -21,8 +21,8 @@ for (const [name, whole, delay] of [
       async receive(entries, configuration) {
         const other = createMemoryStateDisk();
         const source = openMemoryProjection({ disk: other });
-        if (configuration !== undefined) source.standOn(logOf(configuration));
-        await replay(source, entries);
+        if (configuration !== undefined) source.attachLog(createLogStub(configuration));
+        await replayEntries(source, entries);
         await source.copyTo('copy');
         const copy = other.copies.get('copy');
         if (copy !== undefined) disk.copies.set('received', copy);
@@ -31,6 +31,6 @@ for (const [name, whole, delay] of [
       remove: async () => undefined,
     };
   };
-  projectionContract(name, 20, create, whole);
-  if (whole) projectionReplacementContract(name, create);
+  projectionContract(name, 20, create, isFullSuite);
+  if (isFullSuite) projectionReplacementContract(name, create);
 }

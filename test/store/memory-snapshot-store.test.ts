@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { replay } from '../contract/projection.ts';
+import { replayEntries } from '../contract/projection.ts';
 import { snapshotStoreContract } from '../contract/snapshot-store.ts';
 import { createMemoryLogDisk, openMemoryLogStore } from '../sim/memory/memory-log-store.ts';
 import { createMemoryStateDisk, openMemoryProjection } from '../sim/memory/memory-projection.ts';
@@ -24,12 +24,12 @@ snapshotStoreContract('memory', async () => {
   };
 });
 
-test('equal states are equal bytes, in whatever order they came to be', async () => {
+test('equal in-memory states encode to equal bytes regardless of insertion order', async () => {
   const given = new Scenario().create().create().create();
   const disks = [createMemoryStateDisk(), createMemoryStateDisk()] as const;
   for (const disk of disks) {
     const projection = openMemoryProjection({ disk });
-    await replay(projection, given.entries);
+    await replayEntries(projection, given.entries);
     await projection.flush();
   }
   const [first, second] = disks;

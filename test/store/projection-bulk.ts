@@ -1,14 +1,11 @@
 import type { EntryContent, Pair } from '../../src/tasks/entry.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { applyTo } from '../contract/projection.ts';
+import { applyToProjection } from '../contract/projection.ts';
 import { openMemoryProjection } from '../sim/memory/memory-projection.ts';
 import { Scenario, START_MS } from '../tasks/scenario.ts';
 
-/**
- * A log of large entries that is the same in every process. Each entry creates tasks and changes some of the tasks of
- * the one before.
- */
+/** A deterministic log of large entries. Each entry creates tasks and changes some tasks of the previous entry. */
 
 export const TASKS_PER_ENTRY = 120;
 
@@ -51,12 +48,12 @@ export function bulkEntry(index: number): EntryContent {
   return { v: ENTRY_VERSION, atMs: START_MS + index, pairs: [...created, ...changed] };
 }
 
-/** The state hash after each entry up to `last`. The first one is that of the empty state. */
+/** Returns the state hash after each entry up to `last`. Element 0 is the hash of the empty state. */
 export async function bulkHashes(last: number): Promise<readonly string[]> {
   const reference = openMemoryProjection();
   const hashes = [(await reference.stateHash()).hash];
   for (let index = 1; index <= last; index += 1) {
-    await applyTo(reference, index, bulkEntry(index));
+    await applyToProjection(reference, index, bulkEntry(index));
     hashes.push((await reference.stateHash()).hash);
   }
   return hashes;

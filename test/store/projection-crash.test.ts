@@ -6,10 +6,10 @@ import { afterEach, before, beforeEach, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { recomputeStateHash } from '../../src/store/state/projection-verify.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
-import { applyTo } from '../contract/projection.ts';
-import { killedAtEachCall } from './killed-at-each-call.ts';
+import { applyToProjection } from '../contract/projection.ts';
+import { checkEachCrashPoint } from './killed-at-each-call.ts';
 import { bulkEntry, bulkHashes } from './projection-bulk.ts';
-import { openQuietly, removeDirectory, temporaryDirectory } from './projection-directory.ts';
+import { openManualFlushProjection, removeDirectory, temporaryDirectory } from './projection-directory.ts';
 import { requireStrace } from './strace.ts';
 
 const WRITER = fileURLToPath(new URL('./projection-writer-process.ts', import.meta.url));
@@ -17,7 +17,7 @@ const ENTRIES = 20;
 /** Two tasks of each entry have names like `task 10` and `task 100`. */
 const NAMED_PER_ENTRY = 2;
 
-describe('state.db after a crash', () => {
+describe('projection crash safety', () => {
   let hashes: readonly string[] = [];
   let directory = '';
   before(async () => {
@@ -29,38 +29,41 @@ describe('state.db after a crash', () => {
   });
   afterEach(() => removeDirectory(directory));
 
-  /** Checks that the file has the state of exactly one index, and that its rows and its own record agree on that. */
+  /**
+   * Asserts that the file holds the state at exactly one index, and that its rows match its recorded hash. Returns that
+   * index.
+   */
   async function checkFile(path = directory): Promise<number> {
-    const { appliedIndex, hash, recorded, damagedRows } = await recomputeStateHash(groupPaths(path).state);
-    assert.equal(damagedRows, 0);
+    const { appliedIndex, hash, recorded, corruptRows } = await recomputeStateHash(groupPaths(path).state);
+    assert.equal(corruptRows, 0);
     assert.equal(hash, hashes[appliedIndex], `the rows at index ${appliedIndex}`);
     assert.equal(recorded, hashes[appliedIndex]);
-    const projection = await openQuietly(path);
+    const projection = await openManualFlushProjection(path);
     assert.equal(projection.start.appliedIndex, appliedIndex);
     assert.equal((await projection.stateHash()).hash, hashes[appliedIndex]);
     await projection.close();
     return appliedIndex;
   }
 
-  test('known bug 29: killed at any system call, the file is the state of some flush, applied index included', async (t) => {
-    const found = new Set<number>();
-    const moments = await killedAtEachCall({
+  test('after a crash at any system call, state.db holds the state and index of some flush (known bug 29)', async (t) => {
+    const seenIndexes = new Set<number>();
+    const crashPoints = await checkEachCrashPoint({
       script: WRITER,
       args: ['2'],
       before: directory,
       paths: ['state.db', 'state.db-wal'].map((file) => `group-0/${file}`),
-      async check(path, _, said) {
+      async check(path, _, output) {
         const applied = await checkFile(path);
-        const durable = Number(said.findLast((line) => line.startsWith('durable '))?.split(' ')[1] ?? 0);
-        assert.ok(applied >= durable, `index ${durable} was told durable, ${applied} is there`);
-        found.add(applied);
+        const durable = Number(output.findLast((line) => line.startsWith('durable '))?.split(' ')[1] ?? 0);
+        assert.ok(applied >= durable, `index ${durable} was reported durable, ${applied} is there`);
+        seenIndexes.add(applied);
       },
     });
-    t.diagnostic(`${moments} moments, with the state at ${[...found].join(', ')}`);
-    assert.ok(found.has(0) && found.has(2));
+    t.diagnostic(`${crashPoints} moments, with the state at ${[...seenIndexes].join(', ')}`);
+    assert.ok(seenIndexes.has(0) && seenIndexes.has(2));
   });
 
-  test('I1: the WAL is fsynced before a flush is told durable', () => {
+  test('the projection fsyncs its WAL before reporting a flush as durable (I1)', () => {
     const trace = join(directory, 'trace');
     const run = spawnSync(
       'strace',
@@ -72,60 +75,60 @@ describe('state.db after a crash', () => {
     );
     assert.match(run.stdout, /done/);
     let synced = 0;
-    let told = 0;
+    let reported = 0;
     let durable = '';
     let opened = false;
     for (const call of readFileSync(trace, 'utf8').split('\n')) {
       if (call.includes('"opened ')) opened = true;
       if (opened && /f(data)?sync\(\d+<.*\/state\.db-wal>/.test(call)) synced += 1;
-      // The last flush may find nothing left to write. Then it tells the same index again.
+      // The last flush may have nothing to write, and then reports the same index again.
       const [, index] = /"durable (\d+)/.exec(call) ?? [];
       if (index === undefined || index === durable) continue;
       durable = index;
-      told += 1;
-      // Index, rows and hash are written in one commit. It needs one fsync, and one more when the WAL starts over.
-      assert.ok(synced <= 2 * told, `${synced} fsyncs of the WAL for ${told} flushes`);
-      assert.ok(synced >= told, `durable was said ${told} times after ${synced} fsyncs of the WAL`);
+      reported += 1;
+      // Index, rows and hash are written in one commit. That needs one fsync, and one more when the WAL restarts.
+      assert.ok(synced <= 2 * reported, `${synced} fsyncs of the WAL for ${reported} flushes`);
+      assert.ok(synced >= reported, `durable was reported ${reported} times after ${synced} fsyncs of the WAL`);
     }
-    assert.ok(told >= 2);
+    assert.ok(reported >= 2);
   });
 
-  test('§7: killed at any system call of a replacement, the file is the old state or the snapshot, whole', async (t) => {
-    const elsewhere = temporaryDirectory();
-    const source = await openQuietly(elsewhere);
-    for (let index = 1; index <= 5; index += 1) await applyTo(source, index, bulkEntry(index));
-    const before = await openQuietly(directory);
-    await applyTo(before, 1, bulkEntry(1));
+  test('after a crash during a replacement, state.db is the intact old state or snapshot (§7)', async (t) => {
+    const sourceDirectory = temporaryDirectory();
+    const source = await openManualFlushProjection(sourceDirectory);
+    for (let index = 1; index <= 5; index += 1) await applyToProjection(source, index, bulkEntry(index));
+    const before = await openManualFlushProjection(directory);
+    await applyToProjection(before, 1, bulkEntry(1));
     await before.close();
     await source.copyTo(join(groupPaths(directory).directory, 'received.db'));
     await source.close();
-    removeDirectory(elsewhere);
-    const found = new Set<number>();
-    const kills = await killedAtEachCall({
+    removeDirectory(sourceDirectory);
+    const seenIndexes = new Set<number>();
+    const kills = await checkEachCrashPoint({
       script: fileURLToPath(new URL('./projection-replace-process.ts', import.meta.url)),
       before: directory,
       paths: ['group-0', ...['state.db', 'state.db-wal', 'received.db'].map((file) => `group-0/${file}`)],
       async check(path, ended) {
-        const { appliedIndex, hash, damagedRows } = await recomputeStateHash(groupPaths(path).state);
-        assert.deepEqual([damagedRows, hash], [0, hashes[appliedIndex]]);
-        assert.ok(!ended || appliedIndex === 5, 'what was told to be in place is');
-        found.add(appliedIndex);
-        const projection = await openQuietly(path);
+        const { appliedIndex, hash, corruptRows } = await recomputeStateHash(groupPaths(path).state);
+        assert.deepEqual([corruptRows, hash], [0, hashes[appliedIndex]]);
+        assert.ok(!ended || appliedIndex === 5, 'a completed replacement is durable');
+        seenIndexes.add(appliedIndex);
+        const projection = await openManualFlushProjection(path);
         assert.equal(projection.start.appliedIndex, appliedIndex);
         await projection.close();
       },
     });
     t.diagnostic(`${kills} kills`);
-    assert.deepEqual([...found].sort(), [1, 5]);
+    assert.deepEqual([...seenIndexes].sort(), [1, 5]);
   });
 
-  test('a full disk: told once, reads go on, and the next start with space goes on from the last flush', async () => {
+  test('on a full disk, the projection fails once, still serves reads, and later resumes from the last flush', async () => {
     const limited = spawnSync('prlimit', ['--fsize=500000', process.execPath, WRITER, directory, String(ENTRIES)], {
       encoding: 'utf8',
     });
     const lines = limited.stdout.trim().split('\n');
     assert.equal(lines.filter((line) => line.startsWith('failed ')).length, 1, limited.stdout + limited.stderr);
-    assert.ok(lines.includes(`reads ${NAMED_PER_ENTRY * ENTRIES}`), 'memory and file together still answer');
+    assert.ok(lines.includes(`reads ${NAMED_PER_ENTRY * ENTRIES}`), 'memory and file together still serve reads');
     assert.equal(lines.at(-1), 'done');
     const durable = Number(lines.findLast((line) => line.startsWith('durable '))?.split(' ')[1] ?? 0);
     assert.equal(await checkFile(), durable);

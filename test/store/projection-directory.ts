@@ -14,8 +14,11 @@ export const temporaryDirectory = (): string => mkdtempSync(join(tmpdir(), 'xcro
 
 export const removeDirectory = (path: string): void => removeOwn(path);
 
-/** Opens a projection that is flushed only when the test says so. */
-export const openQuietly = (directory: string, options: Partial<ProjectionOptions> = {}): Promise<SqliteProjection> =>
+/** Opens a projection with automatic flushes disabled. */
+export const openManualFlushProjection = (
+  directory: string,
+  options: Partial<ProjectionOptions> = {},
+): Promise<SqliteProjection> =>
   openProjection({
     directory,
     clock: systemClock,

@@ -5,7 +5,7 @@ import type { TaskId } from '../../src/tasks/task.ts';
 import { rowOfTaskKey } from '../../src/tasks/task-key.ts';
 import { ACCEPTED, answered, draft, reported, Scenario, unreachable } from '../tasks/scenario.ts';
 
-/** Random histories for projections. They are decided and applied by the real code. */
+/** Generators of random log histories for projection tests. The production code decides and applies the entries. */
 
 const step = fc.record({
   afterMs: fc.oneof(fc.integer({ min: 0, max: 90_000 }), fc.constant(0), fc.constant(200)),
@@ -27,7 +27,10 @@ const TAGS: readonly (readonly string[])[] = [['ops', 'db'], ['ops'], [], ['100%
 const KEYS = [null, 'nightly', 'Ärger 100%', null, 'nightly', null];
 const SCHEDULES = ['* * * * * *', '* * * * *', '@every 7s', 'once', '*/5 * * * *', '@hourly'];
 
-/** Nodes n1 to n3 send, each in its latest incarnation or in one that never started. */
+/**
+ * A scenario driven by random steps. The senders are nodes n1 to n3, each in its latest incarnation or in one that
+ * never started.
+ */
 class History extends Scenario {
   readonly incarnations = new Map<string, number>();
   readonly ids: TaskId[] = [];
@@ -48,7 +51,7 @@ class History extends Scenario {
     const run = current.openRuns[nth % Math.max(1, current.openRuns.length)];
     const open = run !== undefined && hasOpenAttempt(this.run(run)) ? run : undefined;
     const job = run !== undefined && this.run(run).state === 'running' ? run : undefined;
-    const asked = { by: 'test', requires: [{ type: 'task-exists', taskId: this.taskId }] } as const;
+    const decision = { by: 'test', requires: [{ type: 'task-exists', taskId: this.taskId }] } as const;
     const ofTask = [...this.state.executions.values()].filter(({ taskId }) => taskId === this.taskId);
     switch (what) {
       case 'claim':
@@ -117,7 +120,7 @@ class History extends Scenario {
         const untilMs = this.nowMs + 30_000;
         const { taskId } = this;
         if (run === undefined || this.run(run).state !== 'waiting')
-          this.apply({ ...asked, events: [{ type: 'RunPutOff', taskId, untilMs }] });
+          this.apply({ ...decision, events: [{ type: 'RunPutOff', taskId, untilMs }] });
         else {
           const attempt = this.run(run).attempts.length + 1;
           const requires = [{ type: 'attempt-due', taskId, run, attempt }] as const;
@@ -140,7 +143,7 @@ class History extends Scenario {
         const ended = ofTask.filter(({ endedAtMs }) => endedAtMs !== null).map((execution) => execution.run);
         const runs = ended.slice(0, nth + 1);
         this.apply({
-          ...asked,
+          ...decision,
           events: [{ type: 'HistoryPruned', taskId: this.taskId, runs, throughRun: runs.at(-1) ?? 0 }],
         });
         break;
@@ -184,6 +187,6 @@ class History extends Scenario {
 
 export function historyOf(steps: readonly HistoryStep[]): readonly EntryContent[] {
   const history = new History();
-  for (const taken of steps) history.play(taken);
+  for (const historyStep of steps) history.play(historyStep);
   return history.entries;
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { formatHash, rowHash, sumHashes } from '../../src/store/state/entity-hash.ts';
-import { compareTaskIds, compareTexts } from '../../src/store/state/projection.ts';
+import { compareByCodePoint, compareTaskIds } from '../../src/store/state/projection.ts';
 import {
   decodeExecution,
   decodeKey,
@@ -23,18 +23,18 @@ import type { TaskId } from '../../src/tasks/task.ts';
 import { EntitiesInMaps } from '../tasks/entities-in-maps.ts';
 import { historyOf, historySteps } from './projection-history.ts';
 
-/** The same value, but with the keys of all objects in the opposite order. */
-function backwards<T>(value: T): T {
-  if (Array.isArray(value)) return value.map(backwards) as T;
+/** Returns the value with the key order of all objects reversed. */
+function reverseKeys<T>(value: T): T {
+  if (Array.isArray(value)) return value.map(reverseKeys) as T;
   if (typeof value !== 'object' || value === null) return value;
   return Object.fromEntries(
     Object.entries(value)
       .reverse()
-      .map(([key, field]) => [key, backwards(field)]),
+      .map(([key, field]) => [key, reverseKeys(field)]),
   ) as T;
 }
 
-test('an execution comes back with everything that it may have', () => {
+test('an execution with every optional field survives an encode/decode round trip', () => {
   const word = { atMs: 3, progress: 0.5, message: 'half' };
   const attempt = { number: 1, nodeId: 'a', incarnation: 1, instance: 'i', version: 1, claimedAtMs: 1 } as const;
   const end = { result: 'failed', startedAtMs: 1, endedAtMs: 2, status: 502, error: null, excerpt: '' } as const;
@@ -59,7 +59,7 @@ test('an execution comes back with everything that it may have', () => {
   assert.deepEqual(decodeExecution(execution.taskId, execution.run, encodeExecution(execution)), execution);
 });
 
-test('what belongs to no task comes back with everything that it may have', () => {
+test('state metadata with every optional field survives an encode/decode round trip', () => {
   const jump = { fromMs: 2, toMs: 1 };
   const meta: Required<StateMeta> = {
     lastTaskId: '7' as TaskId,
@@ -84,10 +84,10 @@ test('what belongs to no task comes back with everything that it may have', () =
     tzdata: '2027a',
   };
   assert.deepEqual(decodeMeta(encodeMeta(meta)), meta);
-  assert.equal(encodeMeta(backwards(meta)), encodeMeta(meta));
+  assert.equal(encodeMeta(reverseKeys(meta)), encodeMeta(meta));
 });
 
-test('I4: equal entities have equal bytes however they were made, and come back as they were', () => {
+test('entity encoding is independent of key order and round-trips (I4)', () => {
   fc.assert(
     fc.property(historySteps(60), (steps) => {
       const state = new EntitiesInMaps();
@@ -96,13 +96,16 @@ test('I4: equal entities have equal bytes however they were made, and come back 
         const { definition } = task;
         const headers = { 'x-b': '1', 'X-a': '2', '7': '3' };
         const given = { ...task, definition: { ...definition, callback: { ...definition.callback, headers } } };
-        const [status, wide] = [encodeTaskStatus(given), encodeTaskDefinition(given)];
-        assert.deepEqual([encodeTaskStatus(backwards(given)), encodeTaskDefinition(backwards(given))], [status, wide]);
-        assert.deepEqual(decodeTask(task.taskId, status, wide), given);
+        const [status, definitionRow] = [encodeTaskStatus(given), encodeTaskDefinition(given)];
+        assert.deepEqual(
+          [encodeTaskStatus(reverseKeys(given)), encodeTaskDefinition(reverseKeys(given))],
+          [status, definitionRow],
+        );
+        assert.deepEqual(decodeTask(task.taskId, status, definitionRow), given);
       }
       for (const execution of state.executions.values()) {
         const document = encodeExecution(execution);
-        assert.equal(encodeExecution(backwards(execution)), document);
+        assert.equal(encodeExecution(reverseKeys(execution)), document);
         assert.deepEqual(decodeExecution(execution.taskId, execution.run, document), execution);
         assert.deepEqual(parseRunKey(runKey(execution.taskId, execution.run)), {
           taskId: execution.taskId,
@@ -110,24 +113,24 @@ test('I4: equal entities have equal bytes however they were made, and come back 
         });
       }
       for (const record of state.keys.values()) {
-        assert.equal(encodeKey(backwards(record)), encodeKey(record));
+        assert.equal(encodeKey(reverseKeys(record)), encodeKey(record));
         assert.deepEqual(decodeKey(record.key, encodeKey(record)), record);
       }
-      assert.equal(encodeMeta(backwards(state.meta())), encodeMeta(state.meta()));
+      assert.equal(encodeMeta(reverseKeys(state.meta())), encodeMeta(state.meta()));
       assert.deepEqual(decodeMeta(encodeMeta(state.meta())), state.meta());
     }),
     { numRuns: 60 },
   );
 });
 
-test('the state hash is a sum: any order, and what is taken out again leaves nothing', () => {
+test('the state hash is independent of row order, and removing a row restores it', () => {
   fc.assert(
     fc.property(fc.uniqueArray(fc.string(), { maxLength: 20 }), fc.string(), (keys, extra) => {
-      const shares = keys.map((key) => rowHash('key', key, '{}'));
-      const sum = shares.reduce(sumHashes, 0n);
-      assert.equal(shares.toReversed().reduce(sumHashes, 0n), sum);
-      const share = rowHash('task', extra, '{}');
-      assert.equal(sumHashes(sumHashes(sum, share), -share), sum);
+      const rowHashes = keys.map((key) => rowHash('key', key, '{}'));
+      const sum = rowHashes.reduce(sumHashes, 0n);
+      assert.equal(rowHashes.toReversed().reduce(sumHashes, 0n), sum);
+      const extraHash = rowHash('task', extra, '{}');
+      assert.equal(sumHashes(sumHashes(sum, extraHash), -extraHash), sum);
       assert.match(formatHash(sum), /^[0-9a-f]{16}$/);
     }),
   );
@@ -135,11 +138,11 @@ test('the state hash is a sum: any order, and what is taken out again leaves not
   assert.equal(new Set(kinds.map((kind) => rowHash(kind, 'a', 'b'))).size, kinds.length);
 });
 
-test('the hash of a known row never changes: it stands in every file', () => {
+test('the hash of a known row is stable, because it is stored in every file', () => {
   assert.equal(formatHash(rowHash('key', 'k', '{}')), 'bfaf1671b03689a4');
 });
 
-test('task ids compare as numbers, texts as SQLite does', () => {
+test('task ids compare numerically, and strings compare by code point as in SQLite', () => {
   const id = fc.bigInt({ min: 1n, max: 2n ** 63n - 1n });
   fc.assert(
     fc.property(id, id, (a, b) => {
@@ -148,5 +151,5 @@ test('task ids compare as numbers, texts as SQLite does', () => {
     }),
   );
   // A comparison by UTF-16 code units would give the opposite order.
-  assert.ok(compareTexts('\u{1F600}', '\uFFFD') > 0);
+  assert.ok(compareByCodePoint('\u{1F600}', '\uFFFD') > 0);
 });

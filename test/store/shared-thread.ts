@@ -4,8 +4,8 @@ import type { ProjectionThread } from '../../src/store/state/projection-link.ts'
 import type { RequestMessage } from '../../src/store/state/projection-protocol.ts';
 
 /**
- * One thread for all projections that a test opens one after the other. A node starts a thread for its own, which takes
- * 0.1 s of processor time. That would be most of the time of a test that opens its file again and again.
+ * One worker thread that serves all projections of a test. A node starts its own thread, which costs 0.1 s of CPU time.
+ * That would dominate a test that reopens its file many times.
  */
 let host: Worker | undefined;
 

@@ -3,10 +3,7 @@ import { join } from 'node:path';
 import type { SnapshotMetadata } from '../../src/raft/messages.ts';
 import { openSnapshotNode } from './snapshot-node.ts';
 
-/**
- * Installs a snapshot that has arrived, and whose description is in `head.json`. The test kills this process while it
- * works.
- */
+/** A child process that installs a received snapshot whose header is in `head.json`. The test kills it midway. */
 const [directory = ''] = process.argv.slice(2);
 const node = await openSnapshotNode(directory);
 const head = JSON.parse(readFileSync(join(directory, 'head.json'), 'utf8')) as SnapshotMetadata;

@@ -13,20 +13,20 @@ import { restoreStore } from '../../src/store/repair/store-restore.ts';
 import { STORE_FORMAT } from '../../src/store/store-format.ts';
 import { applyEntry, type EntryContent } from '../../src/tasks/entry.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
-import { entry } from '../contract/log-store.ts';
-import { referenceHash, replay } from '../contract/projection.ts';
+import { logEntry } from '../contract/log-store.ts';
+import { referenceHash, replayEntries } from '../contract/projection.ts';
 import { EntitiesInMaps } from '../tasks/entities-in-maps.ts';
 import { Scenario } from '../tasks/scenario.ts';
-import { killedAtEachCall } from './killed-at-each-call.ts';
+import { checkEachCrashPoint } from './killed-at-each-call.ts';
 import { openLog, removeDirectory, temporaryDirectory, testNode } from './log-directory.ts';
 import { openSnapshotNode } from './snapshot-node.ts';
 import { requireStrace } from './strace.ts';
 
 const NOW_MS = Date.UTC(2026, 10, 24);
 const TERM = 5;
-const quiet = (): void => undefined;
+const ignoreProgress = (): void => undefined;
 
-/** Three nodes have started, a claim is open, and there is one more task. */
+/** A history in which nodes have started, one claim is open, and there is one more task. */
 function history(): readonly EntryContent[] {
   const given = new Scenario();
   given.apply({
@@ -58,7 +58,7 @@ describe('xcron store backup, restore and force-new-cluster', () => {
   });
   afterEach(() => removeDirectory(root));
 
-  /** A directory with `entries` in its log, and a state that has applied them up to `applied`. */
+  /** Creates a directory with `entries` in its log and a state that has applied them up to `applied`. */
   async function makeStore(others: readonly string[], applied: number): Promise<Configuration> {
     const node = await openSnapshotNode(directory);
     const self = { nodeId: testNode, instance: node.directory.identity.instance, kind: 'voter' } as const;
@@ -69,24 +69,24 @@ describe('xcron store backup, restore and force-new-cluster', () => {
     }));
     const configuration: Configuration = { members: [self, ...members], featureLevel: ENTRY_VERSION };
     const written = [
-      ...entries.map((content, at) => entry(at + 1, TERM, JSON.stringify(content))),
-      entry(entries.length + 1, TERM, JSON.stringify(configuration), 'configuration'),
+      ...entries.map((content, at) => logEntry(at + 1, TERM, JSON.stringify(content))),
+      logEntry(entries.length + 1, TERM, JSON.stringify(configuration), 'configuration'),
     ];
     node.log.persist({ hardState: { term: TERM, votedFor: null }, entries: written });
-    node.projection.standOn(node.log);
-    await replay(node.projection, entries.slice(0, applied));
-    if (applied > entries.length) node.projection.applied(applied);
+    node.projection.attachLog(node.log);
+    await replayEntries(node.projection, entries.slice(0, applied));
+    if (applied > entries.length) node.projection.markApplied(applied);
     await node.projection.flush();
     await node.close();
     return configuration;
   }
   const backup = async () => {
-    const done = await backupStore(directory, file, NOW_MS, quiet);
+    const done = await backupStore(directory, file, NOW_MS, ignoreProgress);
     assert.ok(done.ok, JSON.stringify(done));
     return done.value;
   };
 
-  test('an only voter: all that its log holds is in the backup, applied before or not', async () => {
+  test('a backup of the only voter includes the whole log, applied or not', async () => {
     const configuration = await makeStore([], 1);
     const { record, lastIndex } = await backup();
     assert.deepEqual([record.index, record.term, lastIndex], [entries.length + 1, TERM, entries.length + 1]);
@@ -97,28 +97,28 @@ describe('xcron store backup, restore and force-new-cluster', () => {
     assert.equal(checkStore(directory).kind, 'whole');
   });
 
-  test('a member: only what it knows to be committed, and it says how much more there is', async () => {
+  test('a backup of a cluster member includes only known committed entries and reports the last index', async () => {
     await makeStore(['n2'], 2);
     const { record, lastIndex } = await backup();
     assert.deepEqual([record.index, lastIndex], [2, entries.length + 1]);
     assert.equal(record.stateHash, await referenceHash(entries.slice(0, 2)));
   });
 
-  test('overwrites nothing, needs a store, and none that a node runs on', async () => {
+  test('a backup fails if the file exists, the store is missing, or a node is running', async () => {
     await makeStore([], 1);
     writeFileSync(file, 'mine');
-    assert.equal((await backupStore(directory, file, NOW_MS, quiet)).ok, false);
+    assert.equal((await backupStore(directory, file, NOW_MS, ignoreProgress)).ok, false);
     assert.equal(readFileSync(file, 'utf8'), 'mine');
-    assert.equal((await backupStore(join(root, 'none'), join(root, 'b'), NOW_MS, quiet)).ok, false);
+    assert.equal((await backupStore(join(root, 'none'), join(root, 'b'), NOW_MS, ignoreProgress)).ok, false);
     const opened = openDataDirectory(directory, testNode);
     const isLocked = (error: unknown): boolean => error instanceof StorageRefused && error.code === 'locked';
-    await assert.rejects(backupStore(directory, join(root, 'b'), NOW_MS, quiet), isLocked);
+    await assert.rejects(backupStore(directory, join(root, 'b'), NOW_MS, ignoreProgress), isLocked);
     assert.throws(() => forceNewCluster(directory, true), isLocked);
     opened.close();
     assert.equal(existsSync(join(root, 'b')), false);
   });
 
-  test('restored: the same state, under a new name, with one voter, and no claim of before is taken for its own', async () => {
+  test('a restore creates a single-voter cluster with the same state, a new id and a higher incarnation', async () => {
     await makeStore(['n2', 'n3'], entries.length + 1);
     const { record } = await backup();
     const target = join(root, 'target');
@@ -142,16 +142,16 @@ describe('xcron store backup, restore and force-new-cluster', () => {
       featureLevel: ENTRY_VERSION,
     };
     assert.deepEqual(log.base.configuration, configuration);
-    assert.deepEqual(projection.lastIncluded?.configuration, configuration, 'should the log be lost');
-    assert.equal(node.directory.identity.incarnation, 10, 'above all that the state knows of');
-    log.persist({ entries: [entry(record.index + 1, TERM)] });
+    assert.deepEqual(projection.lastIncluded?.configuration, configuration, 'needed if the log is lost');
+    assert.equal(node.directory.identity.incarnation, 10, 'higher than every incarnation in the state');
+    log.persist({ entries: [logEntry(record.index + 1, TERM)] });
     const state = new EntitiesInMaps();
     for (const content of entries) applyEntry(state, content);
     assert.equal((await projection.openClaims(null, 10)).length, 1);
     await node.close();
   });
 
-  test('an empty state can be backed up and restored, too', async () => {
+  test('an empty state can be backed up and restored', async () => {
     openLog(directory).close();
     const { record } = await backup();
     assert.equal(record.index, 0);
@@ -163,43 +163,43 @@ describe('xcron store backup, restore and force-new-cluster', () => {
     await node.close();
   });
 
-  test('into an empty directory only, and from a whole backup only; nothing is made of any other', async () => {
+  test('a restore requires an empty directory and an intact backup, and otherwise creates nothing', async () => {
     await makeStore([], entries.length);
     await backup();
     const target = join(root, 'target');
     assert.equal((await restoreStore(file, directory, testNode)).ok, false);
     assert.equal((await restoreStore(join(root, 'none'), target, testNode)).ok, false);
-    const whole = readFileSync(file);
-    const at = whole.indexOf('"version":');
-    const flipped = Buffer.from(whole);
+    const intact = readFileSync(file);
+    const at = intact.indexOf('"version":');
+    const flipped = Buffer.from(intact);
     flipped[at + 10] = (flipped[at + 10] ?? 0) ^ 1;
-    const record = Buffer.from(whole);
+    const record = Buffer.from(intact);
     const clusterId = record.indexOf('"clusterId":"');
     record[clusterId + 13] = (record[clusterId + 13] ?? 0) ^ 1;
     const isRefused = (error: unknown): boolean => error instanceof StorageRefused;
-    for (const [content, what] of [
+    for (const [content, label] of [
       [flipped, 'a flipped bit in a row'],
       [record, 'a flipped bit in the record'],
-      [whole.subarray(0, whole.length / 2), 'half of it'],
+      [intact.subarray(0, intact.length / 2), 'half of it'],
       [Buffer.from('rubbish'), 'rubbish'],
     ] as const) {
       writeFileSync(file, content);
-      await assert.rejects(restoreStore(file, target, testNode), isRefused, what);
-      assert.equal(existsSync(target), false, what);
+      await assert.rejects(restoreStore(file, target, testNode), isRefused, label);
+      assert.equal(existsSync(target), false, label);
     }
     const plain = join(root, 'plain');
     cpSync(join(directory, 'group-0', 'state.db'), plain);
     await assert.rejects(restoreStore(plain, target, testNode), isRefused, 'a state is no backup');
   });
 
-  test('killed at any system call of a restore: nothing, a refusal that says what to do, or all of it', async (t) => {
+  test('a crash during a restore leaves an empty, a rejected or a fully restored directory', async (t) => {
     await makeStore([], entries.length);
     await backup();
     removeDirectory(directory);
-    const found = { empty: 0, refused: 0, restored: 0 };
-    // Nobody opens these files before the identity is there, so SQLite's own writes to them add no other cases.
+    const outcomes = { empty: 0, refused: 0, restored: 0 };
+    // These files are not opened before the identity exists, so SQLite's own writes to them add no cases.
     const group = ['guard', 'log.db.new', 'log.db'];
-    const kills = await killedAtEachCall({
+    const kills = await checkEachCrashPoint({
       script: fileURLToPath(new URL('./store-restore-process.ts', import.meta.url)),
       before: root,
       paths: [
@@ -211,7 +211,7 @@ describe('xcron store backup, restore and force-new-cluster', () => {
         const began = existsSync(join(data, 'identity')) || existsSync(join(data, 'identity.copy'));
         if (!began) {
           assert.equal(existsSync(join(data, 'group-0')), false, 'the identity comes first');
-          found.empty += 1;
+          outcomes.empty += 1;
           return;
         }
         try {
@@ -219,28 +219,28 @@ describe('xcron store backup, restore and force-new-cluster', () => {
           assert.equal((await node.projection.stateHash()).hash, await referenceHash(entries));
           assert.equal(node.log.base.index, entries.length + 1);
           await node.close();
-          found.restored += 1;
+          outcomes.restored += 1;
         } catch (error) {
           assert.ok(error instanceof StorageRefused && error.remedy.includes('xcron store restore'), String(error));
           assert.equal(ended, false);
-          found.refused += 1;
+          outcomes.refused += 1;
         }
       },
     });
-    t.diagnostic(`${kills} kills: ${JSON.stringify(found)}`);
-    assert.ok(found.empty > 0 && found.refused > 0 && found.restored > 0);
+    t.diagnostic(`${kills} kills: ${JSON.stringify(outcomes)}`);
+    assert.ok(outcomes.empty > 0 && outcomes.refused > 0 && outcomes.restored > 0);
   });
 
-  test('a forced cluster: one voter, another cluster id, all of the log, and only when it is said', async () => {
+  test('force-new-cluster keeps the log, sets one voter and a new cluster id, and requires confirmation', async () => {
     await makeStore(['n2', 'n3'], 2);
     const log = openLog(directory);
-    log.store.tailLost();
+    log.store.markTailLost();
     log.close();
     const before = readIdentity(directory);
-    const asked = forceNewCluster(directory, false);
-    assert.ok(!asked.ok);
+    const dryRun = forceNewCluster(directory, false);
+    assert.ok(!dryRun.ok);
     assert.deepEqual(
-      asked.error.would?.leftBehind.map(({ nodeId }) => nodeId),
+      dryRun.error.would?.removedVoters.map(({ nodeId }) => nodeId),
       ['n2', 'n3'],
     );
     assert.equal(readIdentity(directory)?.clusterId, before?.clusterId);
@@ -253,7 +253,7 @@ describe('xcron store backup, restore and force-new-cluster', () => {
     assert.equal(after?.format, STORE_FORMAT);
     const { store, close } = openLog(directory);
     assert.equal(store.lastIndex, entries.length + 2);
-    assert.equal(store.lostTail, false, 'there is nobody to catch up with');
+    assert.equal(store.lostTail, false, 'there is no peer to catch up from');
     assert.deepEqual(lastIncludedAt(store, store.lastIndex)?.configuration, {
       members: [{ nodeId: testNode, instance: before?.instance, kind: 'voter' }],
       featureLevel: ENTRY_VERSION,
@@ -262,10 +262,10 @@ describe('xcron store backup, restore and force-new-cluster', () => {
     assert.equal(forceNewCluster(join(root, 'none'), true).ok, false);
   });
 
-  test('killed at any system call of a forced cluster: done, or done when it is said again; never half under the old id', async (t) => {
+  test('force-new-cluster can be repeated after a crash, and never leaves one voter under the old id', async (t) => {
     await makeStore(['n2'], 2);
     const old = readIdentity(directory)?.clusterId;
-    const kills = await killedAtEachCall({
+    const kills = await checkEachCrashPoint({
       script: fileURLToPath(new URL('./force-new-cluster-process.ts', import.meta.url)),
       before: directory,
       paths: ['identity', 'identity.new', 'identity.copy', 'identity.copy.new', 'group-0/guard'],

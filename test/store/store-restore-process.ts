@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { restoreStore } from '../../src/store/repair/store-restore.ts';
 import { testNode } from './log-directory.ts';
 
-/** Restores `backup` into `data`. The test kills this process while it works. */
+/** A child process that restores `backup` into `data`. The test kills it midway. */
 const [directory = ''] = process.argv.slice(2);
 writeSync(1, 'begin\n');
 await restoreStore(join(directory, 'backup'), join(directory, 'data'), testNode);

@@ -4,33 +4,33 @@ import { fileURLToPath } from 'node:url';
 import { ensureSystemTools, SYSTEM_TOOLS, thisMachine } from '../../ops/scripts/system-tools.ts';
 
 /**
- * Without a power cut, only the system calls show that an fsync is missing. So strace is installed if that is possible,
- * and the test is never skipped.
+ * Installs strace if necessary, and throws if that is impossible. Without a real power failure, only system calls
+ * reveal a missing fsync, so these tests are never skipped.
  */
 export async function requireStrace(): Promise<void> {
   const strace = SYSTEM_TOOLS.filter(({ command }) => command === 'strace');
-  const said: string[] = [];
-  const machine = { ...thisMachine, say: (line: string) => said.push(line) };
-  if (!(await ensureSystemTools(strace, machine))) throw new Error(said.join('\n'));
+  const output: string[] = [];
+  const machine = { ...thisMachine, say: (line: string) => output.push(line) };
+  if (!(await ensureSystemTools(strace, machine))) throw new Error(output.join('\n'));
 }
 
 const WRITER = fileURLToPath(new URL('./log-writer-process.ts', import.meta.url));
 
 export interface TracedRun {
   readonly lines: readonly string[];
-  /** The system calls in order, one on each line, with the paths of their files: `fsync(21</tmp/…/log.db-wal>) = 0`. */
+  /** The system calls in order, one per line, with their file paths: `fsync(21</tmp/…/log.db-wal>) = 0`. */
   readonly calls: readonly string[];
 }
 
 interface TraceOptions {
-  /** A fault as strace writes it, such as `fsync:error=EIO:when=9+`. */
+  /** A fault in strace's injection syntax, such as `fsync:error=EIO:when=9+`. */
   readonly inject?: string;
-  /** Traces, counts and fails only calls on these files. */
+  /** Restricts tracing, counting and fault injection to calls on these files. */
   readonly onlyPaths?: readonly string[];
 }
 
-/** Calls that can change a file or send something to others. */
-const TRACED = 'fsync,fdatasync,write,pwrite64,rename,unlink,ftruncate';
+/** The system calls that can change a file or send output. */
+const TRACED_SYSCALLS = 'fsync,fdatasync,write,pwrite64,rename,unlink,ftruncate';
 
 /** Runs a TypeScript file as a process under strace. */
 function traceProcess(
@@ -45,7 +45,7 @@ function traceProcess(
     [
       // The process then only stops at calls that are traced, which halves the time.
       '--seccomp-bpf',
-      ...['-f', '-y', '-e', `trace=${TRACED}`, '-s', '40', '-o', tracePath],
+      ...['-f', '-y', '-e', `trace=${TRACED_SYSCALLS}`, '-s', '40', '-o', tracePath],
       ...(inject === undefined ? [] : ['-e', `inject=${inject}`]),
       ...onlyPaths.flatMap((path) => ['-P', path]),
       ...[process.execPath, script, ...args],
@@ -54,23 +54,23 @@ function traceProcess(
   );
   return {
     lines: run.stdout.split('\n').filter((line) => line !== ''),
-    calls: callsOf(readFileSync(tracePath, 'utf8')),
+    calls: parseSyscalls(readFileSync(tracePath, 'utf8')),
   };
 }
 
 /**
- * The calls in a trace, in the order in which they ended. strace writes a call as two lines if another thread calls in
- * between: `7 fsync(21</log> <unfinished ...>` and later `7 <... fsync resumed>) = 0`. They are joined here.
+ * Parses a trace into system calls, in order of completion. strace splits a call into two lines if another thread makes
+ * a call in between: `7 fsync(21</log> <unfinished ...>` and later `7 <... fsync resumed>) = 0`. Such lines are joined.
  */
-export function callsOf(trace: string): readonly string[] {
-  const begun = new Map<string, string>();
+export function parseSyscalls(trace: string): readonly string[] {
+  const unfinishedCalls = new Map<string, string>();
   const calls: string[] = [];
   for (const line of trace.split('\n')) {
     const [, thread = '', text = ''] = /^(\d+)\s+(.*)$/.exec(line) ?? [];
     const unfinished = /^(.*?)\s*<unfinished \.\.\.>$/.exec(text);
     const resumed = /^<\.\.\. \w+ resumed>(.*)$/.exec(text);
-    if (unfinished) begun.set(thread, unfinished[1] ?? '');
-    else calls.push(resumed ? `${begun.get(thread) ?? ''}${resumed[1]}` : text);
+    if (unfinished) unfinishedCalls.set(thread, unfinished[1] ?? '');
+    else calls.push(resumed ? `${unfinishedCalls.get(thread) ?? ''}${resumed[1]}` : text);
   }
   return calls;
 }

@@ -8,7 +8,7 @@ import { decideChange, decideCreate } from '../../src/tasks/decide.ts';
 import { applyEntry, type Pair } from '../../src/tasks/entry.ts';
 import { decodeEntry, encodePair, joinPairs } from '../../src/tasks/entry-text.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { randomFrom } from '../store/log-image.ts';
+import { createSeededRandom } from '../store/log-image.ts';
 import { EntitiesInMaps } from './entities-in-maps.ts';
 import { draft, START_MS } from './scenario.ts';
 
@@ -73,7 +73,7 @@ const drawn = (below: (count: number) => number): TaskChanges =>
 test('tasks and changes are stored as ever, in entries of each version and in rows', () => {
   const stored: Record<number, string> = {};
   for (const version of [5, 6, 7, 8, 9]) {
-    const below = randomFrom(version);
+    const below = createSeededRandom(version);
     const hash = createHash('sha256');
     const context = { logTimeMs: 0, planner: schedulePlanner, by: 'test', level: version, limits: { mail: {} } };
     for (let made = 0; made < DRAFTS; ) {

@@ -7,7 +7,7 @@ import { startNatsServer } from '../../ops/scripts/nats-server.ts';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import type { MemberId } from '../../src/raft/types.ts';
 import type { NatsAccess, NatsCredential } from '../../src/transport/nats-access.ts';
-import { batchOf, listening } from '../contract/transport.ts';
+import { batchOf, recordTransport } from '../contract/transport.ts';
 import { selfSigned } from '../dispatch/self-signed.ts';
 import { until } from '../whole/serving.ts';
 import { createOperatorModeConfig, createUserSeed } from './nats-credentials.ts';
@@ -48,7 +48,7 @@ describe('NATS authentication', () => {
     try {
       const first = await network.join('n1', { access });
       const second = await network.join('n2', { access });
-      const received = listening(second, 'n2/i-n2' as MemberId);
+      const received = recordTransport(second, 'n2/i-n2' as MemberId);
       first.send('n2/i-n2' as MemberId, batchOf([], ['hello']));
       await until(
         () => received.batches.length === 1,

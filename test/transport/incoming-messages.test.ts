@@ -6,7 +6,7 @@ import type { ClusterId, MemberId } from '../../src/raft/types.ts';
 import type { IncomingMessage } from '../../src/transport/incoming-messages.ts';
 import { fragmentFrame } from '../../src/transport/pieces.ts';
 import type { PeerBatch } from '../../src/transport/transport.ts';
-import { batchOf, EVERY_MESSAGE } from '../contract/transport.ts';
+import { batchOf, SAMPLE_MESSAGES } from '../contract/transport.ts';
 import { buildFrame, buildFrameWithHeader, createValidatorForN2, type FrameFields, SECRET, SUBJECT } from './frames.ts';
 
 const withEnvelope = (body: MessageBody) => ({
@@ -15,7 +15,7 @@ const withEnvelope = (body: MessageBody) => ({
   term: 5,
   ...body,
 });
-const BATCH: PeerBatch = batchOf(EVERY_MESSAGE.map(withEnvelope), [{ kind: 'note' }]);
+const BATCH: PeerBatch = batchOf(SAMPLE_MESSAGES.map(withEnvelope), [{ kind: 'note' }]);
 
 const causeOf = (incoming: IncomingMessage): string => (incoming.kind === 'dropped' ? incoming.cause : incoming.kind);
 
@@ -135,8 +135,8 @@ describe('validation of incoming frames', () => {
       'term',
     );
     fc.assert(
-      fc.property(field, fc.jsonValue(), fc.nat(EVERY_MESSAGE.length - 1), (name, value, at) => {
-        const fields: Record<string, unknown> = { ...withEnvelope(EVERY_MESSAGE[at] as MessageBody) };
+      fc.property(field, fc.jsonValue(), fc.nat(SAMPLE_MESSAGES.length - 1), (name, value, at) => {
+        const fields: Record<string, unknown> = { ...withEnvelope(SAMPLE_MESSAGES[at] as MessageBody) };
         if (!(name in fields) || name === 'entries' || typeof value === typeof fields[name]) return;
         const head = { clusterId: 'c-1', instance: 'i-n1', incarnation: 1, number: 1, toInstance: 'i-n2' };
         const raft = [{ ...fields, entries: undefined, [name]: value }];

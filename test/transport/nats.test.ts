@@ -3,7 +3,7 @@ import { after, before, describe, test } from 'node:test';
 import { type NatsServer, startNatsServer } from '../../ops/scripts/nats-server.ts';
 import type { MemberId } from '../../src/raft/types.ts';
 import { UNREAD_BYTES_MAX } from '../../src/transport/limits.ts';
-import { batchOf, listening, transportContract } from '../contract/transport.ts';
+import { batchOf, recordTransport, transportContract } from '../contract/transport.ts';
 import { until } from '../whole/serving.ts';
 import { openNatsNetwork, waitUntilConnected } from './nats-network.ts';
 
@@ -42,7 +42,7 @@ describe('NATS server crash', () => {
     const crashing = await startNatsServer();
     const network = await openNatsNetwork(crashing);
     const [first, second] = [await network.join('n1'), await network.join('n2')];
-    const [n1, n2] = [listening(first, N1), listening(second, N2)];
+    const [n1, n2] = [recordTransport(first, N1), recordTransport(second, N2)];
     let restarted: NatsServer | null = null;
     try {
       first.send(N2, batchOf([], ['before']));
@@ -107,7 +107,7 @@ describe('frames that cannot be sent', () => {
   test('an oversized frame is dropped, reported and counted, and the next frame is sent', async () => {
     const network = await openNatsNetwork(server);
     const [first, second] = [await network.join('n1'), await network.join('n2')];
-    const [n1, n2] = [listening(first, N1), listening(second, N2)];
+    const [n1, n2] = [recordTransport(first, N1), recordTransport(second, N2)];
     try {
       first.send(N2, batchOf([], ['x'.repeat(1_024 * 1_024)]));
       assert.deepEqual([n1.unreachable, first.counts().lost['too-large']], [[N2], 1]);
@@ -125,7 +125,7 @@ describe('frames that cannot be sent', () => {
     const hung = await startNatsServer();
     const network = await openNatsNetwork(hung);
     const [first, second] = [await network.join('n1'), await network.join('n2')];
-    const [n1, n2] = [listening(first, N1), listening(second, N2)];
+    const [n1, n2] = [recordTransport(first, N1), recordTransport(second, N2)];
     const large = batchOf([], ['x'.repeat(512 * 1_024)]);
     try {
       process.kill(hung.pid, 'SIGSTOP');

@@ -5,7 +5,7 @@ import { type NatsServer, startNatsServer } from '../../ops/scripts/nats-server.
 import { systemClock } from '../../src/clock.ts';
 import type { Incarnation, MemberId } from '../../src/raft/types.ts';
 import type { Transport } from '../../src/transport/transport.ts';
-import { batchOf, listening } from '../contract/transport.ts';
+import { batchOf, recordTransport } from '../contract/transport.ts';
 import { until } from '../whole/serving.ts';
 import { openNatsNetwork } from './nats-network.ts';
 
@@ -83,7 +83,7 @@ describe('fencing of a process whose messages are stale because of a duplicate p
     test(`a process is fenced by a duplicate ${label}`, async () => {
       const network = await openNatsNetwork(server);
       try {
-        const n1 = listening(await network.join('n1'), N1);
+        const n1 = recordTransport(await network.join('n1'), N1);
         const other = await network.join('n2', incarnation(7));
         for (let count = 0; count < 50; count += 1) other.send(N1, batchOf([], ['of the other process']));
         await until(
@@ -110,7 +110,7 @@ describe('fencing of a process whose messages are stale because of a duplicate p
     const network = await openNatsNetwork(server);
     const wire = await connect({ servers: server.url });
     try {
-      const n1 = listening(await network.join('n1'), N1);
+      const n1 = recordTransport(await network.join('n1'), N1);
       const second = await network.join('n2', incarnation(7));
       const fencings = collectFencings(second);
       const captured: { readonly subject: string; readonly data: Uint8Array }[] = [];
@@ -132,7 +132,7 @@ describe('fencing of a process whose messages are stale because of a duplicate p
         () => `${network.events}`,
       );
       // n1's next message arrives after its position report.
-      const later = listening(second, N2);
+      const later = recordTransport(second, N2);
       n1.transport.send(N2, batchOf([], ['next']));
       await until(
         () => later.batches.length > 0,

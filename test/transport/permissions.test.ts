@@ -5,7 +5,7 @@ import type { NatsServer } from '../../ops/scripts/nats-server.ts';
 import type { DiscoveryMessage } from '../../src/raft/forming.ts';
 import type { InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
 import { parsePermissionViolation } from '../../src/transport/reconnecting-connection.ts';
-import { batchOf, type Heard, listening } from '../contract/transport.ts';
+import { batchOf, type RecordingEndpoint, recordTransport } from '../contract/transport.ts';
 import { until } from '../whole/serving.ts';
 import { type NatsNetwork, openNatsNetwork, waitUntilConnected } from './nats-network.ts';
 import { passwordOf, startShippedServers } from './shipped-servers.ts';
@@ -25,7 +25,7 @@ describe('the shipped NATS server configuration', () => {
   });
 
   /** Connects to one of the servers as `user`, with a node id that should belong to that user. */
-  async function joinAs(user: string, nodeId: string, at: number): Promise<Heard> {
+  async function joinAs(user: string, nodeId: string, at: number): Promise<RecordingEndpoint> {
     const transport = await network.join(nodeId, {
       access: {
         servers: [servers[at]?.url ?? ''],
@@ -33,7 +33,7 @@ describe('the shipped NATS server configuration', () => {
         tls: null,
       },
     });
-    return listening(transport, memberOf(nodeId));
+    return recordTransport(transport, memberOf(nodeId));
   }
   const discovery: DiscoveryMessage = {
     state: 'empty',
@@ -52,9 +52,11 @@ describe('the shipped NATS server configuration', () => {
         for (const from of all)
           for (const to of all) if (from !== to) from.transport.send(to.self, batchOf([], ['hello']));
         n1.transport.broadcast(discovery);
-        return all.every(({ batches }) => new Set(batches.map(({ from }) => from)).size === 2) && n3.hails.length > 0;
+        return (
+          all.every(({ batches }) => new Set(batches.map(({ from }) => from)).size === 2) && n3.discoveries.length > 0
+        );
       },
-      () => JSON.stringify(all.map(({ batches, hails }) => [batches.length, hails.length])),
+      () => JSON.stringify(all.map(({ batches, discoveries }) => [batches.length, discoveries.length])),
     );
     await n3.transport.close();
     await until(
@@ -73,7 +75,7 @@ describe('the shipped NATS server configuration', () => {
 
   test('the shipped NATS permissions deny publishing or subscribing as another node', async () => {
     const n2 = await joinAs('n2', 'n2', 0);
-    const impostor = listening(
+    const impostor = recordTransport(
       network.open('n3', {
         access: {
           servers: [servers[0]?.url ?? ''],
@@ -106,7 +108,7 @@ describe('the shipped NATS server configuration', () => {
       () => n2.batches.length > 0,
       () => 'nothing arrived',
     );
-    assert.deepEqual([n2.batches.map(({ batch }) => batch.notes), n2.hails], [[['said as n1']], []]);
+    assert.deepEqual([n2.batches.map(({ batch }) => batch.notes), n2.discoveries], [[['said as n1']], []]);
     await Promise.all([n1, n2, impostor].map(({ transport }) => transport.close()));
   });
 

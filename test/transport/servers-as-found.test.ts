@@ -8,7 +8,7 @@ import { type NatsServer, startNatsServer } from '../../ops/scripts/nats-server.
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import type { MemberId } from '../../src/raft/types.ts';
 import type { NatsAccess } from '../../src/transport/nats-access.ts';
-import { batchOf, listening, transportContract } from '../contract/transport.ts';
+import { batchOf, recordTransport, transportContract } from '../contract/transport.ts';
 import { until } from '../whole/serving.ts';
 import { openNatsNetwork, waitUntilConnected } from './nats-network.ts';
 
@@ -45,7 +45,7 @@ transportContract('NATS with a max_payload of 1 KiB', async () => {
 test('the transport adapts when max_payload is lowered on a running server', async () => {
   const server = await startNatsServer({ flags: writeConfig('max_payload: 1MB') });
   const network = await openNatsNetwork(server);
-  const [first, second] = [await network.join('n1'), listening(await network.join('n2'), N2)];
+  const [first, second] = [await network.join('n1'), recordTransport(await network.join('n2'), N2)];
   const large = batchOf([], ['x'.repeat(100_000)]);
   try {
     writeConfig('max_payload: 64KB');
@@ -90,8 +90,8 @@ describe('NATS permissions that change at run time', () => {
       process.kill(server.pid, 'SIGHUP');
     };
     const network = await openNatsNetwork(server);
-    const first = listening(await network.join('n1', access(server, 'n1')), N1);
-    const second = listening(network.open('n2', access(server, 'n2')), N2);
+    const first = recordTransport(await network.join('n1', access(server, 'n1')), N1);
+    const second = recordTransport(network.open('n2', access(server, 'n2')), N2);
     const waitForDelivery = async (): Promise<void> => {
       const before = second.batches.length;
       await until(
@@ -135,7 +135,7 @@ describe('a hung NATS server', () => {
     const network = await openNatsNetwork(other);
     const servers = [hung, other].map(({ url }) => url.replace('127.0.0.1', 'localhost'));
     const both = { access: { servers, credential: { kind: 'none' }, tls: null } as const };
-    const n2 = listening(await network.join('n2'), N2);
+    const n2 = recordTransport(await network.join('n2'), N2);
     try {
       // The client picks a server at random. Stopping `other` forces it to connect to `hung`.
       process.kill(other.pid, 'SIGSTOP');

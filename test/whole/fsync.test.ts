@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
-import { callsOf, requireStrace } from '../store/strace.ts';
+import { parseSyscalls, requireStrace } from '../store/strace.ts';
 import { createTask, YEARLY } from './client.ts';
 import { serve } from './serving.ts';
 
@@ -63,7 +63,7 @@ test('I1, known bug 29: every acknowledgement follows an fsync of the log; reque
     // strace passes the signal on to the node, and ends with it.
     await node.kill('SIGTERM');
   }
-  const calls = callsOf(readFileSync(trace, 'utf8'));
+  const calls = parseSyscalls(readFileSync(trace, 'utf8'));
   let synced = false;
   let fsyncs = 0;
   let answers = 0;

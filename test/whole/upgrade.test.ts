@@ -12,7 +12,7 @@ import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import type { TargetList } from '../../src/client/types.ts';
 import type { NodeEvents } from '../../src/node/node-parts.ts';
 import { readIdentity } from '../../src/store/data-directory.ts';
-import { formatFor, STORE_FORMAT } from '../../src/store/store-format.ts';
+import { STORE_FORMAT, storeFormatFor } from '../../src/store/store-format.ts';
 import { ENTRY_VERSION, FIRST_RELEASED, NAMESPACES_LEVEL } from '../../src/tasks/entry-version.ts';
 import { runHere } from '../cli/running.ts';
 import { serving } from '../http/serving.ts';
@@ -66,7 +66,7 @@ describe('data of an earlier version', () => {
       await unpack(name, dataDirectory);
       assert.equal((await runHere(['store', 'check', '--data-dir', dataDirectory])).code, 0);
       const version = Number(/\d+/.exec(name)?.[0]);
-      assert.equal(readIdentity(dataDirectory)?.format, formatFor({ members: [], featureLevel: version }));
+      assert.equal(readIdentity(dataDirectory)?.format, storeFormatFor({ members: [], featureLevel: version }));
       const node = await nodeOn(dataDirectory);
       const { ask } = serving({ node });
       const read = async <T>(url: string): Promise<T> => (await ask('GET', url)).json as T;

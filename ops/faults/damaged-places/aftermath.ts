@@ -17,7 +17,7 @@ export function stillDamaged(directory: string): readonly string[] {
 
 function isWholeCopy(snapshot: string): boolean {
   try {
-    return !existsSync(snapshot) || verifyStateFile(snapshot).isWhole;
+    return !existsSync(snapshot) || verifyStateFile(snapshot).isIntact;
   } catch {
     return false;
   }

@@ -15,7 +15,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { systemClock } from '../../clock.ts';
 import { type CertificateFiles, readCertificate } from '../../http/connections/certificates.ts';
 import type { NodeHealth } from '../../node/api.ts';
-import { sqliteHere } from '../../node/maintenance.ts';
+import { detectSqliteVersion } from '../../node/maintenance.ts';
 import { createSecrets, SECRET_NAME, signingKeys } from '../../node/sending/callback-guard.ts';
 import { findSystemZones, isNewerThanNodes } from '../../node/time/system-zones.ts';
 import { type Asked, EXIT, type ExitCode } from '../action.ts';
@@ -79,7 +79,7 @@ export async function doctor(flags: NodeFlags, { terminal, environment }: Asked)
 }
 
 function checkSqlite(): Finding {
-  const here = sqliteHere();
+  const here = detectSqliteVersion();
   return here.ok
     ? finding('SQLite', 'ok', here.value)
     : finding('SQLite', 'failed', `${here.error.message}. ${here.error.remedy}`, EXIT.storage);

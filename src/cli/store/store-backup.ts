@@ -97,8 +97,8 @@ export async function force(
   });
 }
 
-function lossInWords({ oldClusterId, lastIndex, leftBehind, lostTail }: ForcedCluster): readonly string[] {
-  const others = leftBehind.map(({ nodeId }) => nodeId).join(', ');
+function lossInWords({ oldClusterId, lastIndex, removedVoters, lostTail }: ForcedCluster): readonly string[] {
+  const others = removedVoters.map(({ nodeId }) => nodeId).join(', ');
   return [
     `The log is kept up to entry ${lastIndex - 1}, and all of it counts as agreed.`,
     others === ''

@@ -2,10 +2,10 @@ import { existsSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import {
   checkStore,
-  describeDamage,
-  type PossiblePlan,
+  describeLogCorruption,
+  type FeasibleTruncationPlan,
   rebuildState,
-  type StoreDamage,
+  type StoreCorruption,
   type StoreReport,
   type TruncationPlan,
   truncateStore,
@@ -188,7 +188,7 @@ function reportInWords(report: StoreReport, dataDir: string): readonly string[] 
     case 'damaged':
       return [
         `${at}: DAMAGED.`,
-        ...report.damages.map((damage) => `  ${printable(damageInWords(damage))}`),
+        ...report.corruptions.map((damage) => `  ${printable(damageInWords(damage))}`),
         `State: ${appliedInWords(report.appliedIndex)}.`,
         `Lost: at least ${report.entriesLostAtLeast} entries.`,
         planInWords(report.plan, 'offered'),
@@ -197,7 +197,7 @@ function reportInWords(report: StoreReport, dataDir: string): readonly string[] 
   }
 }
 
-function damageInWords(damage: StoreDamage): string {
+function damageInWords(damage: StoreCorruption): string {
   switch (damage.kind) {
     case 'projection-ahead':
       return `state.db contains entry ${damage.appliedIndex}, but the log ends at ${damage.lastIndex}`;
@@ -206,7 +206,7 @@ function damageInWords(damage: StoreDamage): string {
     case 'projection-unreadable':
       return `state.db cannot be read: ${damage.reason}`;
     default:
-      return describeDamage(damage);
+      return describeLogCorruption(damage);
   }
 }
 
@@ -221,7 +221,7 @@ function appliedInWords(applied: Extract<StoreReport, { kind: 'whole' }>['applie
   }
 }
 
-function planInWords(plan: TruncationPlan | PossiblePlan, when: 'offered' | 'done'): string {
+function planInWords(plan: TruncationPlan | FeasibleTruncationPlan, when: 'offered' | 'done'): string {
   const would = when === 'offered' ? '"xcron store truncate --accept-loss" would: ' : '';
   switch (plan.kind) {
     case 'keep-prefix':

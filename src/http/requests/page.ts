@@ -1,5 +1,5 @@
 import { type TSchema, Type } from 'typebox';
-import type { DeadLetter, DuePosition, FailingTask, MissedPlace } from '../../node/api.ts';
+import type { DeadLetter, DuePosition, FailingTask, MissedCursor } from '../../node/api.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { parseTaskId, type TaskId } from '../../tasks/task.ts';
 import { type ApiError, apiError } from '../answers/api-error.ts';
@@ -118,10 +118,10 @@ export function readDeadLetterCursor(cursor: string): DeadLetter | null {
   return place === null ? null : { endedAtMs: place.atMs, taskId: place.taskId, run: place.number };
 }
 
-export const missedCursor = ({ atMs, taskId, fromMs }: MissedPlace): string =>
+export const missedCursor = ({ atMs, taskId, fromMs }: MissedCursor): string =>
   print('missed', `${atMs}-${taskId}-${fromMs}`);
 
-export function readMissedCursor(cursor: string): MissedPlace | null {
+export function readMissedCursor(cursor: string): MissedCursor | null {
   const place = readPlace('missed', cursor);
   return place === null ? null : { atMs: place.atMs, taskId: place.taskId, fromMs: place.number };
 }

@@ -1,4 +1,4 @@
-import type { Failure } from '../../node/api.ts';
+import type { RunFailure } from '../../node/api.ts';
 import { DELIVERIES, type Delivery } from '../../tasks/fields/choices.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { failureCausesSchema } from '../answers/answer-schema.ts';
@@ -19,7 +19,7 @@ interface Tally {
 
 interface Cause extends Tally {
   readonly target: string;
-  readonly newest: Failure;
+  readonly newest: RunFailure;
   firstAtMs: number;
 }
 

@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import type { Consistency, DeadLetter, Failure, SchedulerNode } from '../../node/api.ts';
+import type { Consistency, DeadLetter, RunFailure, SchedulerNode } from '../../node/api.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { DELIVERIES } from '../../tasks/fields/choices.ts';
 import { isFoundBy } from '../../tasks/notice.ts';
@@ -70,7 +70,7 @@ export function matchesTask(task: Task, { task_id, tag, name, target, origin, de
   );
 }
 
-export const reasonOf = ({ status, error }: Pick<Failure, 'status' | 'error'>): string =>
+export const reasonOf = ({ status, error }: Pick<RunFailure, 'status' | 'error'>): string =>
   status === null ? (error ?? 'unknown') : String(status);
 
 interface Range {
@@ -94,7 +94,7 @@ interface AskedFailures {
   readonly after: DeadLetter | null;
   readonly consistency: Consistency;
   /** Takes a run that matches, newest first. False if there is no room for it: the next page then begins with it. */
-  readonly take: (failure: Failure, task: Task) => boolean;
+  readonly take: (failure: RunFailure, task: Task) => boolean;
 }
 
 /** Goes through at most FAILURES_GROUPED_MAX runs. Resolves to where the next page begins, or to null after the last run. */
@@ -123,7 +123,7 @@ export async function readFailures(
 /** Reads each task once, however often it has failed. */
 async function readTasks(
   node: SchedulerNode,
-  failures: readonly Failure[],
+  failures: readonly RunFailure[],
   into: Map<TaskId, Task | null>,
 ): Promise<void> {
   const unknown = new Set(failures.map(({ taskId }) => taskId).filter((taskId) => !into.has(taskId)));

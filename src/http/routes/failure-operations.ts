@@ -1,5 +1,5 @@
 import { type Static, Type } from 'typebox';
-import type { DeadLetter, Failure, MissedOfTask, RunOfTask, SchedulerNode } from '../../node/api.ts';
+import type { DeadLetter, MissedOfTask, RunFailure, RunOfTask, SchedulerNode } from '../../node/api.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task } from '../../tasks/task.ts';
 import { deadLetterSchema, failureGroupSchema, missedSchema, pageOf, taskSchema } from '../answers/answer-schema.ts';
@@ -55,7 +55,7 @@ const cursorOf = ({ execution: { taskId, run, endedAtMs } }: RunOfTask): string 
 
 interface Group {
   readonly task: Task;
-  readonly newest: Failure;
+  readonly newest: RunFailure;
   count: number;
   firstAtMs: number;
 }

@@ -3,7 +3,7 @@ import type {
   Consistency,
   DuePosition,
   FailingTask,
-  Part,
+  ProjectionPage,
   ReadOutcome,
   SchedulerNode,
   SeenTask,
@@ -404,7 +404,10 @@ interface Listed<Place> {
   readonly failingSinceMs?: number;
 }
 
-type ReadPart<Place> = (after: Place | null, limit: number) => Promise<ReadOutcome<Part<Listed<Place>, Place>>>;
+type ReadPart<Place> = (
+  after: Place | null,
+  limit: number,
+) => Promise<ReadOutcome<ProjectionPage<Listed<Place>, Place>>>;
 
 async function listFailing(
   context: ApiContext,

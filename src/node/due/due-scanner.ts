@@ -1,7 +1,7 @@
 import type { Clock } from '../../clock.ts';
 import type { DuePosition, Projection, RoutedPosition } from '../../store/state/projection.ts';
 import { endOfInstant } from '../../store/state/projection.ts';
-import { dueAtOf } from '../../store/state/row-columns.ts';
+import { executionDueAtOf } from '../../store/state/row-columns.ts';
 import { lookAtMs } from '../../tasks/due-times.ts';
 import { type EntityRef, refsOfRun } from '../../tasks/entry.ts';
 import type { TaskId } from '../../tasks/task.ts';
@@ -176,7 +176,7 @@ export class DueScanner {
   }
 
   isLoaded(position: DuePosition): boolean {
-    return this.#options.projection.missing(refsOf(position)).length === 0;
+    return this.#options.projection.findMissing(refsOf(position)).length === 0;
   }
 
   /** The rows are not pinned: runs that wait for a slow target must not keep their bodies in memory. */
@@ -236,7 +236,7 @@ export class DueScanner {
       const execution = entities.execution(taskId, run);
       const { retries, clock } = this.#options;
       if (execution !== undefined && retries.park(task, execution, clock.nowMs())) return;
-      this.update(taskId, run, execution === undefined ? null : dueAtOf(execution));
+      this.update(taskId, run, execution === undefined ? null : executionDueAtOf(execution));
     }
   }
 
@@ -247,7 +247,7 @@ export class DueScanner {
       for (const run of runs) this.refresh(taskId, run);
     };
     const runs = projection.entities.task(taskId)?.openRuns ?? [];
-    const missing = projection.missing([{ kind: 'open-executions', taskId }]);
+    const missing = projection.findMissing([{ kind: 'open-executions', taskId }]);
     if (missing.length > 0) this.#load(missing, () => refreshAll(runs));
     else refreshAll(runs);
   }

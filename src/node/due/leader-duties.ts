@@ -167,7 +167,7 @@ export class LeaderDuties {
       );
       for (const { taskId, run } of claims) {
         // Large rows may have pushed this one out of memory again.
-        const isThere = projection.missing(refsOfRun(taskId, run)).length === 0;
+        const isThere = projection.findMissing(refsOfRun(taskId, run)).length === 0;
         const task = isThere ? projection.entities.task(taskId) : await projection.readTask(taskId);
         const execution = isThere
           ? projection.entities.execution(taskId, run)
@@ -264,7 +264,7 @@ async function settleAmong(claims: readonly RunRef[], options: SettlingOptions):
   const { projection, replica, decideEnd, isLost, lost } = options;
   const pairs = claims.flatMap(({ taskId, run }): readonly Pair[] => {
     // If it is not in memory any more, the next look finds it.
-    if (projection.missing(refsOfRun(taskId, run)).length > 0) return [];
+    if (projection.findMissing(refsOfRun(taskId, run)).length > 0) return [];
     const task = projection.entities.task(taskId);
     const execution = projection.entities.execution(taskId, run);
     const held = execution?.attempts.at(-1);

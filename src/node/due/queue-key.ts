@@ -1,5 +1,5 @@
 import type { Lane, PathSpeeds } from '../../dispatch/target-places.ts';
-import type { DuePosition, Routing } from '../../store/state/projection.ts';
+import type { DuePosition, TaskRouting } from '../../store/state/projection.ts';
 import { calledUrl, isReceiver } from '../../tasks/receiver.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { ORIGINS_REMEMBERED_MAX } from '../limits.ts';
@@ -92,7 +92,7 @@ export class QueueRouter {
     this.#monotonicMs = monotonicMs;
   }
 
-  slotKey(routing: Routing, kind: 'first_attempt' | 'retry'): SlotKey {
+  slotKey(routing: TaskRouting, kind: 'first_attempt' | 'retry'): SlotKey {
     const { namespace = null, limit = null, callback, delivery, completion } = routing;
     const target = targetOf(routing);
     const hasLanes = limit === null && !isReceiver(target);
@@ -106,7 +106,7 @@ export class QueueRouter {
    * unchecked. Other runs may need a decision that takes no slot, or that frees one: the deadline of a job, an overlap
    * policy, or a worker that is not connected.
    */
-  initialKey(routing: Routing | null, run: number): QueueKey {
+  initialKey(routing: TaskRouting | null, run: number): QueueKey {
     if (routing === null) return SHARED_KEY;
     const key = this.slotKey(routing, 'first_attempt');
     const isPlain = run === 0 && routing.overlap === 'allow' && !key.needsFreeSlot && !isReceiver(key.target);
@@ -122,7 +122,7 @@ const origins = new Map<string, string>();
 let latest: { readonly prefix: string; readonly origin: string } | null = null;
 
 /** Returns the origin that a task calls, or `xcron://NAME` for a worker. */
-export function targetOf(routing: Pick<Routing, 'namespace' | 'callback'>): string {
+export function targetOf(routing: Pick<TaskRouting, 'namespace' | 'callback'>): string {
   const url = calledUrl(routing);
   if (latest !== null && url.startsWith(latest.prefix)) return latest.origin;
   // An unusual spelling like `http:///host` is parsed as a whole, as it is when the request is sent.

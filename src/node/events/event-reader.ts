@@ -192,7 +192,7 @@ export interface ToldEntriesOptions {
   readonly clusterId: ClusterId;
   readonly core: Readonly<RaftCore>;
   readonly log: Pick<LogStore, 'read' | 'base'>;
-  readonly projection: Pick<Projection, 'refused'>;
+  readonly projection: Pick<Projection, 'rejectedDecisions'>;
 }
 
 interface EntryEvents {
@@ -224,13 +224,13 @@ export class ToldEntries {
   get forgottenThrough(): LogIndex {
     const { core, log, projection } = this.#options;
     // A compaction first shortens the log on disk and tells the core afterwards.
-    return Math.max(core.log.base.index, log.base.index, projection.refused.knownAfter);
+    return Math.max(core.log.base.index, log.base.index, projection.rejectedDecisions.knownAfter);
   }
 
   /** Keeps the events of an entry that was just applied, because somebody reads. */
   keep(index: LogIndex, content: EntryContent): void {
     const { clusterId, core, projection } = this.#options;
-    const says = { kind: 'events' as const, content, refused: projection.refused.at(index) };
+    const says = { kind: 'events' as const, content, refused: projection.rejectedDecisions.at(index) };
     const entry = recentEntry(core.log, index);
     // Then the log has to be read anyway.
     if (entry === undefined) return;
@@ -287,7 +287,7 @@ export class ToldEntries {
     const { clusterId, core, projection } = this.#options;
     const entry = recentEntry(core.log, index) ?? this.#readEntry(index, ahead);
     if (entry === undefined) throw new RangeError(`entry ${index} is not in the log`);
-    const told = toldEntry(entry, projection.refused.at(index));
+    const told = toldEntry(entry, projection.rejectedDecisions.at(index));
     return { term: entry.term, events: told === null ? [] : eventsOf(clusterId, told) };
   }
 

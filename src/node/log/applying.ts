@@ -6,7 +6,7 @@ import { recentEntry, termAt } from '../../raft/raft-log.ts';
 import type { Entry, LogIndex, Term } from '../../raft/types.ts';
 import type { LogStore } from '../../store/log/log-store.ts';
 import type { Projection } from '../../store/state/projection.ts';
-import { NEWER_REMEDY } from '../../store/store-format.ts';
+import { NEWER_DATA_REMEDY } from '../../store/store-format.ts';
 import {
   applyEntry,
   type EntityRef,
@@ -131,10 +131,10 @@ export class Applying {
       const index = this.#index + 1;
       const said = this.#entries.said(index);
       if (said === null) {
-        projection.applied(index);
+        projection.markApplied(index);
         this.#tellWhatWasLeft(index, []);
       } else {
-        const missing = projection.missing(needsOf(said.content));
+        const missing = projection.findMissing(needsOf(said.content));
         if (missing.length > 0) {
           this.#load([...missing, ...this.#entries.missingBehind(index)]);
           return;
@@ -152,8 +152,8 @@ export class Applying {
   #fold(index: LogIndex, { data, content }: Said): AppliedEntry {
     const { projection } = this.#options;
     const results = applyEntry(projection.entities, content);
-    projection.refused.add(index, refusedPlaces(results));
-    projection.applied(index, data);
+    projection.rejectedDecisions.add(index, refusedPlaces(results));
+    projection.markApplied(index, data);
     this.#lastLogTimeMs =
       content.v >= CLOCK_JUMPS_LEVEL
         ? projection.entities.meta().logTimeMs
@@ -196,7 +196,7 @@ export class Applying {
   /** Resolves in this same turn, unless the overlay is full. */
   #awaitRoom(): void {
     this.#pressed = true;
-    this.#options.projection.untilRoom().then(() => {
+    this.#options.projection.waitForCapacity().then(() => {
       this.#pressed = false;
       this.#options.goOn();
     }, this.#options.failed);
@@ -246,7 +246,7 @@ class CommittedEntries {
     if (entry.kind !== 'events') return null;
     const said = this.#decode(entry);
     // If this node skipped what it does not know, its state would differ from that of the others (I4).
-    if (typeof said === 'string') throw new NewerEntry(`entry ${index} is ${said}. ${NEWER_REMEDY}`);
+    if (typeof said === 'string') throw new NewerEntry(`entry ${index} is ${said}. ${NEWER_DATA_REMEDY}`);
     return said;
   }
 
@@ -277,7 +277,7 @@ class CommittedEntries {
     for (let next = index + 1; next <= through && chars < APPLY_AHEAD_CHARS_MAX; next += 1) {
       const said = this.#peek(next);
       if (said === undefined) break;
-      const missing = said === null ? [] : projection.missing(needsOf(said.content));
+      const missing = said === null ? [] : projection.findMissing(needsOf(said.content));
       if (refs.length + missing.length > APPLY_AHEAD_REFS_MAX) break;
       refs.push(...missing);
       chars += said?.data.length ?? 0;

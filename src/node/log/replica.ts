@@ -381,8 +381,8 @@ export class Replica {
 
   /** Remembers on disk that the log is not whole, so that this node does not vote after a restart (known bug 30). */
   #rememberRecovering(role: RaftRole): void {
-    if (role === 'recovering') this.#log.tailLost();
-    else if (this.#log.lostTail) this.#log.recovered();
+    if (role === 'recovering') this.#log.markTailLost();
+    else if (this.#log.lostTail) this.#log.markRecovered();
   }
 
   /** Applies what is committed, as much as one turn may take, and passes on each entry that is about tasks. */

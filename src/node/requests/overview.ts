@@ -1,7 +1,14 @@
 import { type Clock, givingTurns } from '../../clock.ts';
 import { firesByMinute } from '../../schedule/fires-by-minute.ts';
-import type { DueMinute, DuePosition, DueSchedule, Part, Projection, RunRef } from '../../store/state/projection.ts';
-import { taskFilter } from '../../store/state/projection-reads.ts';
+import type {
+  DueMinute,
+  DuePosition,
+  DueSchedule,
+  Projection,
+  ProjectionPage,
+  RunRef,
+} from '../../store/state/projection.ts';
+import { createTaskPredicate } from '../../store/state/projection-reads.ts';
 import { isSeen } from '../../tasks/ahead.ts';
 import type { SchedulePlanner } from '../../tasks/due-times.ts';
 import { type Execution, hasOpenAttempt } from '../../tasks/execution.ts';
@@ -26,7 +33,7 @@ export function createOverview(list: ListReads, projection: Projection, clock: C
         const found = await from.newestFailing(below, limit);
         const read = await Promise.all(found.map(async (one) => ({ ...one, task: await from.readTask(one.taskId) })));
         // Tasks that were removed in the meantime are left out.
-        const matches = taskFilter(withoutNotices(filter));
+        const matches = createTaskPredicate(withoutNotices(filter));
         const rows = read.filter((one): one is Failing => one.task !== undefined && matches(one.task));
         return { rows, through: found.length < limit ? null : (found.at(-1) ?? null) };
       }, consistency),
@@ -40,7 +47,7 @@ export function createOverview(list: ListReads, projection: Projection, clock: C
         // Attempts of runs that have begun are due, too. They are listed with their runs.
         const ids = new Set([...first, ...due.filter(({ run }) => run === 0).map(({ taskId }) => taskId)]);
         const read = await Promise.all([...ids].map((taskId) => from.readTask(taskId)));
-        const rows = read.filter((task) => task !== undefined).filter(taskFilter(withoutNotices(filter)));
+        const rows = read.filter((task) => task !== undefined).filter(createTaskPredicate(withoutNotices(filter)));
         return { rows, through: due.length < rest ? null : (due.at(-1) ?? BEFORE_ALL) };
       }, consistency),
     failures: (below, limit, consistency) => list((from) => from.newestFailures(below, limit), consistency),
@@ -147,7 +154,11 @@ export async function foresee(projection: Source, nowMs: number, planner: Wholly
   /** How many of the last ones are due at the same instant. */
   let atLast = 0;
   while (followed < FOLLOWED_TASKS_MAX && steps < STEPS_MAX) {
-    const part: Part<DueSchedule, DuePosition> = await projection.dueSchedules(after, untilMs - 1, TASKS_AT_ONCE);
+    const part: ProjectionPage<DueSchedule, DuePosition> = await projection.dueSchedules(
+      after,
+      untilMs - 1,
+      TASKS_AT_ONCE,
+    );
     for (const { schedule, dueAtMs, tasks } of part.rows) {
       followed += tasks;
       const firstMs = Math.max(dueAtMs, fromMs);
@@ -163,7 +174,7 @@ export async function foresee(projection: Source, nowMs: number, planner: Wholly
   const lastMs = after?.dueAtMs ?? fromMs;
   count(lastMs, -atLast);
   for (let afterMs: number | null = lastMs - 1; afterMs !== null; ) {
-    const part: Part<DueMinute, number> = await projection.dueMinutes(afterMs, untilMs - 1);
+    const part: ProjectionPage<DueMinute, number> = await projection.dueMinutes(afterMs, untilMs - 1);
     for (const { atMs, tasks } of part.rows) count(atMs, tasks);
     afterMs = part.through;
   }

@@ -1,5 +1,5 @@
 import type { Clock } from '../../clock.ts';
-import type { DeadLetter, MissedPlace, Projection, TaskFilter } from '../../store/state/projection.ts';
+import type { DeadLetter, MissedCursor, Projection, TaskFilter } from '../../store/state/projection.ts';
 import { isSeen } from '../../tasks/ahead.ts';
 import type { EntityRef } from '../../tasks/entry.ts';
 import type { Execution } from '../../tasks/execution.ts';
@@ -7,7 +7,15 @@ import { withoutNotices } from '../../tasks/notice.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import type { TaskName } from '../../tasks/task-name.ts';
 import { keyWithin } from '../../tasks/whole-key.ts';
-import type { Consistency, MissedOfTask, Part, ReadOutcome, RunOfTask, SeenTask, UnavailableReason } from '../api.ts';
+import type {
+  Consistency,
+  MissedOfTask,
+  ProjectionPage,
+  ReadOutcome,
+  RunOfTask,
+  SeenTask,
+  UnavailableReason,
+} from '../api.ts';
 import { holderOf } from '../key-holder.ts';
 import { READ_DEADLINE_MS, RETRY_AFTER_MS } from '../limits.ts';
 import type { Leadership } from '../log/leadership.ts';
@@ -96,7 +104,7 @@ export class Reads {
     below: DeadLetter | null,
     limit: number,
     consistency?: Consistency,
-  ): Promise<ReadOutcome<Part<RunOfTask, DeadLetter>>> {
+  ): Promise<ReadOutcome<ProjectionPage<RunOfTask, DeadLetter>>> {
     return this.list(async (projection) => {
       const found = await projection.newestDeadLetters(below, limit);
       const read = await Promise.all(
@@ -112,10 +120,10 @@ export class Reads {
   }
 
   missed(
-    below: MissedPlace | null,
+    below: MissedCursor | null,
     limit: number,
     consistency?: Consistency,
-  ): Promise<ReadOutcome<Part<MissedOfTask, MissedPlace>>> {
+  ): Promise<ReadOutcome<ProjectionPage<MissedOfTask, MissedCursor>>> {
     return this.list(async (projection) => {
       const found = await projection.newestMissed(below, limit);
       const read = await Promise.all(

@@ -285,7 +285,7 @@ export class Submitting {
         return { outcome: 'unknown', taskId };
       default: {
         const { projection } = this.#options;
-        const inMemory = projection.missing([{ kind: 'task', taskId }]).length === 0;
+        const inMemory = projection.findMissing([{ kind: 'task', taskId }]).length === 0;
         return inMemory
           ? committed(taskId, projection.entities.task(taskId), created)
           : projection.readTask(taskId).then((task) => committed(taskId, task, created));

@@ -2,9 +2,9 @@ import { existsSync } from 'node:fs';
 import type { Configuration, Entry } from '../../raft/types.ts';
 import type { DataDirectory } from '../../store/data-directory.ts';
 import { readGuard } from '../../store/log/guard-file.ts';
-import { finishReplacement, othersVote, rewriteLog, type StateEnd } from '../../store/log/log-recovery.ts';
-import { baseBehind, EMPTY_BASE, type StoredBase } from '../../store/log/log-rows.ts';
-import { copyDamagedFiles } from '../../store/repair/store-truncate.ts';
+import { finishReplacement, hasOtherVoters, rewriteLog, type StateEnd } from '../../store/log/log-recovery.ts';
+import { baseAfterSnapshot, EMPTY_LOG_BASE, type StoredLogBase } from '../../store/log/log-rows.ts';
+import { copyCorruptFiles } from '../../store/repair/store-truncate.ts';
 import { type GroupPaths, groupPaths } from '../../store/store-layout.ts';
 import { openRescuedLog } from './rescued-log.ts';
 
@@ -26,20 +26,20 @@ export function regainLog({ path, identity }: DataDirectory, state: StateEnd, no
   if (guard.kind !== 'read' || base === null || entries === null || !existsSync(paths.log)) return null;
   const { term: guardTerm, votedFor, lastIndex: written } = guard.record;
   const end = entries.at(-1) ?? base;
-  const isMember = othersVote(configurationAfter(base, entries), instance);
+  const isMember = hasOtherVoters(configurationAfter(base, entries), instance);
   // A member may have voted in that later term, and nobody knows for whom.
   if (end.index < written || (isMember && end.term > guardTerm)) return null;
   const hardState = end.term > guardTerm ? { term: end.term, votedFor: null } : { term: guardTerm, votedFor };
-  const damagedCopy = copyDamagedFiles(paths, nowMs);
+  const damagedCopy = copyCorruptFiles(paths, nowMs);
   rewriteLog(paths, { instance, hardState, base, throughIndex: end.index, entries, lostTail: () => isMember });
   finishReplacement(paths);
   return damagedCopy;
 }
 
 /** Null if the state does not say with which entry it ends. */
-function baseOf({ appliedIndex, lastIncluded }: StateEnd): StoredBase | null {
-  if (appliedIndex === 0) return EMPTY_BASE;
-  return lastIncluded?.index === appliedIndex ? baseBehind(lastIncluded) : null;
+function baseOf({ appliedIndex, lastIncluded }: StateEnd): StoredLogBase | null {
+  if (appliedIndex === 0) return EMPTY_LOG_BASE;
+  return lastIncluded?.index === appliedIndex ? baseAfterSnapshot(lastIncluded) : null;
 }
 
 /** Null if one of them is damaged or missing. */
@@ -57,7 +57,7 @@ function entriesAfter(paths: GroupPaths, index: number): readonly Entry[] | null
   }
 }
 
-function configurationAfter({ configuration }: StoredBase, entries: readonly Entry[]): Configuration | null {
+function configurationAfter({ configuration }: StoredLogBase, entries: readonly Entry[]): Configuration | null {
   const newest = entries.findLast(({ kind }) => kind === 'configuration');
   return newest === undefined ? configuration : (JSON.parse(newest.data) as Configuration);
 }

@@ -1,7 +1,7 @@
 import { givingTurns } from '../../clock.ts';
 import type { Configuration, Entry, LogIndex, Term } from '../../raft/types.ts';
 import type { Projection } from '../../store/state/projection.ts';
-import { NewerData } from '../../store/store-format.ts';
+import { NewerDataError } from '../../store/store-format.ts';
 import { EMPTY_META, type StateMeta } from '../../tasks/entities.ts';
 import { applyEntry, type EntryContent, needsOf, type Pair } from '../../tasks/entry.ts';
 import { decodeEntry } from '../../tasks/entry-text.ts';
@@ -107,8 +107,8 @@ export function createRescueFold(projection: Projection): RescueFold {
 
   /** Entries are counted from the beginning, because the rescued state starts a new log. */
   async function step(): Promise<void> {
-    projection.applied(projection.appliedIndex + 1);
-    await projection.untilRoom();
+    projection.markApplied(projection.appliedIndex + 1);
+    await projection.waitForCapacity();
     await othersTurn();
   }
 
@@ -128,7 +128,7 @@ export function createRescueFold(projection: Projection): RescueFold {
     if (entry.kind === 'configuration') end = { ...end, configuration: JSON.parse(entry.data) as Configuration };
     if (entry.kind !== 'events') return;
     const decoded = decodeEntry(entry.data);
-    if (!decoded.ok) throw new NewerData(`entry ${entry.index} is ${decoded.error}`);
+    if (!decoded.ok) throw new NewerDataError(`entry ${entry.index} is ${decoded.error}`);
     await load(decoded.value);
     for (const pair of decoded.value.pairs) await applyPair(decoded.value, pair);
     await step();
@@ -137,7 +137,7 @@ export function createRescueFold(projection: Projection): RescueFold {
 
   async function load(content: EntryContent): Promise<void> {
     const needs = needsOf(content);
-    while (projection.missing(needs).length > 0) await projection.load(projection.missing(needs));
+    while (projection.findMissing(needs).length > 0) await projection.load(projection.findMissing(needs));
   }
 
   /**
@@ -333,7 +333,7 @@ export function createRescueFold(projection: Projection): RescueFold {
       }
       // If the log went further than this, continue with its numbers, so that entry numbers which people have noted
       // stay comparable.
-      projection.applied(Math.max(projection.appliedIndex + 1, end.index));
+      projection.markApplied(Math.max(projection.appliedIndex + 1, end.index));
       await projection.flush();
       return { ...end, lostEntries, missing, missingAtMost, doubtful: paused, hasSettings };
     },

@@ -5,12 +5,17 @@ import type { ClusterId, LogIndex, NodeId } from '../../raft/types.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { readIdentity } from '../../store/data-directory.ts';
 import { syncDirectory } from '../../store/durable-file.ts';
-import { holdStopped } from '../../store/exclusive-lock.ts';
+import { lockDirectoryReadOnly } from '../../store/exclusive-lock.ts';
 import { StorageRefused } from '../../store/log/log-store.ts';
-import { inOwnFolder } from '../../store/own-folder.ts';
-import { type BackupRecord, refusePacked, sealBackup, UNFINISHED } from '../../store/repair/backup-file.ts';
+import { withTempDir } from '../../store/own-folder.ts';
+import {
+  addBackupRecord,
+  assertNotArchive,
+  type BackupRecord,
+  UNFINISHED_BACKUP_SUFFIX,
+} from '../../store/repair/backup-file.ts';
 import { openProjection, type SqliteProjection } from '../../store/state/sqlite-projection.ts';
-import { NewerData, STORE_FORMAT } from '../../store/store-format.ts';
+import { NewerDataError, STORE_FORMAT } from '../../store/store-format.ts';
 import { groupPaths } from '../../store/store-layout.ts';
 import { createRescueFold, type Folded } from './rescue-fold.ts';
 import { NO_LOG, openRescuedLog, type RescuedEntry, type RescuedLog } from './rescued-log.ts';
@@ -38,10 +43,10 @@ export async function rescueStore(
   if (!existsSync(folder)) return refused(`the directory ${folder} does not exist`);
   if (isWithin(realpathSync(from), realpathSync(folder)))
     return refused(`${file} is inside the directory that is rescued: choose a place outside of it`);
-  refusePacked(from);
-  const hold = isFile(from) ? null : holdStopped(from);
+  assertNotArchive(from);
+  const hold = isFile(from) ? null : lockDirectoryReadOnly(from);
   try {
-    return await inOwnFolder(`${resolve(file)}${UNFINISHED}-`, async (work) => {
+    return await withTempDir(`${resolve(file)}${UNFINISHED_BACKUP_SUFFIX}-`, async (work) => {
       const rescue = await rescueInto(work, from, nowMs, progress);
       if (rescue === null) return refused(`no task is left in ${resolve(from)}`);
       renameSync(join(work, BACKUP), file);
@@ -82,7 +87,7 @@ async function rescueInto(
     if (tasks === 0 && folded.missing.length === 0 && folded.index === 0) return null;
     const { index } = await projection.copyTo(join(work, BACKUP));
     const { term, configuration } = folded;
-    const record = sealBackup(join(work, BACKUP), { ...origin, madeAtMs: nowMs }, { index, term, configuration });
+    const record = addBackupRecord(join(work, BACKUP), { ...origin, madeAtMs: nowMs }, { index, term, configuration });
     return { ...folded, record, tasks };
   } finally {
     await projection.close({ flush: false });
@@ -226,7 +231,7 @@ function originOf(dataDirectory: string): Pick<BackupRecord, 'format' | 'cluster
       return { format, clusterId, nodeId };
     }
   } catch (error) {
-    if (error instanceof NewerData) throw error;
+    if (error instanceof NewerDataError) throw error;
   }
   // The tasks can be saved without that. They may have the newest content.
   return { format: STORE_FORMAT, clusterId: UNKNOWN as ClusterId, nodeId: UNKNOWN as NodeId };

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import type { Entry, EntryKind, LogIndex, Term } from '../../raft/types.ts';
 import { hasBothSlots, readGuard } from '../../store/log/guard-file.ts';
-import { EMPTY_LOG_CHECKSUM, entryChecksum, unsealBase } from '../../store/log/log-rows.ts';
+import { decodeLogBase, EMPTY_LOG_CHECKSUM, entryChecksum } from '../../store/log/log-rows.ts';
 import { scanWal } from '../../store/log/wal-scan.ts';
 import { parseChecksum } from '../../store/sealed-json.ts';
 import type { GroupPaths } from '../../store/store-layout.ts';
@@ -101,7 +101,7 @@ function placesIn(pages: SqlitePages): Found {
       const known = places.get(index);
       if (row.rowId === null) {
         const [name, value] = row.values() ?? [];
-        const base = name === 'base' && typeof value === 'string' ? unsealBase(value) : undefined;
+        const base = name === 'base' && typeof value === 'string' ? decodeLogBase(value) : undefined;
         if (base === undefined) continue;
         checksums.set(base.index, parseChecksum(base.checksum) ?? 0);
         begin = Math.max(begin, base.index);

@@ -3,11 +3,11 @@ import { givingTurns } from '../../clock.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import { type LastIncluded, parseLastIncluded } from '../../store/log/log-store.ts';
 import { scanWal } from '../../store/log/wal-scan.ts';
-import { isCount, unseal } from '../../store/sealed-json.ts';
+import { isNonNegativeInteger, parseChecksummedJson } from '../../store/sealed-json.ts';
 import { formatHash, type RowKind, rowHash, sumHashes } from '../../store/state/entity-hash.ts';
-import { LOOP_SLICE_MS } from '../../store/state/projection-bounds.ts';
+import { FLUSH_TIME_BUDGET_MS } from '../../store/state/projection-bounds.ts';
 import { decodeExecution, decodeKey, decodeMeta, decodeTask, encodeMeta, runKey } from '../../store/state/rows.ts';
-import { newerFormat, STORE_FORMAT } from '../../store/store-format.ts';
+import { newerFormatError, STORE_FORMAT } from '../../store/store-format.ts';
 import type { IdempotencyRecord, StateMeta } from '../../tasks/entities.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
@@ -85,8 +85,8 @@ export async function openRescuedState(file: string, gathered: string): Promise<
       close();
       return null;
     }
-    const format = unseal(said.get(BACKUP_RECORD) ?? '')?.format;
-    if (isCount(format) && format > STORE_FORMAT) throw newerFormat(file, format, STORE_FORMAT);
+    const format = parseChecksummedJson(said.get(BACKUP_RECORD) ?? '')?.format;
+    if (isNonNegativeInteger(format) && format > STORE_FORMAT) throw newerFormatError(file, format, STORE_FORMAT);
     const meta = said.get('state') ?? '';
     const isSumOf = (rows: bigint): boolean =>
       formatHash(sumHashes(rows, rowHash('meta', '', meta))) === said.get('state_hash');
@@ -146,7 +146,7 @@ async function gather(pages: SqlitePages, database: Database.Database): Promise<
   const free = freePages(pages);
   const said = new Map<string, string>();
   const put = createPut(database);
-  const othersTurn = givingTurns(LOOP_SLICE_MS);
+  const othersTurn = givingTurns(FLUSH_TIME_BUDGET_MS);
   let sum = 0n;
   let damagedSum = 0n;
   for (const image of pages.current()) {
@@ -229,14 +229,14 @@ function ageOf(kind: Kind, document: string): number {
 function positionOf(said: ReadonlyMap<string, string>): Pick<RescuedState, 'index' | 'lastIncluded'> {
   const fieldOf = (name: string, field: string): number => {
     const found = parsed(said.get(name))?.[field];
-    return isCount(found) ? found : Number.NaN;
+    return isNonNegativeInteger(found) ? found : Number.NaN;
   };
   const indexes = [
     Number(said.get('applied_index') ?? Number.NaN),
     Number(said.get('missed_index') ?? Number.NaN),
     fieldOf('last_included', 'index'),
     fieldOf('refused_pairs', 'through'),
-  ].filter(isCount);
+  ].filter(isNonNegativeInteger);
   const votes = (index: number): number => indexes.filter((other) => other === index).length;
   const index = indexes.toSorted((a, b) => votes(b) - votes(a) || a - b)[0] ?? 0;
   const end = said.get('last_included');
@@ -256,7 +256,7 @@ function metaOf(text: string): StateMeta | null {
     const found = decodeMeta(text);
     // Damaged values may be of another kind, and could not be written again.
     encodeMeta(found);
-    return isCount(found.logTimeMs) && /^\d+$/.test(found.lastTaskId) ? found : null;
+    return isNonNegativeInteger(found.logTimeMs) && /^\d+$/.test(found.lastTaskId) ? found : null;
   } catch {
     return null;
   }
@@ -264,7 +264,7 @@ function metaOf(text: string): StateMeta | null {
 
 function taskCountOf(text: string | undefined): number | null {
   const counts = Object.values(parsed(text)?.tasks ?? {});
-  return counts.length > 0 && counts.every(isCount) ? counts.reduce((sum, count) => sum + count, 0) : null;
+  return counts.length > 0 && counts.every(isNonNegativeInteger) ? counts.reduce((sum, count) => sum + count, 0) : null;
 }
 
 type Reads = Pick<RescuedState, 'tasks' | 'keys' | 'has'>;
@@ -317,7 +317,7 @@ async function brokenTasks(pages: SqlitePages, database: Database.Database): Pro
     const before = met.get(id);
     if (before !== undefined || !has(taskId)) met.set(id, { taskId, name: null, state: null, ...before, ...more });
   };
-  const othersTurn = givingTurns(LOOP_SLICE_MS);
+  const othersTurn = givingTurns(FLUSH_TIME_BUDGET_MS);
   for (const image of pages.current()) {
     await othersTurn();
     // The first page contains the list of tables.

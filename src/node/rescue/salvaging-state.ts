@@ -35,7 +35,7 @@ export async function salvageState(
         'Put back the whole data directory from a backup.',
       );
     const projection = await openProjection({ directory: into, clock });
-    projection.standOn(log);
+    projection.attachLog(log);
     const rescue = createRescueFold(projection);
     try {
       const whole = copies.findLast(({ isWhole }) => isWhole);

@@ -208,7 +208,7 @@ export class Reporting {
   #decide(report: AttemptReport): Promise<boolean> {
     const { projection, replica, decideEnd } = this.#options;
     const refs = refsOfRun(report.taskId, report.run);
-    if (projection.missing(refs).length > 0) return projection.load(refs).then(() => this.#decide(report));
+    if (projection.findMissing(refs).length > 0) return projection.load(refs).then(() => this.#decide(report));
     return new Promise((resolve) => {
       const found = this.#find(report);
       if (found === null || this.#isHeld(report, found.task, found.execution)) return resolve(true);

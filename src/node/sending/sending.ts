@@ -185,7 +185,7 @@ export class Sending {
   #begin(taskId: TaskId, run: number, attempt: number): void {
     const { projection, failed } = this.#options;
     const refs = refsOfRun(taskId, run);
-    if (projection.missing(refs).length > 0) {
+    if (projection.findMissing(refs).length > 0) {
       projection.load(refs, false).then(() => this.#begin(taskId, run, attempt), failed);
       return;
     }

@@ -5,12 +5,12 @@ import type { LogIndex } from '../../raft/types.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { type DataDirectory, openDataDirectory, readIdentity } from '../../store/data-directory.ts';
 import { syncDirectory } from '../../store/durable-file.ts';
-import { othersVote } from '../../store/log/log-recovery.ts';
+import { hasOtherVoters } from '../../store/log/log-recovery.ts';
 import { type LogStore, lastIncludedAt, StorageRefused } from '../../store/log/log-store.ts';
 import { openLogStore } from '../../store/log/sqlite-log-store.ts';
-import { type BackupRecord, sealBackup, UNFINISHED } from '../../store/repair/backup-file.ts';
-import { finishInstall } from '../../store/snapshots/snapshot-install.ts';
-import { checkReach } from '../../store/state/projection-repair.ts';
+import { addBackupRecord, type BackupRecord, UNFINISHED_BACKUP_SUFFIX } from '../../store/repair/backup-file.ts';
+import { finishSnapshotInstall } from '../../store/snapshots/snapshot-install.ts';
+import { assertNoLogGap } from '../../store/state/projection-repair.ts';
 import { openProjection, type SqliteProjection } from '../../store/state/sqlite-projection.ts';
 import { replay } from './replay-log.ts';
 
@@ -37,7 +37,7 @@ export async function backupStore(
   if (identity === undefined || !identity.logCreated) return refused(`${dataDirectory} contains no log`);
   const directory = openDataDirectory(dataDirectory, identity.nodeId);
   try {
-    finishInstall(directory);
+    finishSnapshotInstall(directory);
     const projection = await openProjection({ directory: dataDirectory, clock: systemClock });
     // If this fails halfway, the state is not written back, because that would need the open log.
     let flush = false;
@@ -67,19 +67,20 @@ async function bringUpToDate(
   dataDirectory: string,
   log: LogStore,
   projection: SqliteProjection,
-  instance: Parameters<typeof othersVote>[1],
+  instance: Parameters<typeof hasOtherVoters>[1],
   progress: (text: string) => void,
 ): Promise<void> {
-  checkReach(dataDirectory, projection.appliedIndex, log.base.index);
+  assertNoLogGap(dataDirectory, projection.appliedIndex, log.base.index);
   if (projection.appliedIndex > log.lastIndex)
     throw new StorageRefused(
       'damaged',
       `state.db contains entry ${projection.appliedIndex}, but the log ends at ${log.lastIndex}: the newest entries are lost`,
       `Run 'xcron store check --data-dir ${dataDirectory}'.`,
     );
-  projection.standOn(log);
+  projection.attachLog(log);
   const end = lastIncludedAt(log, log.lastIndex);
-  if (end !== null && !othersVote(end.configuration, instance)) await replay(log, projection, log.lastIndex, progress);
+  if (end !== null && !hasOtherVoters(end.configuration, instance))
+    await replay(log, projection, log.lastIndex, progress);
 }
 
 /**
@@ -93,12 +94,12 @@ export async function backUpTo(
   { format, identity: { clusterId, nodeId } }: DataDirectory,
   madeAtMs: number,
 ): Promise<BackupRecord> {
-  const unfinished = `${file}${UNFINISHED}`;
+  const unfinished = `${file}${UNFINISHED_BACKUP_SUFFIX}`;
   try {
     const { index } = await projection.copyTo(unfinished);
     const end = lastIncludedAt(log, index);
     if (end === null) throw new Error(`the log does not hold entry ${index}`);
-    const record = sealBackup(unfinished, { format, clusterId, nodeId, madeAtMs }, end);
+    const record = addBackupRecord(unfinished, { format, clusterId, nodeId, madeAtMs }, end);
     renameSync(unfinished, file);
     syncDirectory(dirname(resolve(file)));
     return record;

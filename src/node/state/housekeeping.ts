@@ -221,7 +221,7 @@ export async function retain(projection: Projection, replica: Replica, deadLette
   const remember = (requires: Pair['requires'], events: Pair['events']) =>
     pairs.push({ requires, events, by: 'retention' });
 
-  for (const { taskId, throughRun, runs } of await projection.prunable(
+  for (const { taskId, throughRun, runs } of await projection.listPrunable(
     EXECUTIONS_KEPT,
     EXECUTIONS_PRUNE_SLACK,
     RETENTION_BATCH,

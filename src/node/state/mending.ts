@@ -6,18 +6,18 @@ import type { RaftCore } from '../../raft/core.ts';
 import { allMemberIds, configurationAt } from '../../raft/membership.ts';
 import type { SnapshotMetadata } from '../../raft/messages.ts';
 import type { LogIndex, MemberId } from '../../raft/types.ts';
-import { isDamage, type LogStore } from '../../store/log/log-store.ts';
-import { inOwnFolder } from '../../store/own-folder.ts';
-import { createSnapshotPartial, type SnapshotPartial } from '../../store/snapshots/file-snapshot-store.ts';
+import { isCorruptionError, type LogStore } from '../../store/log/log-store.ts';
+import { withTempDir } from '../../store/own-folder.ts';
+import { createPartialSnapshot, type PartialSnapshot } from '../../store/snapshots/file-snapshot-store.ts';
 import type { SnapshotStore } from '../../store/snapshots/snapshot-store.ts';
 import type { Projection } from '../../store/state/projection.ts';
-import { makeReadyForState } from '../../store/state/projection-copy.ts';
+import { enableWalInHeader } from '../../store/state/projection-copy.ts';
 import {
+  findRebuildSource,
+  quarantineStateFile,
   readLostTasks,
-  rememberLostTasks,
-  setAside,
+  recordLostTasks,
   snapshotPath,
-  sourceOfState,
 } from '../../store/state/projection-repair.ts';
 import { verifyInBackground } from '../../store/state/projection-verify.ts';
 import { openProjection } from '../../store/state/sqlite-projection.ts';
@@ -58,7 +58,7 @@ export class Mending {
     const others = (): readonly MemberId[] => allMemberIds(core.configuration).filter((one) => one !== core.self);
     this.#fetching = new FetchingState({ ...options, others });
     this.#lending = new LendingState({ ...options, core });
-    options.projection.mendBy((damage) => this.#mend(damage));
+    options.projection.setRepairHandler((damage) => this.#mend(damage));
   }
 
   async #mend(damage: Error): Promise<void> {
@@ -141,13 +141,13 @@ export function createStateMender({ dataDirectory, log, projection, clock }: Men
   async function begin(aside: string, { isAlone, fetch }: StateInUse): Promise<void> {
     const { state, partial } = groupPaths(aside);
     try {
-      const source = await sourceOfState(dataDirectory, log.base.index);
+      const source = await findRebuildSource(dataDirectory, log.base.index);
       if (source !== null) await copyFile(source, state);
     } catch (error) {
-      if (!isDamage(error)) throw error;
+      if (!isCorruptionError(error)) throw error;
       if (!isAlone()) {
         if ((await fetch(groupPaths(aside), log.base.index, error)) === null) throw stopping();
-        makeReadyForState(partial);
+        enableWalInHeader(partial);
         renameSync(partial, state);
         return;
       }
@@ -155,7 +155,7 @@ export function createStateMender({ dataDirectory, log, projection, clock }: Men
       await projection.copyTo(asItWas, 'unverified');
       const { salvageState } = await import('../rescue/salvaging-state.ts');
       const lost = await salvageState(aside, log, [snapshotPath(dataDirectory), asItWas], clock);
-      rememberLostTasks(dataDirectory, lost);
+      recordLostTasks(dataDirectory, lost);
       if (lost.length === 0) rmSync(asItWas);
     }
   }
@@ -175,7 +175,7 @@ export function createStateMender({ dataDirectory, log, projection, clock }: Men
         goOn();
         await new Promise<void>((looked) => clock.setTimer(STATE_LOOKED_AT_MS, looked));
       }
-      another.standOn(log);
+      another.attachLog(log);
       await catchUp();
       await replica.whileStill(async () => {
         // A leader can apply an entry that the others have on disk a moment before it is in the leader's own log.
@@ -184,7 +184,7 @@ export function createStateMender({ dataDirectory, log, projection, clock }: Men
         // Unlike `close`, `flush` reports an error if the state could not be written.
         await another.flush();
         await another.close();
-        if (existsSync(asItWasIn(aside))) setAside(groupPaths(dataDirectory).state, asItWasIn(aside));
+        if (existsSync(asItWasIn(aside))) quarantineStateFile(groupPaths(dataDirectory).state, asItWasIn(aside));
         await projection.replaceWith(state);
         return projection.appliedIndex;
       });
@@ -194,7 +194,7 @@ export function createStateMender({ dataDirectory, log, projection, clock }: Men
   }
 
   const mendOnce = (inUse: StateInUse): Promise<void> =>
-    inOwnFolder(groupPaths(dataDirectory).mending, (aside) => mendIn(aside, inUse));
+    withTempDir(groupPaths(dataDirectory).repairDirPrefix, (aside) => mendIn(aside, inUse));
 
   return {
     mend: (inUse) =>
@@ -249,7 +249,7 @@ export class FetchingState {
    */
   async fetch(paths: GroupPaths, fromIndex: LogIndex): Promise<SnapshotMetadata | null> {
     const { others, isStopping } = this.#options;
-    const partial = createSnapshotPartial(paths);
+    const partial = createPartialSnapshot(paths);
     for (let tries = 0; !isStopping(); tries += 1) {
       const members = others();
       const from = members[tries % members.length];
@@ -262,7 +262,7 @@ export class FetchingState {
   }
 
   /** Resolves to null if that member does not answer for too long. */
-  async #fetchFrom(from: MemberId, partial: SnapshotPartial, fromIndex: LogIndex): Promise<SnapshotMetadata | null> {
+  async #fetchFrom(from: MemberId, partial: PartialSnapshot, fromIndex: LogIndex): Promise<SnapshotMetadata | null> {
     const { clock, isStopping } = this.#options;
     let snapshotId: string | null = null;
     let offset = 0;
@@ -308,7 +308,7 @@ export class FetchingState {
 async function isWhole(file: string, index: LogIndex): Promise<boolean> {
   try {
     const checked = await verifyInBackground(file, undefined, true);
-    return checked.isWhole && checked.appliedIndex === index;
+    return checked.isIntact && checked.appliedIndex === index;
   } catch {
     return false;
   }

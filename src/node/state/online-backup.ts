@@ -4,7 +4,7 @@ import type { Clock } from '../../clock.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import type { DataDirectory } from '../../store/data-directory.ts';
 import type { LogStore } from '../../store/log/log-store.ts';
-import { UNFINISHED } from '../../store/repair/backup-file.ts';
+import { UNFINISHED_BACKUP_SUFFIX } from '../../store/repair/backup-file.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import { BACKUPS_KEPT_MAX } from '../limits.ts';
 import { backUpTo } from './backup-store.ts';
@@ -41,7 +41,7 @@ export function createOnlineBackup({ directory, log, projection, clock }: Online
    * deleted, because only this node writes under its name, and it makes only one backup at a time.
    */
   const isCutShort = (name: string): boolean =>
-    name.startsWith(`${nodeId}-`) && name.includes(`${ENDING}${UNFINISHED}`);
+    name.startsWith(`${nodeId}-`) && name.includes(`${ENDING}${UNFINISHED_BACKUP_SUFFIX}`);
 
   async function make(): Promise<Result<BackupMade, string>> {
     const folder = join(directory.path, 'backups');

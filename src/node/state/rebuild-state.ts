@@ -1,14 +1,14 @@
 import { type DataDirectory, openDataDirectory, readIdentity } from '../../store/data-directory.ts';
-import { othersVote } from '../../store/log/log-recovery.ts';
-import { isDamage, type LogStore, lastIncludedAt, StorageRefused } from '../../store/log/log-store.ts';
+import { hasOtherVoters } from '../../store/log/log-recovery.ts';
+import { isCorruptionError, type LogStore, lastIncludedAt, StorageRefused } from '../../store/log/log-store.ts';
 import { openLogStore } from '../../store/log/sqlite-log-store.ts';
-import { inOwnFolder } from '../../store/own-folder.ts';
-import { readSnapshot } from '../../store/snapshots/snapshot.ts';
-import { finishInstall } from '../../store/snapshots/snapshot-install.ts';
+import { withTempDir } from '../../store/own-folder.ts';
+import { readSnapshotMetadata } from '../../store/snapshots/snapshot.ts';
+import { finishSnapshotInstall } from '../../store/snapshots/snapshot-install.ts';
 import {
-  type Rebuild,
+  type RebuildResult,
   rebuildProjection,
-  rememberLostTasks,
+  recordLostTasks,
   restoreProjection,
 } from '../../store/state/projection-repair.ts';
 import { groupPaths } from '../../store/store-layout.ts';
@@ -18,7 +18,7 @@ import { groupPaths } from '../../store/store-layout.ts';
  * replays the rest. The whole log is read and verified first, so that a state file is not given up for a log that
  * cannot bring it back. Throws StorageRefused.
  */
-export async function rebuildState(dataDirectory: string): Promise<Rebuild> {
+export async function rebuildState(dataDirectory: string): Promise<RebuildResult> {
   const identity = readIdentity(dataDirectory);
   if (identity === undefined) {
     throw new StorageRefused(
@@ -35,15 +35,16 @@ export async function rebuildState(dataDirectory: string): Promise<Rebuild> {
   }
 }
 
-export async function rebuildStateIn(directory: DataDirectory): Promise<Rebuild> {
-  finishInstall(directory);
+export async function rebuildStateIn(directory: DataDirectory): Promise<RebuildResult> {
+  finishSnapshotInstall(directory);
   const log = openLogStore(directory, { verifyFrom: 1 });
   try {
     return await rebuildProjection(directory.path, log.base.index);
   } catch (error) {
     const end = lastIncludedAt(log, log.lastIndex);
     // In a cluster, the other members have the whole state.
-    if (!isDamage(error) || end === null || othersVote(end.configuration, directory.identity.instance)) throw error;
+    if (!isCorruptionError(error) || end === null || hasOtherVoters(end.configuration, directory.identity.instance))
+      throw error;
     return await salvageIn(directory, log);
   } finally {
     log.close();
@@ -51,14 +52,14 @@ export async function rebuildStateIn(directory: DataDirectory): Promise<Rebuild>
 }
 
 /** No copy is whole. The new state gets every task that is intact in one of the copies. */
-async function salvageIn({ path }: DataDirectory, log: LogStore): Promise<Rebuild> {
-  const { mending, snapshot, state } = groupPaths(path);
+async function salvageIn({ path }: DataDirectory, log: LogStore): Promise<RebuildResult> {
+  const { repairDirPrefix, snapshot, state } = groupPaths(path);
   const { salvageState } = await import('../rescue/salvaging-state.ts');
-  return inOwnFolder(mending, async (into) => {
+  return withTempDir(repairDirPrefix, async (into) => {
     const lost = await salvageState(into, log, [snapshot, state]);
     const salvaged = groupPaths(into).state;
     restoreProjection(salvaged, path);
-    rememberLostTasks(path, lost);
-    return { from: 'snapshot', appliedIndex: readSnapshot(salvaged).appliedIndex };
+    recordLostTasks(path, lost);
+    return { from: 'snapshot', appliedIndex: readSnapshotMetadata(salvaged).appliedIndex };
   });
 }

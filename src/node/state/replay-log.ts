@@ -2,7 +2,7 @@ import { givingTurns } from '../../clock.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import type { LogStore } from '../../store/log/log-store.ts';
 import type { Projection } from '../../store/state/projection.ts';
-import { NewerData } from '../../store/store-format.ts';
+import { NewerDataError } from '../../store/store-format.ts';
 import { applyEntry, needsOf, refusedPlaces } from '../../tasks/entry.ts';
 import { decodeEntry } from '../../tasks/entry-text.ts';
 import { APPLY_SLICE_MS, REPLAY_READ_BYTES } from '../limits.ts';
@@ -20,15 +20,15 @@ export async function replay(
       if (entry.index > through) break;
       if (entry.kind === 'events') {
         const decoded = decodeEntry(entry.data);
-        if (!decoded.ok) throw new NewerData(`entry ${entry.index} is ${decoded.error}`);
+        if (!decoded.ok) throw new NewerDataError(`entry ${entry.index} is ${decoded.error}`);
         const needs = needsOf(decoded.value);
-        while (projection.missing(needs).length > 0) await projection.load(projection.missing(needs));
-        projection.refused.add(entry.index, refusedPlaces(applyEntry(projection.entities, decoded.value)));
+        while (projection.findMissing(needs).length > 0) await projection.load(projection.findMissing(needs));
+        projection.rejectedDecisions.add(entry.index, refusedPlaces(applyEntry(projection.entities, decoded.value)));
       }
-      projection.applied(entry.index, entry.data);
+      projection.markApplied(entry.index, entry.data);
       await othersTurn();
     }
-    await projection.untilRoom();
+    await projection.waitForCapacity();
     progress(`${projection.appliedIndex} of ${through} entries replayed`);
   }
 }

@@ -6,9 +6,9 @@ import type { LogIndex } from '../../raft/types.ts';
 import { openDataDirectory, readIdentity } from '../../store/data-directory.ts';
 import { type LogStore, StorageRefused } from '../../store/log/log-store.ts';
 import { openLogStore } from '../../store/log/sqlite-log-store.ts';
-import { inOwnFolder } from '../../store/own-folder.ts';
-import { readSnapshot } from '../../store/snapshots/snapshot.ts';
-import { finishInstall } from '../../store/snapshots/snapshot-install.ts';
+import { withTempDir } from '../../store/own-folder.ts';
+import { readSnapshotMetadata } from '../../store/snapshots/snapshot.ts';
+import { finishSnapshotInstall } from '../../store/snapshots/snapshot-install.ts';
 import { restoreProjection, snapshotPath } from '../../store/state/projection-repair.ts';
 import { recomputeStateHash } from '../../store/state/projection-verify.ts';
 import { openProjection } from '../../store/state/sqlite-projection.ts';
@@ -50,10 +50,10 @@ export async function verifyState(dataDirectory: string, progress: (text: string
   }
   const directory = openDataDirectory(dataDirectory, identity.nodeId);
   try {
-    finishInstall(directory);
+    finishSnapshotInstall(directory);
     const rows = await recomputeStateHash(state, (count) => progress(`${count} rows added up`));
     const { appliedIndex: index, recorded } = rows;
-    if (!rows.isWhole) return { kind: 'rows-damaged', index, damagedRows: rows.damagedRows, examples: rows.examples };
+    if (!rows.isIntact) return { kind: 'rows-damaged', index, damagedRows: rows.corruptRows, examples: rows.examples };
     const log = openLogStore(directory, { verifyFrom: 1 });
     try {
       return await compare(log, dataDirectory, { index, recorded }, progress);
@@ -75,7 +75,7 @@ async function compare(
     const message = `state.db contains entry ${index}, but the log ends at ${log.lastIndex}: the newest entries are lost`;
     throw new StorageRefused('damaged', message, `Run 'xcron store check --data-dir ${dataDirectory}'.`);
   }
-  return inOwnFolder(join(tmpdir(), 'xcron-verify-'), async (rebuilding) => {
+  return withTempDir(join(tmpdir(), 'xcron-verify-'), async (rebuilding) => {
     const rebuiltFrom = beginning(log, dataDirectory, rebuilding, index);
     if (rebuiltFrom === null) return { kind: 'out-of-reach', index, logBegins: log.base.index + 1 };
     const projection = await openProjection({ directory: rebuilding, clock: systemClock });
@@ -103,7 +103,7 @@ function beginning(
   if (log.base.index === 0) return 'log';
   const snapshot = snapshotPath(dataDirectory);
   if (!existsSync(snapshot)) return null;
-  const { appliedIndex } = readSnapshot(snapshot);
+  const { appliedIndex } = readSnapshotMetadata(snapshot);
   if (appliedIndex < log.base.index || appliedIndex > index) return null;
   restoreProjection(snapshot, rebuilding);
   return 'snapshot';

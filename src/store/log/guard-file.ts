@@ -2,12 +2,12 @@ import { closeSync, existsSync, fdatasyncSync, fsyncSync, openSync, readFileSync
 import { dirname } from 'node:path';
 import type { LogIndex, MemberId, Term } from '../../raft/types.ts';
 import { syncDirectory } from '../durable-file.ts';
-import { isCount, seal, unseal } from '../sealed-json.ts';
+import { isNonNegativeInteger, parseChecksummedJson, toChecksummedJson } from '../sealed-json.ts';
 
 /**
- * The guard file remembers what the log must contain at least. It is needed because SQLite silently shortens a damaged
- * log: after one flipped bit, 28 of 100 commits were left. The guard never claims more than the log contains. It is
- * written after each commit. Before a commit that replaces entries, it is lowered and fsynced.
+ * The guard file is a high-water mark that records the minimum that the log must contain. It is needed because SQLite
+ * silently truncates a corrupt log: after one flipped bit, 28 of 100 commits remained. Invariant: the guard is never
+ * ahead of the log. It is written after each commit, and is lowered and fsynced before a commit that replaces entries.
  */
 export interface GuardRecord {
   readonly term: Term;
@@ -17,16 +17,16 @@ export interface GuardRecord {
   readonly checksum: number;
 }
 
-export type GuardReading =
+export type GuardReadResult =
   | { readonly kind: 'absent' }
   | { readonly kind: 'read'; readonly record: GuardRecord; readonly sequence: number; readonly slot: 0 | 1 }
   | { readonly kind: 'damaged' };
 
-/** There are two slots in two pages of the file system, so that an interrupted write can damage only one of them. */
+/** The two slots are in separate file system pages, so that a torn write can corrupt only one of them. */
 const SLOT_STRIDE_BYTES = 4096;
 const SLOT_BYTES = 512;
 
-export function readGuard(path: string): GuardReading {
+export function readGuard(path: string): GuardReadResult {
   if (!existsSync(path)) return { kind: 'absent' };
   const content = readFileSync(path);
   const first = parseSlot(content, 0);
@@ -35,27 +35,33 @@ export function readGuard(path: string): GuardReading {
   return first.sequence > second.sequence ? first : second;
 }
 
-/** If one slot is damaged, it may have been the newer one. */
+/** Whether both slots are intact. If one is corrupt, it may have held the newer record. */
 export function hasBothSlots(path: string): boolean {
   const content = existsSync(path) ? readFileSync(path) : Buffer.alloc(0);
   return parseSlot(content, 0) !== undefined && parseSlot(content, 1) !== undefined;
 }
 
-function parseSlot(content: Buffer, slot: 0 | 1): (GuardReading & { kind: 'read' }) | undefined {
+function parseSlot(content: Buffer, slot: 0 | 1): (GuardReadResult & { kind: 'read' }) | undefined {
   const start = slot * SLOT_STRIDE_BYTES;
-  const fields = unseal(content.toString('utf8', start, start + SLOT_BYTES));
+  const fields = parseChecksummedJson(content.toString('utf8', start, start + SLOT_BYTES));
   if (fields === undefined) return undefined;
   const { sequence, term, votedFor, lastIndex, checksum } = fields;
-  if (!isCount(sequence) || !isCount(term) || !isCount(lastIndex) || !isCount(checksum)) return undefined;
+  if (
+    !isNonNegativeInteger(sequence) ||
+    !isNonNegativeInteger(term) ||
+    !isNonNegativeInteger(lastIndex) ||
+    !isNonNegativeInteger(checksum)
+  )
+    return undefined;
   if (votedFor !== null && typeof votedFor !== 'string') return undefined;
   return { kind: 'read', record: { term, votedFor: votedFor as MemberId | null, lastIndex, checksum }, sequence, slot };
 }
 
 export interface GuardFile {
-  /** The write survives the end of the process, but not a power cut. */
+  /** Writes without fsync: the record survives a process crash, but not a power failure. */
   write(record: GuardRecord): void;
   writeSynced(record: GuardRecord): void;
-  /** Makes the last write durable if it is not yet. */
+  /** Fsyncs the last write, unless it is already durable. */
   sync(): void;
   close(): void;
 }
@@ -66,13 +72,13 @@ export function openGuardFile(path: string, record: GuardRecord): GuardFile {
   const isNew = before.kind === 'absent';
   const handle = openSync(path, isNew ? 'w+' : 'r+', 0o600);
   let sequence = before.kind === 'read' ? before.sequence : 0;
-  // Writes never go to the slot that was fsynced last. So one slot is always complete, even after a power cut.
+  // Writes never go to the most recently fsynced slot, so one slot is always intact, even after a power failure.
   let syncedSlot: 0 | 1 = before.kind === 'read' ? before.slot : 1;
   let dirty = false;
 
   const write = (next: GuardRecord): void => {
     sequence += 1;
-    const text = seal({ sequence, ...next });
+    const text = toChecksummedJson({ sequence, ...next });
     const slot = Buffer.alloc(SLOT_BYTES, ' ');
     if (Buffer.byteLength(text) >= SLOT_BYTES)
       throw new RangeError(`a guard record of over ${SLOT_BYTES} bytes: ${text}`);

@@ -2,63 +2,62 @@ import { existsSync, rmSync } from 'node:fs';
 import { resolve } from 'node:path';
 import Database from 'better-sqlite3';
 import type { HardState, InstanceId, LogIndex } from '../../raft/types.ts';
-import { formatChecksum, unseal } from '../sealed-json.ts';
+import { formatChecksum, parseChecksummedJson } from '../sealed-json.ts';
 import { groupPaths } from '../store-layout.ts';
-import { type GuardReading, type GuardRecord, readGuard } from './guard-file.ts';
+import { type GuardReadResult, type GuardRecord, readGuard } from './guard-file.ts';
 import {
+  decodeHardState,
+  decodeLogBase,
   EMPTY_LOG_CHECKSUM,
+  ENTRY_COLUMNS,
   EntryDamaged,
   type EntryRow,
   LOG_FORMAT,
-  LOST_TAIL,
+  LOST_TAIL_META_KEY,
   type LogTail,
-  ROW_COLUMNS,
-  type StoredBase,
+  readVerifiedRows,
+  type StoredLogBase,
   tailOfBase,
   tailOfRow,
-  unsealBase,
-  unsealHardState,
-  verifiedRows,
 } from './log-rows.ts';
 import { type LastIncluded, StorageRefused } from './log-store.ts';
 import { scanWal, type WalScan } from './wal-scan.ts';
 
 /**
- * The result of checking a log's files without changing them. A single node refuses to start with a damaged
- * log, a member of a cluster starts as recovering, and `xcron store check` prints the result. The caller
- * must hold the directory's lock.
+ * The result of a read-only check of the log files. With a corrupt log, a single node refuses to start and a cluster
+ * member starts in recovery. `xcron store check` prints this result. The caller must hold the directory lock.
  */
 export type LogInspection =
-  /** No log was ever created here. */
+  /** No log was ever created in this directory. */
   | { readonly kind: 'absent' }
-  /** The log has a format that this xcron does not know, or belongs to another directory. */
+  /** The log has an unknown format or belongs to another data directory. */
   | { readonly kind: 'foreign'; readonly message: string }
   /** `xcron store truncate` was interrupted. Running it again completes it, and so does the next start. */
   | { readonly kind: 'unfinished-truncation' }
   | {
       readonly kind: 'whole';
       readonly hardState: HardState;
-      readonly base: StoredBase;
+      readonly base: StoredLogBase;
       readonly tail: LogTail;
       /** The oldest row in the file. It is below the base while a compaction is in progress. */
       readonly firstRow: LogIndex;
       readonly verifiedFrom: LogIndex;
-      /** The log has lost entries and the node has not caught up since. */
+      /** True if the log lost entries and the node has not caught up since. */
       readonly lostTail: boolean;
       readonly wal: WalScan;
     }
   | {
       readonly kind: 'damaged';
-      readonly damages: readonly Damage[];
-      /** These values may be incomplete, because the files are damaged. */
+      readonly corruptions: readonly LogCorruption[];
+      /** The following values may be missing, because the files are corrupt. */
       readonly guard: GuardRecord | undefined;
       readonly hardState: HardState | undefined;
-      readonly base: StoredBase | undefined;
-      /** The last row that SQLite finds, whether its checksum is right or not. */
+      readonly base: StoredLogBase | undefined;
+      /** The index of the last row that SQLite returns, whether or not its checksum is valid. */
       readonly lastIndex: LogIndex | undefined;
     };
 
-export type Damage =
+export type LogCorruption =
   | { readonly kind: 'missing-file'; readonly file: 'log.db' | 'guard' }
   | { readonly kind: 'wal'; readonly offsetBytes: number; readonly reason: string }
   | { readonly kind: 'guard' }
@@ -66,18 +65,20 @@ export type Damage =
   | { readonly kind: 'hard-state'; readonly reason: string }
   | { readonly kind: 'base' }
   | { readonly kind: 'entry'; readonly index: LogIndex; readonly reason: string }
-  /** The log ends before the entry that the guard remembers, or has another entry there. */
+  /** The log ends before the entry recorded in the guard file, or has a different entry at that index. */
   | { readonly kind: 'behind-guard'; readonly guardIndex: LogIndex; readonly reason: string }
-  /** The log has another entry than the last one in the state. */
+  /** The log entry at the applied index differs from the last entry that the state applied. */
   | { readonly kind: 'other-than-state'; readonly appliedIndex: LogIndex; readonly reason: string };
 
 interface InspectionOptions {
-  /** Earlier rows are only checked when they are read. By default, all rows are checked now. */
+  /**
+   * The first row to verify now. Earlier rows are verified only when they are read. By default, all rows are verified.
+   */
   readonly verifyFrom?: LogIndex;
-  /** If this is given, a log that was created for another instance counts as foreign. */
+  /** If set, a log that was created for another instance is reported as foreign. */
   readonly instance?: InstanceId;
   readonly group?: number;
-  /** The last entry in the state beside the log, if it is known. */
+  /** The last entry applied to the state in the same directory, if known. */
   readonly stateEnd?: LastIncluded | null;
 }
 
@@ -88,23 +89,23 @@ export function inspectLog(directory: string, options: InspectionOptions = {}): 
   const logExists = existsSync(paths.log);
   if (!logExists && guard.kind === 'absent') return { kind: 'absent' };
 
-  const damages: Damage[] = [];
-  if (!logExists) damages.push({ kind: 'missing-file', file: 'log.db' });
-  if (guard.kind === 'absent') damages.push({ kind: 'missing-file', file: 'guard' });
-  if (guard.kind === 'damaged') damages.push({ kind: 'guard' });
+  const corruptions: LogCorruption[] = [];
+  if (!logExists) corruptions.push({ kind: 'missing-file', file: 'log.db' });
+  if (guard.kind === 'absent') corruptions.push({ kind: 'missing-file', file: 'guard' });
+  if (guard.kind === 'damaged') corruptions.push({ kind: 'guard' });
   const wal = scanWal(paths.wal);
-  if (wal.kind === 'damaged') damages.push({ kind: 'wal', offsetBytes: wal.offsetBytes, reason: wal.reason });
+  if (wal.kind === 'damaged') corruptions.push({ kind: 'wal', offsetBytes: wal.offsetBytes, reason: wal.reason });
 
-  const rows: RowsFinding = logExists
+  const rows: RowInspection = logExists
     ? readLogFile(paths.log, (database) => inspectRows(database, guard, options))
-    : { damages: [] };
+    : { corruptions: [] };
   if (rows.foreign !== undefined) return { kind: 'foreign', message: rows.foreign };
-  damages.push(...rows.damages);
+  corruptions.push(...rows.corruptions);
   const { hardState, base, tail } = rows;
-  if (damages.length > 0 || hardState === undefined || base === undefined || tail === undefined)
+  if (corruptions.length > 0 || hardState === undefined || base === undefined || tail === undefined)
     return {
       kind: 'damaged',
-      damages,
+      corruptions,
       guard: guard.kind === 'read' ? guard.record : undefined,
       hardState,
       base,
@@ -123,68 +124,70 @@ export function inspectLog(directory: string, options: InspectionOptions = {}): 
 }
 
 /**
- * These errors tell nothing about the content. Nobody should be told to give up entries
- * because a file could not be opened.
+ * SQLite error codes that do not indicate corruption. An operator must not be advised to discard entries only because a
+ * file could not be opened.
  */
-const NOT_DAMAGE =
+const NON_CORRUPTION_CODES =
   /^SQLITE_(CANTOPEN|PERM|READONLY|BUSY|LOCKED|FULL|NOMEM|MISUSE|IOERR_(SHM|WRITE|FSYNC|TRUNCATE|LOCK|ACCESS|NOMEM))/;
 
-interface RowsFinding {
-  readonly damages: readonly Damage[];
+interface RowInspection {
+  readonly corruptions: readonly LogCorruption[];
   readonly foreign?: string;
   readonly hardState?: HardState | undefined;
-  readonly base?: StoredBase | undefined;
+  readonly base?: StoredLogBase | undefined;
   readonly tail?: LogTail;
   readonly firstRow?: LogIndex;
   readonly lostTail?: boolean;
 }
 
 /** Opens the file read-only. SQLite then recovers the WAL only in memory and does not change the files. */
-function readLogFile(path: string, read: (database: Database.Database) => RowsFinding): RowsFinding {
+function readLogFile(path: string, read: (database: Database.Database) => RowInspection): RowInspection {
   let database: Database.Database | undefined;
   try {
     database = new Database(path, { readonly: true, fileMustExist: true });
     return read(database);
   } catch (error) {
-    if (!(error instanceof Database.SqliteError) || NOT_DAMAGE.test(error.code)) throw error;
-    return { damages: [{ kind: 'database', reason: error.message }] };
+    if (!(error instanceof Database.SqliteError) || NON_CORRUPTION_CODES.test(error.code)) throw error;
+    return { corruptions: [{ kind: 'database', reason: error.message }] };
   } finally {
     database?.close();
     rmSync(`${path}-shm`, { force: true });
   }
 }
 
-function inspectRows(database: Database.Database, guard: GuardReading, options: InspectionOptions): RowsFinding {
-  const damages: Damage[] = [];
+function inspectRows(database: Database.Database, guard: GuardReadResult, options: InspectionOptions): RowInspection {
+  const corruptions: LogCorruption[] = [];
   const meta = (name: string): string =>
     database.prepare<[string], string>('SELECT value FROM meta WHERE name = ?').pluck().get(name) ?? '';
 
   const foreign = foreignReason(meta('log'), options.instance);
-  if (foreign === 'damaged') damages.push({ kind: 'database', reason: 'its description fails its checksum' });
-  else if (foreign !== undefined) return { damages: [], foreign };
+  if (foreign === 'damaged') corruptions.push({ kind: 'database', reason: 'its description fails its checksum' });
+  else if (foreign !== undefined) return { corruptions: [], foreign };
 
-  const hardState = unsealHardState(meta('hard-state'));
-  if (hardState === undefined) damages.push({ kind: 'hard-state', reason: 'term and vote fail their checksum' });
-  const base = unsealBase(meta('base'));
-  if (base === undefined) damages.push({ kind: 'base' });
-  if (hardState !== undefined && guard.kind === 'read') damages.push(...compareHardState(hardState, guard.record));
-  if (base === undefined) return { damages, hardState };
+  const hardState = decodeHardState(meta('hard-state'));
+  if (hardState === undefined) corruptions.push({ kind: 'hard-state', reason: 'term and vote fail their checksum' });
+  const base = decodeLogBase(meta('base'));
+  if (base === undefined) corruptions.push({ kind: 'base' });
+  if (hardState !== undefined && guard.kind === 'read') corruptions.push(...compareHardState(hardState, guard.record));
+  if (base === undefined) return { corruptions, hardState };
 
-  const lastRow = database.prepare<[], EntryRow>(`SELECT ${ROW_COLUMNS} FROM entries ORDER BY idx DESC LIMIT 1`).get();
+  const lastRow = database
+    .prepare<[], EntryRow>(`SELECT ${ENTRY_COLUMNS} FROM entries ORDER BY idx DESC LIMIT 1`)
+    .get();
   const firstRow = database.prepare<[], number>('SELECT idx FROM entries ORDER BY idx LIMIT 1').pluck().get();
   const tail = lastRow === undefined || lastRow.idx <= base.index ? tailOfBase(base) : tailOfRow(lastRow);
 
-  const entryDamage = verifyChain(database, base, tail.index, options.verifyFrom ?? 0);
-  if (entryDamage !== undefined) damages.push(entryDamage);
-  if (guard.kind === 'read') damages.push(...compareEnd(database, base, tail, guard.record));
-  if (options.stateEnd) damages.push(...compareState(database, base, tail, options.stateEnd));
-  // If the mark exists, it counts even if it is damaged: in doubt, the node must not vote.
-  const lostTail = meta(LOST_TAIL) !== '';
-  return { damages, hardState, base, tail, firstRow: firstRow ?? base.index + 1, lostTail };
+  const entryCorruption = verifyChain(database, base, tail.index, options.verifyFrom ?? 0);
+  if (entryCorruption !== undefined) corruptions.push(entryCorruption);
+  if (guard.kind === 'read') corruptions.push(...compareWithGuard(database, base, tail, guard.record));
+  if (options.stateEnd) corruptions.push(...compareWithState(database, base, tail, options.stateEnd));
+  // The marker counts even if its value is corrupt: when in doubt, the node must not vote.
+  const lostTail = meta(LOST_TAIL_META_KEY) !== '';
+  return { corruptions, hardState, base, tail, firstRow: firstRow ?? base.index + 1, lostTail };
 }
 
 function foreignReason(text: string, instance: InstanceId | undefined): string | undefined {
-  const description = unseal(text);
+  const description = parseChecksummedJson(text);
   if (description === undefined) return 'damaged';
   if (description.format !== LOG_FORMAT)
     return `log.db has format ${String(description.format)}; this xcron knows ${LOG_FORMAT}`;
@@ -193,26 +196,26 @@ function foreignReason(text: string, instance: InstanceId | undefined): string |
   return undefined;
 }
 
-function compareHardState(log: HardState, guard: GuardRecord): Damage[] {
+function compareHardState(log: HardState, guard: GuardRecord): LogCorruption[] {
   if (guard.term < log.term) return [];
   if (guard.term === log.term && (guard.votedFor === null || guard.votedFor === log.votedFor)) return [];
-  const said = (state: HardState): string => `term ${state.term} and a vote for ${state.votedFor ?? 'nobody'}`;
-  return [{ kind: 'hard-state', reason: `the log says ${said(log)}, the guard file ${said(guard)}` }];
+  const describe = (state: HardState): string => `term ${state.term} and a vote for ${state.votedFor ?? 'nobody'}`;
+  return [{ kind: 'hard-state', reason: `the log says ${describe(log)}, the guard file ${describe(guard)}` }];
 }
 
 /** Checks all rows from `verifyFrom` on, and always the last one. */
 function verifyChain(
   database: Database.Database,
-  base: StoredBase,
+  base: StoredLogBase,
   lastIndex: LogIndex,
   verifyFrom: LogIndex,
-): (Damage & { kind: 'entry' }) | undefined {
+): (LogCorruption & { kind: 'entry' }) | undefined {
   const from = Math.max(base.index + 1, Math.min(verifyFrom, lastIndex));
   if (from > lastIndex) return undefined;
   try {
     const previous = checksumAt(database, base, from - 1);
     if (previous === undefined) throw new EntryDamaged(from - 1, 'is missing');
-    for (const row of verifiedRows(database, from, lastIndex, previous)) void row;
+    for (const row of readVerifiedRows(database, from, lastIndex, previous)) void row;
     return undefined;
   } catch (error) {
     if (error instanceof EntryDamaged) return { kind: 'entry', index: error.index, reason: error.message };
@@ -220,23 +223,35 @@ function verifyChain(
   }
 }
 
-function compareEnd(database: Database.Database, base: StoredBase, tail: LogTail, guard: GuardRecord): Damage[] {
-  const behind = (reason: string): Damage[] => [{ kind: 'behind-guard', guardIndex: guard.lastIndex, reason }];
+function compareWithGuard(
+  database: Database.Database,
+  base: StoredLogBase,
+  tail: LogTail,
+  guard: GuardRecord,
+): LogCorruption[] {
+  const behindGuard = (reason: string): LogCorruption[] => [
+    { kind: 'behind-guard', guardIndex: guard.lastIndex, reason },
+  ];
   if (guard.lastIndex > tail.index)
-    return behind(`the log ends at entry ${tail.index}, but entry ${guard.lastIndex} was written`);
-  // After a power cut, the guard may be a second old. If it is older than the base, there is nothing left to compare.
+    return behindGuard(`the log ends at entry ${tail.index}, but entry ${guard.lastIndex} was written`);
+  // After a power failure, the guard may be one second old. If it is older than the base, there is no entry to compare.
   if (guard.lastIndex < base.index) return [];
   const checksum = checksumAt(database, base, guard.lastIndex);
   if (checksum === guard.checksum) return [];
-  return behind(
+  return behindGuard(
     `entry ${guard.lastIndex} has checksum ${formatChecksum(checksum ?? EMPTY_LOG_CHECKSUM)}, ` +
       `but ${formatChecksum(guard.checksum)} was written`,
   );
 }
 
-function compareState(database: Database.Database, base: StoredBase, tail: LogTail, end: LastIncluded): Damage[] {
+function compareWithState(
+  database: Database.Database,
+  base: StoredLogBase,
+  tail: LogTail,
+  end: LastIncluded,
+): LogCorruption[] {
   const { index } = end;
-  // If one of them ends earlier, the indexes already show that.
+  // If the applied index is outside the log, the indexes alone reveal the mismatch.
   if (index < base.index || index > tail.index) return [];
   const termAt = database.prepare<[number], number>('SELECT term FROM entries WHERE idx = ?').pluck();
   const term = index === base.index ? base.term : termAt.get(index);
@@ -245,83 +260,92 @@ function compareState(database: Database.Database, base: StoredBase, tail: LogTa
   return [{ kind: 'other-than-state', appliedIndex: index, reason }];
 }
 
-function checksumAt(database: Database.Database, base: StoredBase, index: LogIndex): number | undefined {
+function checksumAt(database: Database.Database, base: StoredLogBase, index: LogIndex): number | undefined {
   if (index === base.index) return tailOfBase(base).checksum;
   return database.prepare<[number], number>('SELECT checksum FROM entries WHERE idx = ?').pluck().get(index);
 }
 
-/** Describes a log that is fine by itself but does not fit its projection. */
-export const asDamaged = (found: LogInspection & { kind: 'whole' }): LogInspection & { kind: 'damaged' } => ({
+/** Marks a log as corrupt that is intact in itself but does not match its projection. */
+export const toCorruptInspection = (
+  inspection: LogInspection & { kind: 'whole' },
+): LogInspection & { kind: 'damaged' } => ({
   kind: 'damaged',
-  damages: [],
-  guard: { ...found.hardState, lastIndex: found.tail.index, checksum: found.tail.checksum },
-  hardState: found.hardState,
-  base: found.base,
-  lastIndex: found.tail.index,
+  corruptions: [],
+  guard: { ...inspection.hardState, lastIndex: inspection.tail.index, checksum: inspection.tail.checksum },
+  hardState: inspection.hardState,
+  base: inspection.base,
+  lastIndex: inspection.tail.index,
 });
 
-/** The error message for a node that cannot start because of its log. */
-export function refusalOf(found: Exclude<LogInspection, { kind: 'whole' }>, directory: string): StorageRefused {
-  const at = resolve(directory);
-  switch (found.kind) {
+/** Builds the error for a node that cannot start because of its log. */
+export function toLogStartupError(
+  inspection: Exclude<LogInspection, { kind: 'whole' }>,
+  directory: string,
+): StorageRefused {
+  const absolutePath = resolve(directory);
+  switch (inspection.kind) {
     case 'damaged':
       return new StorageRefused(
         'damaged',
-        `the log in ${at} is damaged: ${found.damages.map(describeDamage).join('; ')}`,
-        damageRemedy(at),
+        `the log in ${absolutePath} is damaged: ${inspection.corruptions.map(describeLogCorruption).join('; ')}`,
+        corruptLogRemedy(absolutePath),
       );
     case 'absent':
       return new StorageRefused(
         'damaged',
-        `the log in ${at} is gone: neither log.db nor its guard file is there, but this node had one`,
-        `Put the directory group-0 back from a backup. In a cluster, empty ${at}: the node then joins again.`,
+        `the log in ${absolutePath} is gone: neither log.db nor its guard file is there, but this node had one`,
+        `Put the directory group-0 back from a backup. In a cluster, empty ${absolutePath}: the node then joins again.`,
       );
     case 'foreign':
       return new StorageRefused(
         'format',
-        `${at}: ${found.message}`,
+        `${absolutePath}: ${inspection.message}`,
         'Run the xcron that wrote it, or put back the files that belong to this directory.',
       );
     case 'unfinished-truncation':
-      return new StorageRefused('damaged', `\`xcron store truncate\` was cut short in ${at}`, damageRemedy(at));
+      return new StorageRefused(
+        'damaged',
+        `\`xcron store truncate\` was cut short in ${absolutePath}`,
+        corruptLogRemedy(absolutePath),
+      );
   }
 }
 
-const damageRemedy = (directory: string): string =>
+const corruptLogRemedy = (directory: string): string =>
   `See what is left with \`xcron store check --data-dir ${directory}\`. Then restore a backup, or keep the undamaged entries and ` +
   `lose the rest with \`xcron store truncate --accept-loss --data-dir ${directory}\`.`;
 
-export function describeDamage(damage: Damage): string {
-  switch (damage.kind) {
+export function describeLogCorruption(corruption: LogCorruption): string {
+  switch (corruption.kind) {
     case 'missing-file':
-      return `the file ${damage.file} is missing`;
+      return `the file ${corruption.file} is missing`;
     case 'wal':
-      return `log.db-wal at byte ${damage.offsetBytes}: ${damage.reason}`;
+      return `log.db-wal at byte ${corruption.offsetBytes}: ${corruption.reason}`;
     case 'guard':
       return 'both slots of the guard file fail their checksum';
     case 'database':
-      return `log.db: ${damage.reason}`;
+      return `log.db: ${corruption.reason}`;
     case 'hard-state':
-      return damage.reason;
+      return corruption.reason;
     case 'base':
       return 'the record of where the log begins fails its checksum';
     case 'entry':
     case 'behind-guard':
     case 'other-than-state':
-      return damage.reason;
+      return corruption.reason;
   }
 }
 
-/** The error for a read that found damage after the log was opened. */
-export function refusedRead(error: unknown, path: string): unknown {
+/** Converts an error from reading an open log into a `StorageRefused`. Other errors pass through unchanged. */
+export function toLogReadError(error: unknown, path: string): unknown {
   if (error instanceof EntryDamaged)
-    return new StorageRefused('damaged', `${path}: ${error.message}`, DAMAGE_REMEDY, error);
+    return new StorageRefused('damaged', `${path}: ${error.message}`, READ_CORRUPTION_REMEDY, error);
   if (error instanceof Database.SqliteError)
     return error.code.startsWith('SQLITE_CORRUPT') || error.code === 'SQLITE_NOTADB'
-      ? new StorageRefused('damaged', `${path}: ${error.message}`, DAMAGE_REMEDY, error)
+      ? new StorageRefused('damaged', `${path}: ${error.message}`, READ_CORRUPTION_REMEDY, error)
       : new StorageRefused('io', `${path}: ${error.message}`, 'Check the disk, and start again.', error);
   return error;
 }
-const DAMAGE_REMEDY =
+const READ_CORRUPTION_REMEDY =
   'Start the node again: it then no longer reads entries that its state already contains. If it does not start, run `xcron store check` on its data ' +
   'directory.';

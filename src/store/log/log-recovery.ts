@@ -6,39 +6,40 @@ import type { DataDirectory } from '../data-directory.ts';
 import { syncDirectory, writeFileDurably } from '../durable-file.ts';
 import type { GroupPaths } from '../store-layout.ts';
 import { openGuardFile } from './guard-file.ts';
-import { asDamaged, type LogInspection } from './log-inspection.ts';
+import { type LogInspection, toCorruptInspection } from './log-inspection.ts';
 import {
-  baseBehind,
+  baseAfterSnapshot,
+  buildNextRow,
   type EntryRow,
   entryOfRow,
-  INSERT_ROW,
-  insertRow,
+  INSERT_ENTRY_SQL,
+  insertEntryRow,
   type LogTail,
-  rowAfter,
-  type StoredBase,
+  readVerifiedRows,
+  type StoredLogBase,
   tailOfBase,
   tailOfRow,
-  verifiedRows,
 } from './log-rows.ts';
-import { holdsStateEnd, type LastIncluded, type LogStore, StorageRefused } from './log-store.ts';
+import { type LastIncluded, type LogStore, logContainsStateEnd, StorageRefused } from './log-store.ts';
 import { createLogFile } from './sqlite-log-file.ts';
 
 /**
- * Recovers the log of a cluster member that has lost the end of it. The node continues with the part that is complete,
- * and has no vote until it has caught up (known bug 30).
+ * Log recovery for a cluster member that has lost the tail of its log. The node continues with the intact prefix and
+ * does not vote until it has caught up (known bug 30).
  *
  * The node must know its last vote for certain. Term and vote come from the guard file, which is fsynced whenever they
- * change. The lost entries that it had acknowledged are in the log of its leader. The core gives the vote back once
- * the node has all of them again.
+ * change. Lost entries that the node had acknowledged are in the leader's log. The Raft core restores the vote once the
+ * node has received them all again.
  *
- * The state may be ahead of what is left of the log, or not fit it. Without its WAL, for example, SQLite returns an
- * older log, which may have another entry at the end of the state. The state is kept, because it contains only
- * committed entries. The log then begins after the state, as after a snapshot. For that, state.db contains the term of
- * its last entry and the configuration at that point.
+ * The state may be ahead of the remaining log, or conflict with it. For example, SQLite returns an older log if the WAL
+ * is missing, and that log may have a different entry at the applied index. The state is kept, because it contains only
+ * committed entries. The log then starts after the state, as it does after a snapshot. For this purpose, state.db
+ * stores the term of its last entry and the configuration at that index.
  *
- * Both must be exact. With a term that is too high, this node could win elections against more complete logs. With one
- * that is too low, it could vote for less complete ones. With an old configuration, it would count the wrong majority.
- * By Leader Completeness, every later leader has the same entry at that index, so the leader's entries fit after it.
+ * Both values must be exact. With a term that is too high, this node could win elections against more complete logs.
+ * With a term that is too low, it could vote for less complete logs. With an old configuration, it would count the
+ * wrong majority. By Leader Completeness, every later leader has the same entry at that index, so the leader's entries
+ * follow on from it.
  */
 export interface StateEnd {
   readonly appliedIndex: LogIndex;
@@ -47,111 +48,122 @@ export interface StateEnd {
 
 const EMPTY_STATE: StateEnd = { appliedIndex: 0, lastIncluded: null };
 
-/** Returns what the log contains. If it has lost something, and continuing is safe, it is repaired first. */
-export function recovered(
+/** Inspects the log. If the log has lost entries and it is safe to continue, repairs the log first. */
+export function inspectAndRecoverLog(
   directory: DataDirectory,
   paths: GroupPaths,
   inspect: () => LogInspection,
   state: StateEnd = EMPTY_STATE,
 ): LogInspection {
-  const found = inspect();
-  const lost = lostPart(found, state);
-  return lost !== undefined && recoverLog(directory, paths, lost, state) ? inspect() : found;
+  const inspection = inspect();
+  const lost = findLoss(inspection, state);
+  return lost !== undefined && recoverLog(directory, paths, lost, state) ? inspect() : inspection;
 }
 
 /**
- * Returns what is missing, or undefined if the log is complete. It is also incomplete if only
- * the state knows of later entries.
+ * Returns the corruption to recover from, or undefined if the log is complete. An intact log that ends before the
+ * applied index of the state is also incomplete.
  */
-function lostPart(found: LogInspection, { appliedIndex }: StateEnd): Damaged | undefined {
-  if (found.kind === 'damaged') return found;
-  return found.kind === 'whole' && appliedIndex > found.tail.index ? asDamaged(found) : undefined;
+function findLoss(inspection: LogInspection, { appliedIndex }: StateEnd): CorruptInspection | undefined {
+  if (inspection.kind === 'damaged') return inspection;
+  return inspection.kind === 'whole' && appliedIndex > inspection.tail.index
+    ? toCorruptInspection(inspection)
+    : undefined;
 }
 
 /**
- * Rewrites the log so that it contains only the undamaged part. Throws `StorageRefused`, and changes nothing, if
- * that is not safe. Returns false if no other voters are known. Then there is nobody to catch up from, and a person
- * has to decide what may be lost.
+ * Rewrites the log to contain only its intact prefix. Throws `StorageRefused` without changing anything if that is
+ * unsafe. Returns false if no other voters are known: the node then has no peer to catch up from, and an operator must
+ * decide whether to accept the loss.
  */
-function recoverLog(directory: DataDirectory, paths: GroupPaths, damaged: Damaged, state: StateEnd): boolean {
+function recoverLog(directory: DataDirectory, paths: GroupPaths, corrupt: CorruptInspection, state: StateEnd): boolean {
   const { instance } = directory.identity;
-  const refusal = (why: string): StorageRefused =>
+  const recoveryError = (reason: string): StorageRefused =>
     new StorageRefused(
       'damaged',
-      `the log in ${resolve(directory.path)} lost its end, and ${why}`,
+      `the log in ${resolve(directory.path)} lost its end, and ${reason}`,
       'If other nodes of this cluster have the same tasks, empty the directory: the node then joins them again. If there is no other node, keep the ' +
         'directory as it is, and restore a backup into another one (`xcron store restore`).',
     );
-  const salvage = salvageLog(paths.log, damaged);
-  const end = endOf(salvage, state);
+  const prefix = findIntactPrefix(paths.log, corrupt);
+  const end = recoveredLogEnd(prefix, state);
   if (end === undefined)
-    throw refusal(`its state does not tell reliably at which entry it ends (${state.appliedIndex})`);
-  if (!othersVote(end.configuration, instance)) return false;
-  // Without the guard file, the node might have voted without knowing it, and vote again (I8).
-  if (damaged.guard === undefined) throw refusal('the guard file, which has the last vote, cannot be read');
-  const hardState = plannedHardState(damaged, salvage);
+    throw recoveryError(`its state does not tell reliably at which entry it ends (${state.appliedIndex})`);
+  if (!hasOtherVoters(end.configuration, instance)) return false;
+  // Without the guard file, the node might have forgotten a vote and could vote twice in one term (I8).
+  if (corrupt.guard === undefined) throw recoveryError('the guard file, which has the last vote, cannot be read');
+  const hardState = planHardState(corrupt, prefix);
   if (end.term > hardState.term)
-    throw refusal(`its entries have term ${end.term}, but its vote has term ${hardState.term}`);
+    throw recoveryError(`its entries have term ${end.term}, but its vote has term ${hardState.term}`);
   rewriteLog(paths, { instance, hardState, base: end.base, throughIndex: end.index, lostTail: () => true });
   finishReplacement(paths);
   return true;
 }
 
-type Damaged = LogInspection & { kind: 'damaged' };
+type CorruptInspection = LogInspection & { kind: 'damaged' };
 
-function endOf(
-  salvage: Salvage | undefined,
+function recoveredLogEnd(
+  prefix: IntactPrefix | undefined,
   { appliedIndex, lastIncluded }: StateEnd,
-): (LastIncluded & { readonly base: StoredBase }) | undefined {
-  if (salvage !== undefined && holdsEnd(salvage, appliedIndex, lastIncluded)) {
-    const { base, tail, configuration } = salvage;
+): (LastIncluded & { readonly base: StoredLogBase }) | undefined {
+  if (prefix !== undefined && prefixContainsStateEnd(prefix, appliedIndex, lastIncluded)) {
+    const { base, tail, configuration } = prefix;
     return { index: tail.index, term: tail.term, configuration, base };
   }
-  return lastIncluded?.index === appliedIndex ? { ...lastIncluded, base: baseBehind(lastIncluded) } : undefined;
+  return lastIncluded?.index === appliedIndex ? { ...lastIncluded, base: baseAfterSnapshot(lastIncluded) } : undefined;
 }
 
 /**
- * `invented` means that neither log nor guard could be read. The term is then higher than all
- * known ones, and there is no vote.
+ * The hard state for a rewritten log, and its source. `invented` means that neither the log nor the guard file was
+ * readable. The term is then higher than every known term, and there is no vote.
  */
 export interface PlannedHardState extends HardState {
   readonly from: 'log' | 'guard' | 'invented';
 }
 
 /** Uses the term and vote of the log or of the guard file, whichever is later (I8). */
-export function plannedHardState(found: Damaged, salvage: Salvage | undefined): PlannedHardState {
-  const { hardState: log, guard } = found;
-  if (guard !== undefined && (log === undefined || isLater(guard, log)))
+export function planHardState(inspection: CorruptInspection, prefix: IntactPrefix | undefined): PlannedHardState {
+  const { hardState: log, guard } = inspection;
+  if (guard !== undefined && (log === undefined || isLaterHardState(guard, log)))
     return { term: guard.term, votedFor: guard.votedFor, from: 'guard' };
   if (log !== undefined) return { ...log, from: 'log' };
-  return { term: (salvage?.tail.term ?? 0) + 1, votedFor: null, from: 'invented' };
+  return { term: (prefix?.tail.term ?? 0) + 1, votedFor: null, from: 'invented' };
 }
 
-export const isLater = (a: HardState, b: HardState): boolean =>
+export const isLaterHardState = (a: HardState, b: HardState): boolean =>
   a.term > b.term || (a.term === b.term && a.votedFor !== null && b.votedFor === null);
 
-/** The longest undamaged part of a log, beginning at its base. */
-export interface Salvage {
-  readonly base: StoredBase;
+/** The longest intact prefix of a log, starting at its base. */
+export interface IntactPrefix {
+  readonly base: StoredLogBase;
   readonly tail: LogTail;
-  /** The configuration in force at the end of this part. */
+  /** The configuration in effect at the end of the prefix. */
   readonly configuration: Configuration | null;
-  /** Undefined if `index` is before the base or after the tail. */
+  /** Returns undefined if `index` is before the base or after the tail. */
   termAt(index: LogIndex): Term | undefined;
 }
 
-export const holdsEnd = ({ base, tail, termAt }: Salvage, appliedIndex: LogIndex, end: LastIncluded | null): boolean =>
-  holdsStateEnd({ baseIndex: base.index, lastIndex: tail.index, termAt }, appliedIndex, end);
+export const prefixContainsStateEnd = (
+  { base, tail, termAt }: IntactPrefix,
+  appliedIndex: LogIndex,
+  end: LastIncluded | null,
+): boolean => logContainsStateEnd({ baseIndex: base.index, lastIndex: tail.index, termAt }, appliedIndex, end);
 
-/** Only reads. Returns undefined if the base is damaged, because then nothing can be checked. */
-export function salvageLog(path: string, found: LogInspection & { kind: 'damaged' }): Salvage | undefined {
-  const { base } = found;
+/**
+ * Finds the intact prefix of a corrupt log without modifying it. Returns undefined if the base is corrupt, because no
+ * row can then be verified.
+ */
+export function findIntactPrefix(
+  path: string,
+  inspection: LogInspection & { kind: 'damaged' },
+): IntactPrefix | undefined {
+  const { base } = inspection;
   if (base === undefined) return undefined;
   let tail = tailOfBase(base);
   let configuration = base.configuration;
   /** The first index of each term. */
   const terms = [{ from: base.index, term: base.term }];
-  readSalvagedRows(path, base, found.lastIndex ?? base.index, (row) => {
+  readIntactRows(path, base, inspection.lastIndex ?? base.index, (row) => {
     tail = tailOfRow(row);
     if (row.term !== terms.at(-1)?.term) terms.push({ from: row.idx, term: row.term });
     if (row.kind === 'configuration') configuration = JSON.parse(row.data) as Configuration;
@@ -162,20 +174,20 @@ export function salvageLog(path: string, found: LogInspection & { kind: 'damaged
 }
 
 /**
- * Calls `take` for each undamaged row after the base, in order, and stops at the first damaged one. It reports no
- * error, because the inspection has already found that damage.
+ * Calls `onRow` for each intact row after the base, in order, and stops at the first corrupt row. Reports no error,
+ * because the inspection has already found the corruption.
  */
-function readSalvagedRows(path: string, base: StoredBase, through: LogIndex, take: (row: EntryRow) => void): void {
+function readIntactRows(path: string, base: StoredLogBase, through: LogIndex, onRow: (row: EntryRow) => void): void {
   let database: Database.Database | undefined;
   let tail = tailOfBase(base);
   try {
     database = new Database(path, { readonly: true, fileMustExist: true });
-    const rows = verifiedRows(database, base.index + 1, through, tail.checksum);
+    const rows = readVerifiedRows(database, base.index + 1, through, tail.checksum);
     for (let next = nextRow(rows); next !== undefined; next = nextRow(rows)) {
-      // The checksum does not cover all columns. The others are computed again.
-      const row = rowAfter(tail, entryOfRow(next));
+      // The checksum does not cover all columns, so the remaining columns are recomputed.
+      const row = buildNextRow(tail, entryOfRow(next));
       tail = tailOfRow(row);
-      take(row);
+      onRow(row);
     }
   } finally {
     database?.close();
@@ -191,62 +203,64 @@ function nextRow(rows: Generator<EntryRow>): EntryRow | undefined {
   }
 }
 
-/** The part of a damaged log that is kept. */
-interface KeptLog {
+/** The part of a corrupt log that is retained when the log is rewritten. */
+interface RetainedLog {
   readonly instance: InstanceId;
   readonly hardState: HardState;
-  readonly base: StoredBase;
-  /** Rows up to this index are copied from the damaged file. None are copied if it equals the index of the base. */
+  readonly base: StoredLogBase;
+  /** Rows up to this index are copied from the corrupt file. No rows are copied if it equals the base index. */
   readonly throughIndex: LogIndex;
-  /** The entries after the base, if they were not read from the damaged file by SQLite. */
+  /** The entries after the base, if they come from a source other than an SQLite read of the corrupt file. */
   readonly entries?: readonly Entry[];
-  /** Whether the node must start as recovering. This depends on the configuration at the end of the kept part. */
+  /** Whether the node must start in recovery, given the configuration at the end of the retained part. */
   lostTail(configuration: Configuration | null): boolean;
 }
 
 /** The number of rows that one transaction copies. */
-const COPY_ROWS = 10_000;
+const COPY_BATCH_ROWS = 10_000;
 
 /**
- * Whether there are other voters. They may have entries that this node has lost, so it must
- * not vote until it has them too.
+ * Whether the configuration has voters other than this node. Those voters may have entries that this node lost, so this
+ * node must not vote until it has them again.
  */
-export const othersVote = (configuration: Configuration | null, self: InstanceId): boolean =>
+export const hasOtherVoters = (configuration: Configuration | null, self: InstanceId): boolean =>
   [...(configuration?.members ?? []), ...(configuration?.outgoing ?? [])].some(
     ({ kind, instance }) => kind === 'voter' && instance !== self,
   );
 
-/** Writes the new log durably, and changes nothing else. `finishReplacement` then puts it in place. */
-export function rewriteLog(paths: GroupPaths, kept: KeptLog): LogTail {
-  const { base, throughIndex, instance, entries } = kept;
-  const { term, votedFor } = kept.hardState;
-  const keptRows = (take: (row: EntryRow) => void): LogTail => {
+/**
+ * Durably writes the replacement log and changes nothing else. `finishReplacement` then renames it over the old log.
+ */
+export function rewriteLog(paths: GroupPaths, retained: RetainedLog): LogTail {
+  const { base, throughIndex, instance, entries } = retained;
+  const { term, votedFor } = retained.hardState;
+  const forEachRetainedRow = (onRow: (row: EntryRow) => void): LogTail => {
     let tail = tailOfBase(base);
     if (throughIndex === base.index) return tail;
-    const keep = (row: EntryRow): void => {
+    const retain = (row: EntryRow): void => {
       tail = tailOfRow(row);
-      take(row);
+      onRow(row);
     };
-    if (entries === undefined) readSalvagedRows(paths.log, base, throughIndex, keep);
-    else for (const entry of entries) keep(rowAfter(tail, entry));
-    // The disk returns something else than a moment ago. Nothing has been replaced yet, so it is safe to stop.
+    if (entries === undefined) readIntactRows(paths.log, base, throughIndex, retain);
+    else for (const entry of entries) retain(buildNextRow(tail, entry));
+    // The disk returned different data than in the previous read. Nothing has been replaced yet, so aborting is safe.
     if (tail.index !== throughIndex) throw new Error(`entry ${tail.index + 1} could be read a moment ago, and not now`);
     return tail;
   };
 
   rmSync(paths.newGuard, { force: true });
   let { configuration } = base;
-  const tail = keptRows((row) => {
+  const tail = forEachRetainedRow((row) => {
     if (row.kind === 'configuration') configuration = JSON.parse(row.data) as Configuration;
   });
   openGuardFile(paths.newGuard, { term, votedFor, lastIndex: tail.index, checksum: tail.checksum }).close();
-  const lostTail = kept.lostTail(configuration);
+  const lostTail = retained.lostTail(configuration);
   createLogFile(paths.newLog, { instance, hardState: { term, votedFor }, base, lostTail }, (database) => {
-    const insert = database.prepare(INSERT_ROW);
+    const insert = database.prepare(INSERT_ENTRY_SQL);
     database.exec('BEGIN');
-    keptRows((row) => {
-      insertRow(insert, row);
-      if (row.idx % COPY_ROWS === 0) database.exec('COMMIT; BEGIN');
+    forEachRetainedRow((row) => {
+      insertEntryRow(insert, row);
+      if (row.idx % COPY_BATCH_ROWS === 0) database.exec('COMMIT; BEGIN');
     });
     database.exec('COMMIT');
   });
@@ -254,10 +268,10 @@ export function rewriteLog(paths: GroupPaths, kept: KeptLog): LogTail {
 }
 
 /**
- * Replaces a log by a new one, completely or not at all. The new files cannot simply be renamed one after the other,
- * because SQLite would apply the old WAL to the new database. So the complete new log is first written under another
- * name. From then on, whoever opens the directory next finishes the exchange with this function. Each step can be
- * repeated after a crash. The log is renamed last, so while the new one has its own name, the exchange is not finished.
+ * Atomically replaces the log with the replacement log. The files cannot simply be renamed one after the other, because
+ * SQLite would apply the old WAL to the new database. The complete new log is therefore written under another name
+ * first, and the next process that opens the directory finishes the swap with this function. Every step is idempotent.
+ * The log is renamed last, so the swap is unfinished as long as the replacement file exists.
  */
 export function finishReplacement(paths: GroupPaths): void {
   if (!existsSync(paths.newLog)) return;
@@ -271,28 +285,29 @@ export function finishReplacement(paths: GroupPaths): void {
 }
 
 /**
- * Remembers that a read has found a damaged row in an old part of the log. A start does not read that part, because the
- * state already contains it durably. If the node only stopped, it would start again, be asked for that row by its
- * leader, and stop again, for ever. With this mark, the next start removes all entries that the state contains,
- * including the damaged one. Nothing that the node has acknowledged is lost.
+ * Records that a read found a corrupt row in an old part of the log. Startup does not read that part, because the state
+ * already contains it durably. Without the marker, the node would crash-loop: it would restart, read the row again at
+ * the leader's request, and stop. With the marker, the next start compacts all entries that the state contains,
+ * including the corrupt one. No acknowledged entry is lost.
  */
-export function markDamage({ damageMark }: GroupPaths): void {
+export function writeCorruptionMarker({ corruptionMarker }: GroupPaths): void {
   try {
     writeFileDurably(
-      damageMark,
+      corruptionMarker,
       'A row of the log was found damaged. The next start begins a new log after the state.\n',
     );
   } catch {
-    // The disk may not accept writes any more. The damage itself is the more important error to report.
+    // The disk may no longer accept writes. The corruption is the more important error to report.
   }
 }
 
-export const isMarkedDamaged = ({ damageMark }: GroupPaths): boolean => existsSync(damageMark);
+export const hasCorruptionMarker = ({ corruptionMarker }: GroupPaths): boolean => existsSync(corruptionMarker);
 
-export const unmarkDamage = ({ damageMark }: GroupPaths): void => rmSync(damageMark, { force: true });
+export const removeCorruptionMarker = ({ corruptionMarker }: GroupPaths): void =>
+  rmSync(corruptionMarker, { force: true });
 
-/** Makes the log begin after the state, if the end of the state is known exactly and that entry is undamaged. */
-export function beginBehindState(log: LogStore, { appliedIndex, lastIncluded }: StateEnd): void {
+/** Compacts the log up to the applied index, if the last entry of the state is known exactly and matches the log. */
+export function compactToAppliedIndex(log: LogStore, { appliedIndex, lastIncluded }: StateEnd): void {
   if (lastIncluded === null || lastIncluded.index !== appliedIndex || lastIncluded.configuration === null) return;
   if (appliedIndex <= log.base.index || log.termAt(appliedIndex) !== lastIncluded.term) return;
   while (log.compact(appliedIndex, lastIncluded.configuration, Number.MAX_SAFE_INTEGER));

@@ -1,19 +1,26 @@
 import { crc32 } from 'node:zlib';
 import type Database from 'better-sqlite3';
 import type { Configuration, Entry, EntryKind, HardState, LogIndex, MemberId, Term } from '../../raft/types.ts';
-import { formatChecksum, isCount, parseChecksum, seal, unseal } from '../sealed-json.ts';
+import {
+  formatChecksum,
+  isNonNegativeInteger,
+  parseChecksum,
+  parseChecksummedJson,
+  toChecksummedJson,
+} from '../sealed-json.ts';
 import type { LastIncluded, LogBase } from './log-store.ts';
 
-/** The tables of `log.db` and functions to read them. Rows with a wrong checksum are never used. */
+/** The schema of `log.db` and the functions that read it. A row with an invalid checksum is never used. */
 
 export const LOG_FORMAT = 1;
 
 /**
- * - `end_bytes`: the size of all data from the very first entry to the end of this one. So the size of the log
- *   is the difference of two values.
- * - `configuration_at`, `term_started_at`: the newest entry of that kind at or before this one. 0 means
- *   that there was none since the log began. These columns replace an SQL index, because a damaged index
- *   could hide entries without an error.
+ * Derived columns of the `entries` table:
+ * - `end_bytes`: the cumulative data size from the very first entry through this one. The size of the log is the
+ *   difference of two such values.
+ * - `configuration_at`, `term_started_at`: the index of the latest entry of that kind at or before this one, or 0 if
+ *   there was none since the log began. These columns replace an SQL index, because a corrupt index could silently hide
+ *   entries.
  */
 export const LOG_SCHEMA = `
   CREATE TABLE meta (name TEXT PRIMARY KEY, value TEXT NOT NULL) STRICT, WITHOUT ROWID;
@@ -29,11 +36,11 @@ export const LOG_SCHEMA = `
   ) STRICT;
 `;
 
-/** The name of a row in `meta`. It exists while the node may lack entries that it has acknowledged. */
-export const LOST_TAIL = 'lost-tail';
+/** The name of a row in `meta` that exists while the node may be missing entries that it has acknowledged. */
+export const LOST_TAIL_META_KEY = 'lost-tail';
 
-export const ROW_COLUMNS = 'idx, term, kind, data, end_bytes, configuration_at, term_started_at, checksum';
-export const INSERT_ROW = `INSERT INTO entries (${ROW_COLUMNS}) VALUES (?, ?, ?, ?, ?, ?, ?, ?)`;
+export const ENTRY_COLUMNS = 'idx, term, kind, data, end_bytes, configuration_at, term_started_at, checksum';
+export const INSERT_ENTRY_SQL = `INSERT INTO entries (${ENTRY_COLUMNS}) VALUES (?, ?, ?, ?, ?, ?, ?, ?)`;
 
 export interface EntryRow {
   readonly idx: LogIndex;
@@ -46,7 +53,7 @@ export interface EntryRow {
   readonly checksum: number;
 }
 
-/** The end of the log, where the next row continues: the last row, or the base. */
+/** The position that the next row follows: the last row, or the base if the log is empty. */
 export interface LogTail {
   readonly index: LogIndex;
   readonly term: Term;
@@ -57,11 +64,11 @@ export interface LogTail {
 }
 
 /**
- * The checksums of log entries. Each one also covers the checksum before it. So missing, swapped or foreign rows are
- * noticed, not only flipped bits. SQLite's own pages have no checksums.
+ * Log entries form a checksum chain: each checksum also covers the previous one. This detects missing, swapped and
+ * foreign rows as well as flipped bits. SQLite's own pages have no checksums.
  */
 
-/** The value before the first entry of a log that was never compacted. */
+/** The checksum that precedes the first entry of a log that was never compacted. */
 export const EMPTY_LOG_CHECKSUM = 0;
 
 /** `previous` is the checksum of entry `index - 1`, or of the base. */
@@ -69,25 +76,25 @@ export const entryChecksum = (previous: number, entry: Entry): number =>
   crc32(`${entry.index} ${entry.term} ${entry.kind}\n${entry.data}`, previous);
 
 /**
- * The value before the first entry of a log that begins after a snapshot. It is computed from the end of the snapshot,
- * because the earlier entries are not available.
+ * The checksum that precedes the first entry of a log that starts after a snapshot. It is derived from the last
+ * included entry, because earlier entries are not available.
  */
 const resetChecksum = (end: { readonly index: LogIndex; readonly term: Term }): number =>
   crc32(`${end.index} ${end.term} last included`);
 
-export interface StoredBase extends LogBase {
+export interface StoredLogBase extends LogBase {
   readonly endBytes: number;
 }
 
-export const EMPTY_BASE: StoredBase = {
+export const EMPTY_LOG_BASE: StoredLogBase = {
   index: 0,
   term: 0,
   checksum: formatChecksum(EMPTY_LOG_CHECKSUM),
   configuration: null,
   endBytes: 0,
 };
-/** The base of a log that begins after a snapshot. */
-export const baseBehind = (end: LastIncluded): StoredBase => ({
+/** Returns the base of a log that starts after a snapshot. */
+export const baseAfterSnapshot = (end: LastIncluded): StoredLogBase => ({
   index: end.index,
   term: end.term,
   checksum: formatChecksum(resetChecksum(end)),
@@ -95,7 +102,9 @@ export const baseBehind = (end: LastIncluded): StoredBase => ({
   endBytes: 0,
 });
 
-/** Thrown while rows are read. Every caller turns it into an error message or a result. */
+/**
+ * Thrown when a log row is missing or fails its checksum. Every caller converts it into an error message or a result.
+ */
 export class EntryDamaged extends Error {
   readonly index: LogIndex;
   constructor(index: LogIndex, reason: string) {
@@ -105,7 +114,7 @@ export class EntryDamaged extends Error {
   }
 }
 
-export const rowAfter = (tail: LogTail, entry: Entry): EntryRow => ({
+export const buildNextRow = (tail: LogTail, entry: Entry): EntryRow => ({
   idx: entry.index,
   term: entry.term,
   kind: entry.kind,
@@ -116,7 +125,7 @@ export const rowAfter = (tail: LogTail, entry: Entry): EntryRow => ({
   checksum: entryChecksum(tail.checksum, entry),
 });
 
-export const insertRow = (insert: Database.Statement, row: EntryRow): void => {
+export const insertEntryRow = (insert: Database.Statement, row: EntryRow): void => {
   insert.run(
     row.idx,
     row.term,
@@ -138,7 +147,7 @@ export const tailOfRow = (row: EntryRow): LogTail => ({
   checksum: row.checksum,
 });
 
-export const tailOfBase = (base: StoredBase): LogTail => ({
+export const tailOfBase = (base: StoredLogBase): LogTail => ({
   index: base.index,
   term: base.term,
   endBytes: base.endBytes,
@@ -154,7 +163,7 @@ export const entryOfRow = (row: EntryRow): Entry => ({
   data: row.data,
 });
 
-/** Checks that `row` really is entry `index`, and that it follows an entry with the checksum `previous`. */
+/** Asserts that `row` is entry `index` and follows an entry with the checksum `previous`. */
 export function assertFollows(row: EntryRow | undefined, index: LogIndex, previous: number): EntryRow {
   if (row === undefined || row.idx !== index) throw new EntryDamaged(index, 'is missing');
   if (typeof row.data !== 'string' || entryChecksum(previous, entryOfRow(row)) !== row.checksum)
@@ -163,17 +172,17 @@ export function assertFollows(row: EntryRow | undefined, index: LogIndex, previo
 }
 
 /**
- * Reads the rows from `from` to `to` in order, and checks each against the one before it. Throws
- * EntryDamaged or an SQLite error.
+ * Reads the rows from `from` to `to` in order and verifies the checksum chain. Throws `EntryDamaged` or an SQLite
+ * error.
  */
-export function* verifiedRows(
+export function* readVerifiedRows(
   database: Database.Database,
   from: LogIndex,
   to: LogIndex,
   previous: number,
 ): Generator<EntryRow> {
   const rows = database
-    .prepare<[number, number], EntryRow>(`SELECT ${ROW_COLUMNS} FROM entries WHERE idx BETWEEN ? AND ? ORDER BY idx`)
+    .prepare<[number, number], EntryRow>(`SELECT ${ENTRY_COLUMNS} FROM entries WHERE idx BETWEEN ? AND ? ORDER BY idx`)
     .iterate(from, to);
   let index = from;
   let checksum = previous;
@@ -185,26 +194,26 @@ export function* verifiedRows(
   if (index <= to) throw new EntryDamaged(index, 'is missing');
 }
 
-export const sealBase = (base: StoredBase): string => seal({ ...base });
+export const encodeLogBase = (base: StoredLogBase): string => toChecksummedJson({ ...base });
 
-export function unsealBase(text: string): StoredBase | undefined {
-  const { index, term, checksum, configuration, endBytes } = unseal(text) ?? {};
-  if (!isCount(index) || !isCount(term) || !isCount(endBytes)) return undefined;
+export function decodeLogBase(text: string): StoredLogBase | undefined {
+  const { index, term, checksum, configuration, endBytes } = parseChecksummedJson(text) ?? {};
+  if (!isNonNegativeInteger(index) || !isNonNegativeInteger(term) || !isNonNegativeInteger(endBytes)) return undefined;
   if (typeof checksum !== 'string' || parseChecksum(checksum) === undefined) return undefined;
   if (typeof configuration !== 'object') return undefined;
   return { index, term, checksum, configuration: configuration as Configuration | null, endBytes };
 }
 
 /**
- * The term of this node and its vote in it, which Raft calls the hard state. They are one row of `log.db`. It is
- * written and fsynced before the vote is sent.
+ * The initial Raft hard state: the node's current term and its vote in that term. The hard state is one row of
+ * `log.db`, which is fsynced before the vote is sent.
  */
-export const FIRST_HARD_STATE: HardState = { term: 0, votedFor: null };
+export const INITIAL_HARD_STATE: HardState = { term: 0, votedFor: null };
 
-export const sealHardState = (hardState: HardState): string => seal({ ...hardState });
+export const encodeHardState = (hardState: HardState): string => toChecksummedJson({ ...hardState });
 
-export function unsealHardState(text: string): HardState | undefined {
-  const { term, votedFor } = unseal(text) ?? {};
-  if (!isCount(term) || (votedFor !== null && typeof votedFor !== 'string')) return undefined;
+export function decodeHardState(text: string): HardState | undefined {
+  const { term, votedFor } = parseChecksummedJson(text) ?? {};
+  if (!isNonNegativeInteger(term) || (votedFor !== null && typeof votedFor !== 'string')) return undefined;
   return { term, votedFor: votedFor as MemberId | null };
 }

@@ -1,15 +1,15 @@
 import { invariant } from '../../invariant.ts';
 import type { Configuration, Entry, EntryKind, HardState, LogIndex, Term } from '../../raft/types.ts';
-import { isCount } from '../sealed-json.ts';
+import { isNonNegativeInteger } from '../sealed-json.ts';
 
 /**
- * The interface to the stored Raft log. There are two implementations, SQLite (`sqlite-log-store.ts`) and memory
- * (`memory-log-store.ts`). The same tests check both.
+ * The storage interface of the Raft log. It has an SQLite implementation (`sqlite-log-store.ts`) and an in-memory one
+ * (`memory-log-store.ts`), which share a contract test suite.
  */
 
 /**
- * Written in one transaction with one fsync. When `persist` returns, everything is durable. If it throws,
- * the store accepts no more writes.
+ * A batch that is written in one transaction with one fsync. The batch is durable when `persist` returns. If `persist`
+ * throws, the store rejects all further writes.
  */
 export interface LogWrite {
   /** Set if term or vote have changed. */
@@ -21,11 +21,11 @@ export interface LogWrite {
   readonly entries: readonly Entry[];
 }
 
-/** The end of a state: its last entry, and the configuration in force there (paper Figure 13). */
+/** The last entry included in a state or snapshot, and the configuration in effect at that index (paper Figure 13). */
 export interface LastIncluded {
   readonly index: LogIndex;
   readonly term: Term;
-  /** Null if there was no configuration yet. */
+  /** The cluster configuration, or null if the log had none yet. */
   readonly configuration: Configuration | null;
 }
 
@@ -36,46 +36,44 @@ export interface LogBase extends LastIncluded {
 }
 
 export interface LogStore {
-  /** The last value written, or the one that was found when the log was opened. */
+  /** The last hard state written, or the one loaded when the log was opened. */
   readonly hardState: HardState;
   readonly base: LogBase;
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
-  /** The size of the data of all entries in the log. */
+  /** The total data size of all entries in the log. */
   readonly sizeBytes: number;
 
   persist(write: LogWrite): void;
   /**
-   * Reads entries in order, beginning with `fromIndex`, and checks their checksums. Returns at least one entry
-   * if there is any, and otherwise at most `maxBytes` of data. It may return fewer. Throws a RangeError for
-   * entries that were compacted away.
+   * Reads entries in order from `fromIndex` and verifies their checksums. Returns at most `maxBytes` of data, possibly
+   * less, but always one entry if any exists. Throws a RangeError for compacted entries.
    */
   read(fromIndex: LogIndex, maxBytes: number): readonly Entry[];
-  /** Undefined if `index` is before `base.index` or after `lastIndex`. */
+  /** Returns undefined if `index` is before `base.index` or after `lastIndex`. */
   termAt(index: LogIndex): Term | undefined;
   /** The newest entry of this kind at or before `throughIndex`. */
   lastOfKind(kind: EntryKind, throughIndex: LogIndex): Entry | undefined;
   /**
-   * Forgets the entries up to and including `throughIndex`. The base moves there at once, so `configuration` must be
-   * the one in force at that index. The rows are deleted bit by bit: at most `maxRows` in each call, and not more bytes
-   * than fit into a turn (I10). Returns whether there are more rows to delete.
+   * Log compaction: discards the entries up to and including `throughIndex`. The base moves immediately, so
+   * `configuration` must be the one in effect at that index. Rows are deleted incrementally: each call deletes at most
+   * `maxRows`, and no more bytes than fit into one turn (I10). Returns true if rows remain to be deleted.
    */
   compact(throughIndex: LogIndex, configuration: Configuration, maxRows: number): boolean;
   /**
-   * Empties the log after a snapshot has replaced the state. The log then begins after the end of the snapshot
-   * (paper §7). The change is atomic and durable when this returns. Term and vote stay the same. `compact`
-   * deletes the old rows bit by bit.
+   * Empties the log after a snapshot has replaced the state, so that the log starts after the snapshot (paper §7). The
+   * change is atomic and durable. Term and vote are unchanged. `compact` deletes the old rows incrementally.
    */
   resetTo(end: LastIncluded): void;
   /**
-   * Part of the log was lost, perhaps including entries that this node has acknowledged. So it has no vote until it has
-   * caught up (known bug 30). This survives restarts.
+   * True if part of the log was lost, possibly including entries that this node has acknowledged. The node then does
+   * not vote until it has caught up (known bug 30). The flag survives restarts.
    */
   readonly lostTail: boolean;
-  /** The leader noticed that the log has lost entries. This is durable when it returns. */
-  tailLost(): void;
-  /** The node has caught up. This is durable when it returns, and must be called before the node may vote again. */
-  recovered(): void;
+  /** Durably sets `lostTail`. Called when the leader detects that this log has lost entries. */
+  markTailLost(): void;
+  /** Durably clears `lostTail` once the node has caught up. Must be called before the node may vote again. */
+  markRecovered(): void;
   /** A checkpoint is needed, and `maintain` should be called soon. */
   readonly checkpointDue: boolean;
   /** Called about once a second. Fsyncs the guard file and, if necessary, moves the WAL into the database. */
@@ -84,8 +82,8 @@ export interface LogStore {
 }
 
 /**
- * A write or fsync has failed. The process must stop, because nobody knows what is on the disk until
- * the next start (known bug 24).
+ * Thrown when a write or an fsync fails. The process must stop, because the content of the disk is unknown until the
+ * next start (known bug 24).
  */
 export class StorageFailed extends Error {
   readonly operation: string;
@@ -96,7 +94,10 @@ export class StorageFailed extends Error {
   }
 }
 
-/** The data directory cannot be used in its present state. `remedy` tells the user what to do. The exit code is 74. */
+/**
+ * Thrown when the data directory is unusable in its current state. `remedy` is the advice for the operator. The exit
+ * code is 74.
+ */
 export class StorageRefused extends Error {
   readonly code: 'locked' | 'damaged' | 'format' | 'not_durable' | 'unfit_binary' | 'io';
   readonly remedy: string;
@@ -108,11 +109,11 @@ export class StorageRefused extends Error {
   }
 }
 
-/** The data is damaged. There may be another copy that is not. */
-export const isDamage = (error: unknown): error is StorageRefused =>
+/** Whether the error reports corrupt data, of which an intact copy may exist elsewhere. */
+export const isCorruptionError = (error: unknown): error is StorageRefused =>
   error instanceof StorageRefused && error.code === 'damaged';
 
-/** The state of the log that a write is checked against. */
+/** The state of the log against which a write is validated. */
 interface LogEnd {
   readonly hardState: HardState;
   readonly baseIndex: LogIndex;
@@ -121,7 +122,8 @@ interface LogEnd {
 }
 
 /**
- * Checks a write and throws before anything is written. A wrong write is caused by a bug in the core, not by the disk.
+ * Validates a write and throws before anything is written. An invalid write indicates a bug in the Raft core, not a
+ * disk fault.
  */
 export function assertWritable(write: LogWrite, log: LogEnd): void {
   if (write.hardState !== undefined) assertVote(write.hardState, log.hardState);
@@ -149,8 +151,8 @@ export function assertWritable(write: LogWrite, log: LogEnd): void {
 }
 
 /**
- * Entries up to the base were committed, so the log must not begin earlier than that again. No entry may have a
- * later term than the hard state.
+ * Validates a reset of the log. Entries up to the base are committed, so the base must not move backwards. No entry may
+ * have a later term than the hard state.
  */
 export function assertResettable(
   end: LastIncluded,
@@ -168,9 +170,9 @@ export function assertResettable(
   );
 }
 
-export const sameHardState = (a: HardState, b: HardState): boolean => a.term === b.term && a.votedFor === b.votedFor;
+export const isSameHardState = (a: HardState, b: HardState): boolean => a.term === b.term && a.votedFor === b.votedFor;
 
-/** A term never goes back, and there is only one vote per term (paper §5.1, §5.2). */
+/** Asserts that the term never decreases and that there is only one vote per term (paper §5.1, §5.2). */
 function assertVote(next: HardState, current: HardState): void {
   invariant(
     Number.isSafeInteger(next.term) && next.term >= current.term,
@@ -184,11 +186,11 @@ function assertVote(next: HardState, current: HardState): void {
   );
 }
 
-/** The parts of a log that tell where a state ends. */
-export type LogEnds = Pick<LogStore, 'base' | 'termAt' | 'lastOfKind'>;
+/** The members of a log store that `lastIncludedAt` needs. */
+export type LastIncludedSource = Pick<LogStore, 'base' | 'termAt' | 'lastOfKind'>;
 
-/** Returns null if the log does not have this entry. */
-export function lastIncludedAt(log: LogEnds, index: LogIndex): LastIncluded | null {
+/** Returns the term and configuration at `index`, or null if the log does not have that entry. */
+export function lastIncludedAt(log: LastIncludedSource, index: LogIndex): LastIncluded | null {
   const term = log.termAt(index);
   if (term === undefined) return null;
   const entry = log.lastOfKind('configuration', index);
@@ -200,24 +202,26 @@ export function lastIncludedAt(log: LogEnds, index: LogIndex): LastIncluded | nu
 }
 
 /**
- * Whether a log reaches the end of a state and contains the entries from which the state was made. The length of the
- * log is not enough. If an older version of its file came back, the log may have another entry at that index, which was
- * replaced later. Comparing index and term shows this (Log Matching).
+ * Whether the log reaches the applied index and contains the entries from which the state was built. Comparing lengths
+ * is not enough: if an older version of the log file was restored, it may have an entry at that index that was later
+ * replaced. Comparing index and term detects this (Log Matching).
  */
-export function holdsStateEnd(
+export function logContainsStateEnd(
   log: { readonly baseIndex: LogIndex; readonly lastIndex: LogIndex; termAt(index: LogIndex): Term | undefined },
   appliedIndex: LogIndex,
   end: LastIncluded | null,
 ): boolean {
   if (appliedIndex > log.lastIndex) return false;
-  // If the state does not name its last entry, or the log begins after it, there is nothing to compare.
+  // There is nothing to compare if the state does not record its last entry, or if the log starts after that entry.
   if (end?.index !== appliedIndex || appliedIndex < log.baseIndex) return true;
   return log.termAt(appliedIndex) === end.term;
 }
 
-/** Returns null if there is no such record, or if it is about another index. */
+/** Parses a stored `LastIncluded`. Returns null if the record is missing or describes another index. */
 export function parseLastIncluded(text: string | undefined, index: LogIndex): LastIncluded | null {
   if (text === undefined) return null;
   const { index: at, term, configuration } = (JSON.parse(text) ?? {}) as Partial<LastIncluded>;
-  return at === index && isCount(term) && configuration !== undefined ? { index, term, configuration } : null;
+  return at === index && isNonNegativeInteger(term) && configuration !== undefined
+    ? { index, term, configuration }
+    : null;
 }

@@ -1,76 +1,83 @@
 import type { LogIndex } from '../../raft/types.ts';
-import { isCount } from '../sealed-json.ts';
+import { isNonNegativeInteger } from '../sealed-json.ts';
 
 /**
- * Remembers which pairs of an entry had no effect because their precondition did not hold (I5). The log does not
- * contain this, but whoever reads events from the log must leave out those pairs. This record is stored beside the
- * state and is not part of it or its hash. So a node may know it for fewer entries, for example after an older
- * version of xcron or a snapshot.
+ * Records which decisions of a log entry had no effect because their precondition failed (I5). The log does not contain
+ * this information, but readers of events must skip those decisions. The record is stored next to the state and is not
+ * part of the state or its hash. It may therefore cover fewer entries than the state, for example after a snapshot or a
+ * run of an older xcron version.
  */
-export interface RefusedPairs {
+export interface RejectedDecisions {
   /** The record is complete for all entries after this one. */
   readonly knownAfter: LogIndex;
-  /** The positions of the refused pairs within an entry. Only for applied entries after `knownAfter`. */
+  /**
+   * Returns the indexes of the rejected decisions within an entry. Only valid for applied entries after `knownAfter`.
+   */
   at(index: LogIndex): readonly number[];
-  add(index: LogIndex, places: readonly number[]): void;
-  /** The text to store beside a state that ends at `through`. */
-  text(through: LogIndex): string;
+  add(index: LogIndex, indexes: readonly number[]): void;
+  /** Serializes the record for storage next to a state whose applied index is `through`. */
+  serialize(through: LogIndex): string;
 }
 
-/** Refused pairs are rare. If there are more than this, the oldest are forgotten and `knownAfter` moves (I10). */
-export const REFUSED_PAIRS_MAX = 4_096;
+/**
+ * The limit of recorded rejections, which are rare. Above it, the oldest are evicted and `knownAfter` advances (I10).
+ */
+export const REJECTED_DECISIONS_MAX = 4_096;
 
 const NONE: readonly number[] = [];
 
-interface Kept {
+interface StoredRejections {
   /**
-   * The index of the state for which this was written. An older xcron may have continued the
-   * state without updating this record.
+   * The applied index at which the record was written. An older xcron may have advanced the state without updating the
+   * record.
    */
   readonly through: LogIndex;
   readonly knownAfter: LogIndex;
   readonly entries: readonly (readonly [index: LogIndex, places: readonly number[]])[];
 }
 
-/** `index` is the last entry in the state. */
-export function createRefusedPairs(text: string | null, index: LogIndex): RefusedPairs {
-  const kept = parse(text, index);
-  const entries = new Map(kept.entries);
-  let knownAfter = kept.knownAfter;
-  let count = kept.entries.reduce((sum, [, places]) => sum + places.length, 0);
+/** Loads the record from its serialized form. `index` is the applied index of the state. */
+export function createRejectedDecisions(text: string | null, index: LogIndex): RejectedDecisions {
+  const stored = parse(text, index);
+  const entries = new Map(stored.entries);
+  let knownAfter = stored.knownAfter;
+  let count = stored.entries.reduce((sum, [, indexes]) => sum + indexes.length, 0);
 
   return {
     get knownAfter() {
       return knownAfter;
     },
-    at: (asked) => entries.get(asked) ?? NONE,
-    add(at, places) {
-      if (places.length === 0) return;
-      entries.set(at, places);
-      count += places.length;
-      for (const [oldest, forgotten] of entries) {
-        if (count <= REFUSED_PAIRS_MAX) return;
+    at: (entryIndex) => entries.get(entryIndex) ?? NONE,
+    add(at, indexes) {
+      if (indexes.length === 0) return;
+      entries.set(at, indexes);
+      count += indexes.length;
+      for (const [oldest, evicted] of entries) {
+        if (count <= REJECTED_DECISIONS_MAX) return;
         entries.delete(oldest);
-        count -= forgotten.length;
+        count -= evicted.length;
         knownAfter = oldest;
       }
     },
-    text: (through) => JSON.stringify({ through, knownAfter, entries: [...entries] } satisfies Kept),
+    serialize: (through) => JSON.stringify({ through, knownAfter, entries: [...entries] } satisfies StoredRejections),
   };
 }
 
-/** If the text is missing or does not fit the state, nothing is known about earlier entries. */
-function parse(text: string | null, index: LogIndex): Kept {
-  const unknown: Kept = { through: index, knownAfter: index, entries: [] };
+/** Parses the stored record. If it is missing or does not match the state, the result covers no earlier entries. */
+function parse(text: string | null, index: LogIndex): StoredRejections {
+  const unknown: StoredRejections = { through: index, knownAfter: index, entries: [] };
   if (text === null) return unknown;
   try {
-    const { through, knownAfter, entries } = JSON.parse(text) as Kept;
-    const isWhole =
+    const { through, knownAfter, entries } = JSON.parse(text) as StoredRejections;
+    const isValid =
       through === index &&
-      isCount(knownAfter) &&
+      isNonNegativeInteger(knownAfter) &&
       knownAfter <= index &&
-      entries.every(([at, places]) => isCount(at) && at > knownAfter && at <= index && places.every(isCount));
-    return isWhole ? { through, knownAfter, entries } : unknown;
+      entries.every(
+        ([at, indexes]) =>
+          isNonNegativeInteger(at) && at > knownAfter && at <= index && indexes.every(isNonNegativeInteger),
+      );
+    return isValid ? { through, knownAfter, entries } : unknown;
   } catch {
     return unknown;
   }

@@ -3,28 +3,38 @@ import { dirname } from 'node:path';
 import Database from 'better-sqlite3';
 import type { HardState, InstanceId } from '../../raft/types.ts';
 import { syncDirectory, syncFile } from '../durable-file.ts';
-import { seal } from '../sealed-json.ts';
-import { refusedRead } from './log-inspection.ts';
-import { LOG_FORMAT, LOG_SCHEMA, LOST_TAIL, type StoredBase, sealBase, sealHardState } from './log-rows.ts';
+import { toChecksummedJson } from '../sealed-json.ts';
+import { toLogReadError } from './log-inspection.ts';
+import {
+  encodeHardState,
+  encodeLogBase,
+  LOG_FORMAT,
+  LOG_SCHEMA,
+  LOST_TAIL_META_KEY,
+  type StoredLogBase,
+} from './log-rows.ts';
 import { StorageRefused } from './log-store.ts';
 
-/** Creates and opens `log.db` so that a commit needs only one fsync and overwrites existing bytes. */
+/** Creates and opens `log.db` so that a commit needs only one fsync and overwrites preallocated bytes. */
 
 /**
- * When the log is opened, the WAL is filled with zeros up to this size. If commits had to grow the file, each one would
- * need another write in the journal of the file system, and there would be 600–4,000 commits per second instead of
- * about 7,000. The size is twice of what is written between two checkpoints, so that even a large turn fits.
+ * The WAL is preallocated with zeros to this size when the log is opened. A commit that grows the file needs an extra
+ * write to the file system journal, which gives 600–4,000 commits per second instead of about 7,000. The size is twice
+ * the amount written between two checkpoints, so that even a large turn fits.
  */
-export const WAL_PREGROWN_BYTES = 16 * 1024 * 1024;
+export const WAL_PREALLOCATED_BYTES = 16 * 1024 * 1024;
 
 interface LogDescription {
   readonly instance: InstanceId;
   readonly hardState: HardState;
-  readonly base: StoredBase;
+  readonly base: StoredLogBase;
   readonly lostTail?: boolean;
 }
 
-/** The file is called `<path>.new` until it is complete. `fill` adds the rows in its own transactions. */
+/**
+ * Creates a log file atomically: it is named `<path>.new` until it is complete. `fill` inserts the rows in its own
+ * transactions.
+ */
 export function createLogFile(
   path: string,
   description: LogDescription,
@@ -37,10 +47,10 @@ export function createLogFile(
     database.exec(LOG_SCHEMA);
     const insert = database.prepare('INSERT INTO meta (name, value) VALUES (?, ?)');
     database.transaction(() => {
-      insert.run('log', seal({ format: LOG_FORMAT, instance: description.instance }));
-      insert.run('hard-state', sealHardState(description.hardState));
-      insert.run('base', sealBase(description.base));
-      if (description.lostTail === true) insert.run(LOST_TAIL, seal({ lostTail: true }));
+      insert.run('log', toChecksummedJson({ format: LOG_FORMAT, instance: description.instance }));
+      insert.run('hard-state', encodeHardState(description.hardState));
+      insert.run('base', encodeLogBase(description.base));
+      if (description.lostTail === true) insert.run(LOST_TAIL_META_KEY, toChecksummedJson({ lostTail: true }));
     })();
     fill(database);
     database.pragma('journal_mode = WAL');
@@ -52,14 +62,16 @@ export function createLogFile(
   syncDirectory(dirname(path));
 }
 
-/**
- * Opens a log that was inspected and found complete. What the last process left in the WAL is moved into the database.
- */
-export function openLogFile(path: string, wal: string, walPregrownBytes = WAL_PREGROWN_BYTES): Database.Database {
+/** Opens a log that has passed inspection, and checkpoints the WAL that the previous process left. */
+export function openLogFile(
+  path: string,
+  wal: string,
+  walPreallocatedBytes = WAL_PREALLOCATED_BYTES,
+): Database.Database {
   const database = new Database(path, { fileMustExist: true, timeout: 0 });
   try {
-    // The directory's lock already keeps other processes out. In exclusive mode, SQLite needs neither shared memory
-    // nor a lock for each transaction.
+    // The directory lock already excludes other processes. In exclusive mode, SQLite needs neither shared memory nor a
+    // lock per transaction.
     database.pragma('locking_mode = EXCLUSIVE');
     database.pragma('journal_mode = WAL');
     database.pragma('synchronous = FULL');
@@ -68,10 +80,10 @@ export function openLogFile(path: string, wal: string, walPregrownBytes = WAL_PR
     database.pragma('fullfsync = ON');
     database.pragma('wal_autocheckpoint = 0');
     assertDurable(database);
-    // Truncates the WAL to nothing. Otherwise, the next scan could mistake old frames after the new ones for damage.
+    // Truncates the WAL. Otherwise the next scan could mistake stale frames after the new ones for corruption.
     database.pragma('wal_checkpoint(TRUNCATE)');
-    takeFreePage(database, path);
-    pregrow(wal, walPregrownBytes);
+    verifyFreelist(database, path);
+    preallocate(wal, walPreallocatedBytes);
     return database;
   } catch (error) {
     database.close();
@@ -100,7 +112,7 @@ export function assertDurable(database: Database.Database): void {
 }
 const SYNCHRONOUS_FULL = 2;
 
-function pregrow(wal: string, bytes: number): void {
+function preallocate(wal: string, bytes: number): void {
   const handle = openSync(wal, 'a+', 0o600);
   try {
     const zeros = Buffer.alloc(1024 * 1024);
@@ -112,21 +124,21 @@ function pregrow(wal: string, bytes: number): void {
   }
 }
 
-/** Limits the file to this size. After that, writes fail as on a full disk. */
-export function limitFile(database: Database.Database, bytesMax: number): void {
+/** Limits the size of the database file. Writes beyond the limit fail as they do on a full disk. */
+export function limitDatabaseSize(database: Database.Database, bytesMax: number): void {
   const pageBytes = Number(database.pragma('page_size', { simple: true }));
   database.pragma(`max_page_count = ${Math.floor(bytesMax / pageBytes)}`);
 }
 
 /**
- * No read uses the list of free pages, but the first write does. If the list is damaged, the node would stop at that
- * write, after every start. So a page is taken here, and given back by the rollback.
+ * Verifies the SQLite freelist by allocating a page and rolling back. Reads never use the freelist, so a corrupt one
+ * would otherwise stop the node at its first write after every start.
  */
-function takeFreePage(database: Database.Database, path: string): void {
+function verifyFreelist(database: Database.Database, path: string): void {
   try {
     database.exec('BEGIN; CREATE TABLE probe (id INTEGER)');
   } catch (error) {
-    throw refusedRead(error, path);
+    throw toLogReadError(error, path);
   } finally {
     if (database.inTransaction) database.exec('ROLLBACK');
   }

@@ -3,79 +3,90 @@ import { invariant } from '../../invariant.ts';
 import type { Configuration, Entry, EntryKind, HardState, LogIndex, Term } from '../../raft/types.ts';
 import type { DataDirectory } from '../data-directory.ts';
 import { makeDirectoryDurably } from '../durable-file.ts';
-import { formatChecksum, seal } from '../sealed-json.ts';
+import { formatChecksum, toChecksummedJson } from '../sealed-json.ts';
 import { type GroupPaths, groupPaths } from '../store-layout.ts';
 import { type GuardFile, type GuardRecord, openGuardFile } from './guard-file.ts';
-import { inspectLog, type LogInspection, refusalOf, refusedRead } from './log-inspection.ts';
+import { inspectLog, type LogInspection, toLogReadError, toLogStartupError } from './log-inspection.ts';
 import {
-  beginBehindState,
+  compactToAppliedIndex,
   finishReplacement,
-  isMarkedDamaged,
-  markDamage,
-  recovered,
+  hasCorruptionMarker,
+  inspectAndRecoverLog,
+  removeCorruptionMarker,
   type StateEnd,
-  unmarkDamage,
+  writeCorruptionMarker,
 } from './log-recovery.ts';
 import {
   assertFollows,
-  baseBehind,
-  EMPTY_BASE,
+  baseAfterSnapshot,
+  buildNextRow,
+  EMPTY_LOG_BASE,
   EMPTY_LOG_CHECKSUM,
+  ENTRY_COLUMNS,
   EntryDamaged,
   type EntryRow,
+  encodeHardState,
+  encodeLogBase,
   entryOfRow,
-  FIRST_HARD_STATE,
-  INSERT_ROW,
-  insertRow,
-  LOST_TAIL,
+  INITIAL_HARD_STATE,
+  INSERT_ENTRY_SQL,
+  insertEntryRow,
+  LOST_TAIL_META_KEY,
   type LogTail,
-  ROW_COLUMNS,
-  rowAfter,
-  type StoredBase,
-  sealBase,
-  sealHardState,
+  type StoredLogBase,
   tailOfBase,
   tailOfRow,
 } from './log-rows.ts';
 import {
   assertResettable,
   assertWritable,
+  isSameHardState,
   type LastIncluded,
   type LogBase,
   type LogStore,
   type LogWrite,
   StorageFailed,
   StorageRefused,
-  sameHardState,
 } from './log-store.ts';
-import { createLogFile, limitFile, openLogFile } from './sqlite-log-file.ts';
+import { createLogFile, limitDatabaseSize, openLogFile } from './sqlite-log-file.ts';
 
 /**
- * A checkpoint copies the WAL into the database and fsyncs it. Measured when every frame is another page: 7 ms for 512
- * frames (2 MiB; at most 15 ms), 12 ms for 1,024 (at most 37 ms), 72 ms for 4,096 (at most 85 ms). Small turns rewrite
- * the same page and take 1 to 2 ms. I10 allows 50 ms.
+ * The SQLite implementation of the Raft log store. Each `persist` is one transaction with one fsync.
+ *
+ * Invariants: the guard file is never ahead of the log, every row that is read is verified against the checksum chain,
+ * and the store rejects all writes after the first failed one.
+ */
+
+/**
+ * The WAL size at which a checkpoint is due. A checkpoint copies the WAL into the database and fsyncs it. Measured with
+ * a different page in every frame: 7 ms for 512 frames (2 MiB; at most 15 ms), 12 ms for 1,024 (at most 37 ms), 72 ms
+ * for 4,096 (at most 85 ms). Small turns rewrite the same page and take 1 to 2 ms. I10 allows 50 ms.
  */
 const CHECKPOINT_DUE_FRAMES = 512;
-/** With this many frames, `persist` does the checkpoint itself. */
+/** The WAL size at which `persist` runs a checkpoint without waiting for `maintain`. */
 export const CHECKPOINT_FORCED_FRAMES = 1024;
-/** `read` stops after this many entries. It reads 300,000 rows per second, so this takes 14 ms. */
+/** The maximum number of entries that one `read` returns. At 300,000 rows per second, such a read takes 14 ms. */
 export const READ_ENTRIES_MAX = 4096;
 /**
- * Limits the data that is deleted at once. A row may have 256 KiB, and its pages are read and freed one by one, at 3 to
- * 6 ms for a MiB. One slice follows the other, and a callback needs several turns of the event loop between them.
+ * The maximum amount of data that one compaction batch deletes. A row can be 256 KiB, and SQLite reads and frees its
+ * pages one by one at 3 to 6 ms per MiB. Batches run back to back, and a callback needs several event loop iterations
+ * between them.
  */
-export const FORGET_BYTES = 512 * 1_024;
+export const COMPACT_BATCH_BYTES = 512 * 1_024;
 
 export interface SqliteLogStoreOptions {
-  /** Earlier entries are only checked when they are read, because the projection already has them durably. */
+  /**
+   * The first entry to verify at startup. Earlier entries are durable in the projection, and are verified only when
+   * they are read.
+   */
   readonly verifyFrom?: LogIndex;
   readonly group?: number;
-  /** With `recover`, the log of a cluster member continues with its complete part and sets `lostTail`. */
+  /** With `recover`, the log of a cluster member continues with its intact prefix and sets `lostTail`. */
   readonly onLostTail?: 'refuse' | 'recover';
-  /** The end of the projection beside the log. A recovered log begins there if the state is ahead of it. */
+  /** The last entry applied to the projection. A recovered log starts after it if the state is ahead of the log. */
   readonly state?: StateEnd;
-  readonly walPregrownBytes?: number;
-  /** From this size on, writes fail as on a full disk. By default, only the device sets the limit. */
+  readonly walPreallocatedBytes?: number;
+  /** The size limit above which writes fail as on a full disk. By default, only the device limits the size. */
   readonly logBytesMax?: number;
   /** Called with the duration of each operation, for metrics. */
   readonly observe?: (operation: 'persist' | 'checkpoint', durationMs: number) => void;
@@ -88,18 +99,19 @@ export function openLogStore(directory: DataDirectory, options: SqliteLogStoreOp
     finishReplacement(paths);
     if (!directory.logCreated) createLog(directory, paths);
     const { state } = options;
-    const isBehind = state !== undefined && isMarkedDamaged(paths);
-    const verifyFrom = isBehind ? state.appliedIndex : (options.verifyFrom ?? 0);
-    const described = { instance: directory.identity.instance, stateEnd: state?.lastIncluded ?? null };
-    const inspect = () => inspectLog(directory.path, { ...options, verifyFrom, ...described });
-    const found = options.onLostTail === 'recover' ? recovered(directory, paths, inspect, state) : inspect();
-    if (found.kind !== 'whole') throw refusalOf(found, directory.path);
-    const database = openLogFile(paths.log, paths.wal, options.walPregrownBytes);
+    const mustCompact = state !== undefined && hasCorruptionMarker(paths);
+    const verifyFrom = mustCompact ? state.appliedIndex : (options.verifyFrom ?? 0);
+    const expected = { instance: directory.identity.instance, stateEnd: state?.lastIncluded ?? null };
+    const inspect = () => inspectLog(directory.path, { ...options, verifyFrom, ...expected });
+    const inspection =
+      options.onLostTail === 'recover' ? inspectAndRecoverLog(directory, paths, inspect, state) : inspect();
+    if (inspection.kind !== 'whole') throw toLogStartupError(inspection, directory.path);
+    const database = openLogFile(paths.log, paths.wal, options.walPreallocatedBytes);
     try {
-      if (options.logBytesMax !== undefined) limitFile(database, options.logBytesMax);
-      const log = new SqliteLog(database, directory, found, options);
-      if (isBehind) beginBehindState(log, state);
-      unmarkDamage(paths);
+      if (options.logBytesMax !== undefined) limitDatabaseSize(database, options.logBytesMax);
+      const log = new SqliteLog(database, directory, inspection, options);
+      if (mustCompact) compactToAppliedIndex(log, state);
+      removeCorruptionMarker(paths);
       return log;
     } catch (error) {
       database.close();
@@ -116,20 +128,26 @@ export function openLogStore(directory: DataDirectory, options: SqliteLogStoreOp
   }
 }
 
-/** Creates a log. Nothing was ever written to one that is not marked as created, so leftovers may be replaced. */
+/**
+ * Creates an empty log. A log that is not marked as created was never written to, so leftover files can be replaced.
+ */
 function createLog(directory: DataDirectory, paths: GroupPaths): void {
   createLogFile(paths.log, {
     instance: directory.identity.instance,
-    hardState: FIRST_HARD_STATE,
-    base: EMPTY_BASE,
+    hardState: INITIAL_HARD_STATE,
+    base: EMPTY_LOG_BASE,
   });
-  openGuardFile(paths.guard, { ...FIRST_HARD_STATE, lastIndex: 0, checksum: tailOfBase(EMPTY_BASE).checksum }).close();
+  openGuardFile(paths.guard, {
+    ...INITIAL_HARD_STATE,
+    lastIndex: 0,
+    checksum: tailOfBase(EMPTY_LOG_BASE).checksum,
+  }).close();
   directory.markLogCreated();
 }
 
 /**
- * Newer entries can only follow a configuration that allows them. So older versions refuse the directory before it has
- * any.
+ * Raises the store format for each configuration entry in the write. Entries of a newer version can only follow a
+ * configuration that allows them, so older xcron versions reject the directory before it contains any.
  */
 function raiseFormat(directory: DataDirectory, { entries }: LogWrite): void {
   for (const { kind, data } of entries)
@@ -144,7 +162,7 @@ class SqliteLog implements LogStore {
   readonly #observe: NonNullable<SqliteLogStoreOptions['observe']>;
   readonly #statements: LogStatements;
   #hardState: HardState;
-  #base: StoredBase;
+  #base: StoredLogBase;
   #tail: LogTail;
   /** The oldest row that is still in the file. Rows up to the base no longer belong to the log. */
   #firstRow: LogIndex;
@@ -155,7 +173,7 @@ class SqliteLog implements LogStore {
   constructor(
     database: Database.Database,
     directory: DataDirectory,
-    found: LogInspection & { kind: 'whole' },
+    inspection: LogInspection & { kind: 'whole' },
     options: SqliteLogStoreOptions,
   ) {
     this.#database = database;
@@ -163,11 +181,11 @@ class SqliteLog implements LogStore {
     this.#paths = groupPaths(directory.path, options.group);
     this.#observe = options.observe ?? (() => undefined);
     this.#statements = prepareLogStatements(database);
-    this.#hardState = found.hardState;
-    this.#base = found.base;
-    this.#tail = found.tail;
-    this.#firstRow = found.firstRow;
-    this.#lostTail = found.lostTail;
+    this.#hardState = inspection.hardState;
+    this.#base = inspection.base;
+    this.#tail = inspection.tail;
+    this.#firstRow = inspection.firstRow;
+    this.#lostTail = inspection.lostTail;
     this.#guard = openGuardFile(this.#paths.guard, this.#guardRecord());
   }
 
@@ -201,25 +219,26 @@ class SqliteLog implements LogStore {
       lastIndex: this.#tail.index,
       termAt: (index) => this.termAt(index),
     });
-    const hardStateChanged = write.hardState !== undefined && !sameHardState(write.hardState, this.#hardState);
+    const hardStateChanged = write.hardState !== undefined && !isSameHardState(write.hardState, this.#hardState);
     if (write.entries.length === 0 && !hardStateChanged) return;
     const first = write.entries[0];
-    const kept = first === undefined || first.index > this.#tail.index ? this.#tail : this.#tailAt(first.index - 1);
+    const retainedTail =
+      first === undefined || first.index > this.#tail.index ? this.#tail : this.#tailAt(first.index - 1);
 
     this.#write('persist', () => {
       const startedAtMs = performance.now();
       raiseFormat(this.#directory, write);
-      // The guard must never claim more than the log contains, so it is lowered first, and durably.
-      if (kept !== this.#tail) this.#guard.writeSynced(this.#guardRecord(kept));
-      let tail = kept;
+      // The guard must never be ahead of the log, so it is lowered and fsynced first.
+      if (retainedTail !== this.#tail) this.#guard.writeSynced(this.#guardRecord(retainedTail));
+      let tail = retainedTail;
       this.#statements.transaction(() => {
-        if (kept !== this.#tail) this.#statements.deleteAfter.run(kept.index);
+        if (retainedTail !== this.#tail) this.#statements.deleteAfter.run(retainedTail.index);
         for (const entry of write.entries) {
-          const row = rowAfter(tail, entry);
-          insertRow(this.#statements.insert, row);
+          const row = buildNextRow(tail, entry);
+          insertEntryRow(this.#statements.insert, row);
           tail = tailOfRow(row);
         }
-        if (hardStateChanged) this.#statements.setMeta.run(sealHardState(write.hardState), 'hard-state');
+        if (hardStateChanged) this.#statements.setMeta.run(encodeHardState(write.hardState), 'hard-state');
       });
       this.#tail = tail;
       if (hardStateChanged) {
@@ -238,7 +257,7 @@ class SqliteLog implements LogStore {
     if (fromIndex <= this.#base.index)
       throw new RangeError(`entry ${fromIndex} was compacted away; the log begins at ${this.#base.index + 1}`);
     if (fromIndex > this.#tail.index) return [];
-    return this.#reading(() => {
+    return this.#runRead(() => {
       const entries: Entry[] = [];
       let checksum = this.#checksumAt(fromIndex - 1);
       let index = fromIndex;
@@ -260,13 +279,13 @@ class SqliteLog implements LogStore {
     if (index === this.#tail.index) return this.#tail.term;
     if (index === this.#base.index) return this.#base.term;
     if (index < this.#base.index || index > this.#tail.index) return undefined;
-    return this.#reading(() => this.#row(index).term);
+    return this.#runRead(() => this.#row(index).term);
   }
 
   lastOfKind(kind: EntryKind, throughIndex: LogIndex): Entry | undefined {
     const through = Math.min(throughIndex, this.#tail.index);
     if (through <= this.#base.index) return undefined;
-    return this.#reading(() => {
+    return this.#runRead(() => {
       const index = this.#indexOfKind(kind, this.#row(through));
       if (index === undefined || index <= this.#base.index) return undefined;
       const row = this.#row(index);
@@ -291,15 +310,15 @@ class SqliteLog implements LogStore {
   compact(throughIndex: LogIndex, configuration: Configuration, maxRows: number): boolean {
     if (throughIndex > this.#tail.index)
       throw new RangeError(`cannot compact through ${throughIndex}: the log ends at ${this.#tail.index}`);
-    const moves = throughIndex > this.#base.index;
-    const base = moves ? this.#baseAt(throughIndex, configuration) : this.#base;
+    const baseMoves = throughIndex > this.#base.index;
+    const base = baseMoves ? this.#baseAt(throughIndex, configuration) : this.#base;
     const deleteThrough = Math.min(base.index, this.#firstRow + maxRows - 1);
-    if (moves || deleteThrough >= this.#firstRow)
+    if (baseMoves || deleteThrough >= this.#firstRow)
       this.#write('compact', () => {
-        // The base moves at once, to fit its configuration. The rows before it are deleted bit by bit.
+        // The base moves immediately, to match its configuration. The rows before it are deleted incrementally.
         this.#statements.transaction(() => {
-          if (moves) this.#statements.setMeta.run(sealBase(base), 'base');
-          this.#statements.forget(deleteThrough);
+          if (baseMoves) this.#statements.setMeta.run(encodeLogBase(base), 'base');
+          this.#statements.deleteOldest(deleteThrough);
         });
         this.#base = base;
         this.#firstRow = this.#statements.firstRow.get() ?? base.index + 1;
@@ -310,13 +329,13 @@ class SqliteLog implements LogStore {
 
   resetTo(end: LastIncluded): void {
     assertResettable(end, { hardState: this.#hardState, base: this.#base });
-    const base = baseBehind(end);
+    const base = baseAfterSnapshot(end);
     this.#write('reset', () => {
-      // This is true for the old and the new log, so after a crash the guard reports no damage for either.
+      // This guard record is valid for both the old and the new log, so a crash here is not reported as corruption.
       this.#guard.writeSynced({ ...this.#hardState, lastIndex: 0, checksum: EMPTY_LOG_CHECKSUM });
       this.#statements.transaction(() => {
         this.#statements.deleteAfter.run(base.index);
-        this.#statements.setMeta.run(sealBase(base), 'base');
+        this.#statements.setMeta.run(encodeLogBase(base), 'base');
       });
       this.#base = base;
       this.#tail = tailOfBase(base);
@@ -325,24 +344,24 @@ class SqliteLog implements LogStore {
     });
   }
 
-  tailLost(): void {
+  markTailLost(): void {
     if (this.#lostTail) return;
     this.#write('mark the lost end', () => {
-      this.#statements.addMeta.run(seal({ lostTail: true }), LOST_TAIL);
+      this.#statements.addMeta.run(toChecksummedJson({ lostTail: true }), LOST_TAIL_META_KEY);
       this.#lostTail = true;
     });
   }
 
-  recovered(): void {
+  markRecovered(): void {
     if (!this.#lostTail) return;
     this.#write('unmark the lost end', () => {
-      this.#statements.deleteMeta.run(LOST_TAIL);
+      this.#statements.deleteMeta.run(LOST_TAIL_META_KEY);
       this.#lostTail = false;
     });
   }
 
-  #baseAt(index: LogIndex, configuration: Configuration): StoredBase {
-    return this.#reading(() => {
+  #baseAt(index: LogIndex, configuration: Configuration): StoredLogBase {
+    return this.#runRead(() => {
       const row = this.#row(index);
       return { index, term: row.term, checksum: formatChecksum(row.checksum), configuration, endBytes: row.end_bytes };
     });
@@ -365,7 +384,7 @@ class SqliteLog implements LogStore {
     }
   }
 
-  /** After a failed write, nobody knows what is on the disk, so all further writes are refused. */
+  /** Runs a write. After a failed write the content of the disk is unknown, so all further writes are rejected. */
   #write(operation: string, action: () => void): void {
     if (this.#failure !== undefined)
       throw new StorageFailed(operation, `refused, because an earlier write failed (${this.#failure.message})`);
@@ -377,23 +396,23 @@ class SqliteLog implements LogStore {
     }
   }
 
-  #reading<T>(action: () => T): T {
+  #runRead<T>(action: () => T): T {
     try {
       return action();
     } catch (error) {
-      const refusal = refusedRead(error, this.#paths.log);
-      if (refusal instanceof StorageRefused && refusal.code === 'damaged') markDamage(this.#paths);
-      throw refusal;
+      const readError = toLogReadError(error, this.#paths.log);
+      if (readError instanceof StorageRefused && readError.code === 'damaged') writeCorruptionMarker(this.#paths);
+      throw readError;
     }
   }
 
-  /** Reads a row and checks it against the one before it. */
+  /** Reads a row and verifies its checksum against the previous row. */
   #row(index: LogIndex): EntryRow {
     return assertFollows(this.#statements.from.get(index), index, this.#checksumAt(index - 1));
   }
 
   #tailAt(index: LogIndex): LogTail {
-    return index === this.#base.index ? tailOfBase(this.#base) : this.#reading(() => tailOfRow(this.#row(index)));
+    return index === this.#base.index ? tailOfBase(this.#base) : this.#runRead(() => tailOfRow(this.#row(index)));
   }
 
   #checksumAt(index: LogIndex): number {
@@ -412,7 +431,10 @@ class SqliteLog implements LogStore {
     return written - checkpointed;
   }
 
-  /** A passive checkpoint copies everything, because nobody else reads this file. The WAL then starts over. */
+  /**
+   * A passive checkpoint copies all frames, because this file has no other readers. The WAL then restarts from the
+   * beginning.
+   */
   #checkpoint(): void {
     const startedAtMs = performance.now();
     const [busy, written, checkpointed] = this.#statements.checkpoint.get() ?? [1, 0, 0];
@@ -423,13 +445,15 @@ class SqliteLog implements LogStore {
 }
 
 type LogStatements = ReturnType<typeof prepareLogStatements>;
-/** The result of the checkpoint pragma. With NOOP it only returns the state of the WAL, which takes 7 µs. */
+/**
+ * The result of the checkpoint pragma. In NOOP mode, the pragma only returns the state of the WAL, which takes 7 µs.
+ */
 type WalState = [busy: number, written: number, checkpointed: number];
 
 function prepareLogStatements(database: Database.Database) {
   const run = database.transaction((action: () => void) => action());
   const sizes = database
-    // SQLite finds this size in the header of a row, without reading the text.
+    // SQLite reads this size from the row header, without loading the text.
     .prepare<[number], [index: number, bytes: number]>(
       'SELECT idx, octet_length(data) FROM entries WHERE idx <= ? ORDER BY idx',
     )
@@ -437,15 +461,15 @@ function prepareLogStatements(database: Database.Database) {
   const deleteThrough = database.prepare<[number]>('DELETE FROM entries WHERE idx <= ?');
   return {
     transaction: (action: () => void): void => run.immediate(action),
-    insert: database.prepare(INSERT_ROW),
+    insert: database.prepare(INSERT_ENTRY_SQL),
     deleteAfter: database.prepare<[number]>('DELETE FROM entries WHERE idx > ?'),
-    /** Deletes the oldest entries up to this one: at least one, and otherwise at most FORGET_BYTES. */
-    forget(throughIndex: number): void {
+    /** Deletes the oldest entries up to `throughIndex`: at most `COMPACT_BATCH_BYTES` of data, but always one entry. */
+    deleteOldest(throughIndex: number): void {
       let last = 0;
-      let left = FORGET_BYTES;
+      let remainingBytes = COMPACT_BATCH_BYTES;
       for (const [index, bytes] of sizes.iterate(throughIndex)) {
-        left -= bytes;
-        if (last > 0 && left < 0) break;
+        remainingBytes -= bytes;
+        if (last > 0 && remainingBytes < 0) break;
         last = index;
       }
       deleteThrough.run(last);
@@ -454,7 +478,7 @@ function prepareLogStatements(database: Database.Database) {
     setMeta: database.prepare<[string, string]>('UPDATE meta SET value = ? WHERE name = ?'),
     addMeta: database.prepare<[string, string]>('INSERT OR REPLACE INTO meta (value, name) VALUES (?, ?)'),
     deleteMeta: database.prepare<[string]>('DELETE FROM meta WHERE name = ?'),
-    from: database.prepare<[number], EntryRow>(`SELECT ${ROW_COLUMNS} FROM entries WHERE idx >= ? ORDER BY idx`),
+    from: database.prepare<[number], EntryRow>(`SELECT ${ENTRY_COLUMNS} FROM entries WHERE idx >= ? ORDER BY idx`),
     checksum: database.prepare<[number], number>('SELECT checksum FROM entries WHERE idx = ?').pluck(),
     lastEvents: database
       .prepare<[number], number>("SELECT idx FROM entries WHERE idx <= ? AND kind = 'events' ORDER BY idx DESC LIMIT 1")

@@ -2,19 +2,19 @@ import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
 import { endianness } from 'node:os';
 
 /**
- * Checks a SQLite WAL before SQLite opens it (https://www.sqlite.org/fileformat2.html#walformat). When SQLite recovers
- * a WAL, it treats the first damaged frame as the end of the file. So one flipped bit silently removes all later
- * commits. This scan also looks at the later frames. Each commit was fsynced before the next one began. So if there are
- * *later* commits of the same generation after a bad frame, it is damaged, and not just an interrupted write.
+ * Scans an SQLite WAL for corruption before SQLite opens it (https://www.sqlite.org/fileformat2.html#walformat). WAL
+ * recovery treats the first corrupt frame as the end of the file, so one flipped bit silently drops all later commits.
+ * This scan also examines the later frames. Each commit is fsynced before the next one begins, so *later* commits of
+ * the same generation after a bad frame prove corruption rather than a torn write.
  */
 export type WalScan =
-  /** The WAL contains nothing. */
+  /** The WAL is missing or has no frames. */
   | { readonly kind: 'empty' }
-  /** All frames up to the last commit are complete, and nothing of this generation follows. */
+  /** All frames up to the last commit are intact, and no frame of this generation follows. */
   | { readonly kind: 'whole'; readonly frames: number; readonly commits: number }
   /**
-   * The last transaction is incomplete. Either a crash interrupted it, and then it was never acknowledged; or it is
-   * damaged, and then it was. Only the guard file can tell.
+   * The last transaction is incomplete. Either a crash interrupted it before it was acknowledged, or it was
+   * acknowledged and later corrupted. Only the guard file can distinguish the two cases.
    */
   | { readonly kind: 'torn'; readonly frames: number; readonly commits: number }
   | {
@@ -27,11 +27,11 @@ export type WalScan =
 
 const HEADER_BYTES = 32;
 const FRAME_HEADER_BYTES = 24;
-/** The last bit of the magic number tells the byte order that the checksums use. */
+/** The last bit of the magic number indicates the byte order of the checksums. */
 const MAGIC_LITTLE_ENDIAN = 0x377f0682;
 const MAGIC_BIG_ENDIAN = 0x377f0683;
 const WAL_VERSION = 3007000;
-/** The number of frames read at once. With the usual page size this is 1 MiB. */
+/** The number of frames per read call, which is 1 MiB with the usual page size. */
 const FRAMES_PER_READ = 256;
 
 interface Checksum {
@@ -51,7 +51,7 @@ export function scanWal(path: string): WalScan {
 
 function scanFrames(handle: number, sizeBytes: number): WalScan {
   if (sizeBytes === 0) return { kind: 'empty' };
-  const damaged = (offsetBytes: number, reason: string, frames = 0, commits = 0): WalScan => ({
+  const corruptScan = (offsetBytes: number, reason: string, frames = 0, commits = 0): WalScan => ({
     kind: 'damaged',
     frames,
     commits,
@@ -62,9 +62,9 @@ function scanFrames(handle: number, sizeBytes: number): WalScan {
   const header = Buffer.alloc(HEADER_BYTES);
   readSync(handle, header, 0, HEADER_BYTES, 0);
   if (header.every((byte) => byte === 0)) {
-    // The file was filled with zeros and not used yet. The header is always written before the first frame.
-    const used = firstUsedByte(handle, sizeBytes);
-    return used === undefined ? { kind: 'empty' } : damaged(used, 'frames follow an empty header');
+    // The file was preallocated and has not been used yet. SQLite always writes the header before the first frame.
+    const used = findFirstNonZeroByte(handle, sizeBytes);
+    return used === undefined ? { kind: 'empty' } : corruptScan(used, 'frames follow an empty header');
   }
   const magic = header.readUInt32BE(0);
   const bigEndian = magic === MAGIC_BIG_ENDIAN;
@@ -78,7 +78,7 @@ function scanFrames(handle: number, sizeBytes: number): WalScan {
     running.first !== header.readInt32BE(24) ||
     running.second !== header.readInt32BE(28)
   )
-    return damaged(0, 'the header fails its checksum');
+    return corruptScan(0, 'the header fails its checksum');
   const salt1 = header.readUInt32BE(16);
   const salt2 = header.readUInt32BE(20);
 
@@ -87,20 +87,20 @@ function scanFrames(handle: number, sizeBytes: number): WalScan {
   const buffer = Buffer.alloc(FRAMES_PER_READ * frameBytes);
   let committedFrames = 0;
   let commits = 0;
-  /** The first frame that does not follow from the one before it. After that, only signs of damage are counted. */
+  /** The first frame that breaks the checksum chain. After it, the scan only counts evidence of corruption. */
   let badFrame: number | undefined;
-  let sameGenerationBehind = 0;
-  let commitsBehind = 0;
+  let framesAfterBad = 0;
+  let commitsAfterBad = 0;
 
   for (let frame = 0; frame < frameCount; ) {
     const batch = Math.min(FRAMES_PER_READ, frameCount - frame);
     readSync(handle, buffer, 0, batch * frameBytes, HEADER_BYTES + frame * frameBytes);
     for (let i = 0; i < batch; i += 1, frame += 1) {
       const at = i * frameBytes;
-      const ofThisGeneration = buffer.readUInt32BE(at + 8) === salt1 && buffer.readUInt32BE(at + 12) === salt2;
+      const isCurrentGeneration = buffer.readUInt32BE(at + 8) === salt1 && buffer.readUInt32BE(at + 12) === salt2;
       const isCommit = buffer.readUInt32BE(at + 4) !== 0;
       if (badFrame === undefined) {
-        if (ofThisGeneration && followsFrom(running, buffer, at, pageBytes, bigEndian)) {
+        if (isCurrentGeneration && consumeFrame(running, buffer, at, pageBytes, bigEndian)) {
           if (!isCommit) continue;
           committedFrames = frame + 1;
           commits += 1;
@@ -108,28 +108,31 @@ function scanFrames(handle: number, sizeBytes: number): WalScan {
         }
         badFrame = frame;
       }
-      if (!ofThisGeneration) continue;
-      sameGenerationBehind += 1;
-      if (isCommit) commitsBehind += 1;
+      if (!isCurrentGeneration) continue;
+      framesAfterBad += 1;
+      if (isCommit) commitsAfterBad += 1;
     }
   }
 
   if (badFrame === undefined) badFrame = frameCount;
-  // One later commit may belong to the interrupted transaction itself, because its frames can reach the disk in
-  // any order. A second one cannot.
-  if (commitsBehind > 1)
-    return damaged(
+  // One later commit may belong to the interrupted transaction itself, because its frames can reach the disk in any
+  // order. A second commit cannot.
+  if (commitsAfterBad > 1)
+    return corruptScan(
       HEADER_BYTES + badFrame * frameBytes,
-      `frame ${badFrame} fails its checksum, and ${commitsBehind} commits follow it`,
+      `frame ${badFrame} fails its checksum, and ${commitsAfterBad} commits follow it`,
       committedFrames,
       commits,
     );
-  const kind = badFrame > committedFrames || sameGenerationBehind > 0 ? 'torn' : 'whole';
+  const kind = badFrame > committedFrames || framesAfterBad > 0 ? 'torn' : 'whole';
   return { kind, frames: committedFrames, commits };
 }
 
-/** Adds the frame to `running`. Returns whether the frame has the resulting checksum and names a page. */
-function followsFrom(running: Checksum, buffer: Buffer, at: number, pageBytes: number, bigEndian: boolean): boolean {
+/**
+ * Adds the frame to the `running` checksum. Returns whether the frame's stored checksum matches and its page number is
+ * nonzero.
+ */
+function consumeFrame(running: Checksum, buffer: Buffer, at: number, pageBytes: number, bigEndian: boolean): boolean {
   addToChecksum(running, buffer, at, 8, bigEndian);
   addToChecksum(running, buffer, at + FRAME_HEADER_BYTES, pageBytes, bigEndian);
   return (
@@ -144,13 +147,13 @@ function addToChecksum(running: Checksum, buffer: Buffer, start: number, bytes: 
   // Frames and their headers are multiples of 8 bytes, so the words are aligned. Signed words keep V8 from using
   // floating point, which makes 64 MiB take 60 ms instead of 150.
   const words = new Int32Array(buffer.buffer, buffer.byteOffset + start, bytes / 4);
-  const foreign = bigEndian === MACHINE_IS_LITTLE_ENDIAN;
+  const needsByteSwap = bigEndian === MACHINE_IS_LITTLE_ENDIAN;
   let { first, second } = running;
   for (let at = 0; at < words.length; at += 2) {
     const odd = words[at] ?? 0;
     const even = words[at + 1] ?? 0;
-    first = (first + (foreign ? swapBytes(odd) : odd) + second) | 0;
-    second = (second + (foreign ? swapBytes(even) : even) + first) | 0;
+    first = (first + (needsByteSwap ? swapBytes(odd) : odd) + second) | 0;
+    second = (second + (needsByteSwap ? swapBytes(even) : even) + first) | 0;
   }
   running.first = first;
   running.second = second;
@@ -160,10 +163,10 @@ const MACHINE_IS_LITTLE_ENDIAN = endianness() === 'LE';
 const swapBytes = (word: number): number =>
   ((word & 0xff) << 24) | ((word & 0xff00) << 8) | ((word >>> 8) & 0xff00) | (word >>> 24);
 
-/** A power of two from 512 to 65,536. */
+/** A valid SQLite page size is a power of two from 512 to 65,536. */
 const isPageSize = (bytes: number): boolean => bytes >= 512 && bytes <= 65_536 && (bytes & (bytes - 1)) === 0;
 
-function firstUsedByte(handle: number, sizeBytes: number): number | undefined {
+function findFirstNonZeroByte(handle: number, sizeBytes: number): number | undefined {
   const buffer = Buffer.alloc(1 << 20);
   const zeros = Buffer.alloc(1 << 20);
   for (let at = 0; at < sizeBytes; at += buffer.length) {

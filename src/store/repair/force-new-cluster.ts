@@ -1,29 +1,35 @@
 import type { ClusterId, Configuration, LogIndex, Member } from '../../raft/types.ts';
 import { ok, type Result, refused } from '../../result.ts';
-import { type Identity, madeAlone, openDataDirectory, readIdentity, writeIdentity } from '../data-directory.ts';
+import {
+  type Identity,
+  openDataDirectory,
+  readIdentity,
+  toSingleNodeIdentity,
+  writeIdentity,
+} from '../data-directory.ts';
 import { lastIncludedAt } from '../log/log-store.ts';
 import { openLogStore } from '../log/sqlite-log-store.ts';
-import { finishInstall } from '../snapshots/snapshot-install.ts';
+import { finishSnapshotInstall } from '../snapshots/snapshot-install.ts';
 
 /**
- * Implements `xcron store force-new-cluster`, for the case that most voters are lost for good. Everything in
- * this node's log counts as committed, and the node becomes the only voter. What the old majority acknowledged
- * without this node is lost. The cluster gets a new id. So if old members come back, they keep their data, but
- * the two clusters ignore each other.
+ * The result of `xcron store force-new-cluster`, which recovers from the permanent loss of a quorum. All entries in
+ * this node's log count as committed, and the node becomes the only voter. Entries that the old majority acknowledged
+ * without this node are lost. The cluster gets a new id, so old members that return keep their data, but the two
+ * clusters ignore each other.
  */
 export interface ForcedCluster {
   readonly identity: Identity;
   readonly oldClusterId: ClusterId;
   readonly lastIndex: LogIndex;
-  /** The voters of the old configuration, without this node. */
-  readonly leftBehind: readonly Member[];
-  /** The log has lost its end. So even more may be missing than what never reached this node. */
+  /** The voters of the old configuration, excluding this node. */
+  readonly removedVoters: readonly Member[];
+  /** True if the log has lost its tail. Entries that did reach this node may then be missing too. */
   readonly lostTail: boolean;
 }
 
 /**
- * Changes something only if `accepted` is true, which means that the user has accepted the loss. Otherwise it returns
- * what it would do. Throws StorageRefused.
+ * Makes this node the only voter of a new cluster. Unless the user has `accepted` the data loss, this is a dry run that
+ * returns the planned result. Throws `StorageRefused`.
  */
 export function forceNewCluster(
   directory: string,
@@ -33,7 +39,7 @@ export function forceNewCluster(
   if (before === undefined || !before.logCreated) return refused({ message: `${directory} contains no log` });
   const opened = openDataDirectory(directory, before.nodeId);
   try {
-    finishInstall(opened);
+    finishSnapshotInstall(opened);
     const log = openLogStore(opened, { verifyFrom: 1 });
     try {
       const { configuration = null } = lastIncludedAt(log, log.lastIndex) ?? {};
@@ -43,10 +49,10 @@ export function forceNewCluster(
         ({ kind }) => kind === 'voter',
       );
       const forced: ForcedCluster = {
-        identity: madeAlone(opened.identity),
+        identity: toSingleNodeIdentity(opened.identity),
         oldClusterId: opened.identity.clusterId,
         lastIndex: log.lastIndex + 1,
-        leftBehind: voters.filter(
+        removedVoters: voters.filter(
           (voter, at) =>
             voter.instance !== instance && voters.findIndex((other) => other.instance === voter.instance) === at,
         ),
@@ -56,13 +62,13 @@ export function forceNewCluster(
       opened.raiseFormat(configuration);
       // The new id must be written first. With the old one, the new log could be mistaken for that of the old cluster.
       writeIdentity(directory, { format: opened.format, ...forced.identity, logCreated: true });
-      const { outgoing: _, ...kept } = configuration;
-      const alone: Configuration = { ...kept, members: [{ nodeId, instance, kind: 'voter' }] };
+      const { outgoing: _, ...retained } = configuration;
+      const singleNode: Configuration = { ...retained, members: [{ nodeId, instance, kind: 'voter' }] };
       const { term } = log.hardState;
       log.persist({
-        entries: [{ index: log.lastIndex + 1, term, kind: 'configuration', data: JSON.stringify(alone) }],
+        entries: [{ index: log.lastIndex + 1, term, kind: 'configuration', data: JSON.stringify(singleNode) }],
       });
-      log.recovered();
+      log.markRecovered();
       return ok(forced);
     } finally {
       log.close();

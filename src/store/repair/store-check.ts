@@ -2,13 +2,13 @@ import { existsSync, rmSync } from 'node:fs';
 import type { LogIndex, Term } from '../../raft/types.ts';
 import { type Identity, readIdentity } from '../data-directory.ts';
 import { lockDirectory } from '../exclusive-lock.ts';
-import { asDamaged, type Damage, inspectLog, type LogInspection } from '../log/log-inspection.ts';
-import { salvageLog } from '../log/log-recovery.ts';
-import { isInstalling } from '../snapshots/snapshot-install.ts';
+import { inspectLog, type LogCorruption, type LogInspection, toCorruptInspection } from '../log/log-inspection.ts';
+import { findIntactPrefix } from '../log/log-recovery.ts';
+import { isInstallingSnapshot } from '../snapshots/snapshot-install.ts';
 import { verifyStateFile } from '../state/projection-verify.ts';
 import { groupPaths } from '../store-layout.ts';
 import {
-  type AppliedIndex,
+  type AppliedIndexResult,
   entriesLostAtLeast,
   planTruncation,
   readAppliedIndex,
@@ -20,78 +20,82 @@ export type StoreReport =
   | { readonly kind: 'absent' }
   | { readonly kind: 'foreign'; readonly message: string }
   | { readonly kind: 'unfinished-truncation' }
-  /** The process ended while a snapshot was replacing state and log. The next start finishes that. */
+  /**
+   * The process exited while a snapshot was replacing the state and the log. The next start finishes the installation.
+   */
   | { readonly kind: 'unfinished-install' }
-  | WholeStore
-  | DamagedStore;
+  | IntactStoreReport
+  | CorruptStoreReport;
 
-interface WholeStore {
+interface IntactStoreReport {
   readonly kind: 'whole';
   readonly identity: Identity;
-  /** All entries from `firstIndex` to `lastIndex` were read and checked. */
+  /** All entries from `firstIndex` to `lastIndex` were read and verified. */
   readonly firstIndex: LogIndex;
   readonly lastIndex: LogIndex;
   /**
-   * To compare the logs of two members: the one whose last entry has the later term is more complete. If the terms are
-   * equal, it is the longer one (paper §5.4.1).
+   * Used to compare the logs of two members: the log whose last entry has the later term is more complete. If the terms
+   * are equal, the longer log is (paper §5.4.1).
    */
   readonly lastTerm: Term;
   readonly sizeBytes: number;
-  readonly appliedIndex: AppliedIndex;
+  readonly appliedIndex: AppliedIndexResult;
 }
 
-export interface DamagedStore {
+export interface CorruptStoreReport {
   readonly kind: 'damaged';
   readonly identity: Identity;
-  readonly damages: readonly StoreDamage[];
+  readonly corruptions: readonly StoreCorruption[];
   readonly entriesLostAtLeast: number;
-  readonly appliedIndex: AppliedIndex;
+  readonly appliedIndex: AppliedIndexResult;
   /** The plan of `xcron store truncate --accept-loss`. */
   readonly plan: TruncationPlan;
   readonly inspection: LogInspection & { kind: 'damaged' };
 }
 
-export type StoreDamage =
-  | Damage
-  /** state.db has applied entries that the log does not have. New entries would get the same indexes and be skipped. */
+export type StoreCorruption =
+  | LogCorruption
+  /** state.db has applied entries that the log does not have. New entries would reuse their indexes and be skipped. */
   | { readonly kind: 'projection-ahead'; readonly appliedIndex: LogIndex; readonly lastIndex: LogIndex }
   | { readonly kind: 'projection-unreadable'; readonly reason: string }
   /**
-   * The entries between these indexes are lost. They were compacted away, but are not in state.db.
-   * `appliedIndex` is 0 if there is no state.db.
+   * The entries between these indexes are lost: they were compacted, but are not in state.db. `appliedIndex` is 0 if
+   * there is no state.db.
    */
   | { readonly kind: 'projection-behind'; readonly appliedIndex: LogIndex; readonly baseIndex: LogIndex };
 
 /**
- * Reads every entry and changes nothing. Throws StorageRefused if the node is running or the
- * directory is not a data directory.
+ * Implements `xcron store check`: verifies every entry without changing anything. Throws `StorageRefused` if the node
+ * is running or the path is not a data directory.
  */
 export function checkStore(directory: string, group = 0): StoreReport {
   if (!existsSync(directory)) return { kind: 'absent' };
   const lock = lockDirectory(directory);
   try {
-    return examineStore(directory, group);
+    return checkLockedStore(directory, group);
   } finally {
     lock.release();
   }
 }
 
-/** The caller must hold the lock. */
-export function examineStore(directory: string, group = 0): StoreReport {
+/** Like `checkStore`, for a caller that already holds the directory lock. */
+export function checkLockedStore(directory: string, group = 0): StoreReport {
   const identity = readIdentity(directory);
   if (identity === undefined || !identity.logCreated) return { kind: 'absent' };
   const paths = groupPaths(directory, group);
-  if (isInstalling(paths)) return { kind: 'unfinished-install' };
+  if (isInstallingSnapshot(paths)) return { kind: 'unfinished-install' };
   const applied = readAppliedIndex(paths.state);
   const stateEnd = applied.kind === 'at' ? (applied.lastIncluded ?? null) : null;
-  const found = inspectLog(directory, { instance: identity.instance, group, stateEnd });
-  if (found.kind === 'foreign' || found.kind === 'unfinished-truncation') return found;
-  const inspection = found.kind === 'whole' ? found : found.kind === 'damaged' ? found : bothFilesMissing;
+  const logResult = inspectLog(directory, { instance: identity.instance, group, stateEnd });
+  if (logResult.kind === 'foreign' || logResult.kind === 'unfinished-truncation') return logResult;
+  const inspection =
+    logResult.kind === 'whole' ? logResult : logResult.kind === 'damaged' ? logResult : bothFilesMissing;
 
-  const damages: StoreDamage[] = inspection.kind === 'damaged' ? [...inspection.damages] : [];
-  if (inspection.kind === 'whole') damages.push(...misfits(inspection, applied));
-  if (inspection.kind === 'whole' && damages.length === 0) damages.push(...damagesOfState(paths.state, applied));
-  if (inspection.kind === 'whole' && damages.length === 0)
+  const corruptions: StoreCorruption[] = inspection.kind === 'damaged' ? [...inspection.corruptions] : [];
+  if (inspection.kind === 'whole') corruptions.push(...findMismatches(inspection, applied));
+  if (inspection.kind === 'whole' && corruptions.length === 0)
+    corruptions.push(...findStateCorruption(paths.state, applied));
+  if (inspection.kind === 'whole' && corruptions.length === 0)
     return {
       kind: 'whole',
       identity,
@@ -101,21 +105,24 @@ export function examineStore(directory: string, group = 0): StoreReport {
       sizeBytes: inspection.tail.endBytes - inspection.base.endBytes,
       appliedIndex: applied,
     };
-  const damaged = inspection.kind === 'damaged' ? inspection : asDamaged(inspection);
-  const plan = planTruncation(damaged, salvageLog(paths.log, damaged), applied);
+  const corrupt = inspection.kind === 'damaged' ? inspection : toCorruptInspection(inspection);
+  const plan = planTruncation(corrupt, findIntactPrefix(paths.log, corrupt), applied);
   return {
     kind: 'damaged',
     identity,
-    damages,
-    entriesLostAtLeast: entriesLostAtLeast(damaged, plan),
+    corruptions,
+    entriesLostAtLeast: entriesLostAtLeast(corrupt, plan),
     appliedIndex: applied,
     plan,
-    inspection: damaged,
+    inspection: corrupt,
   };
 }
 
-/** Finds out whether an undamaged log and its projection fit together. */
-function misfits({ tail, base }: LogInspection & { kind: 'whole' }, applied: AppliedIndex): StoreDamage[] {
+/** Checks that an intact log and its projection are consistent with each other. */
+function findMismatches(
+  { tail, base }: LogInspection & { kind: 'whole' },
+  applied: AppliedIndexResult,
+): StoreCorruption[] {
   if (applied.kind === 'unreadable') return [{ kind: 'projection-unreadable', reason: applied.reason }];
   const appliedIndex = applied.kind === 'absent' ? 0 : applied.index;
   if (appliedIndex > tail.index) return [{ kind: 'projection-ahead', appliedIndex, lastIndex: tail.index }];
@@ -123,26 +130,26 @@ function misfits({ tail, base }: LogInspection & { kind: 'whole' }, applied: App
   return [];
 }
 
-/** Checks the state row by row. This finds damage that a node would only notice when it reads the row. */
-function damagesOfState(state: string, applied: AppliedIndex): StoreDamage[] {
+/** Verifies the state row by row. This finds corruption that a node would detect only when it reads the row. */
+function findStateCorruption(state: string, applied: AppliedIndexResult): StoreCorruption[] {
   if (applied.kind !== 'at') return [];
-  // SQLite creates this file to read what a killed node has left, and does not delete it.
+  // SQLite creates the -shm file to read the WAL of a killed node, and does not delete it.
   const sharedMemory = `${state}-shm`;
-  const wasThere = existsSync(sharedMemory);
+  const existedBefore = existsSync(sharedMemory);
   try {
-    const { isWhole, damagedRows, examples } = verifyStateFile(state);
-    if (isWhole) return [];
-    return [{ kind: 'projection-unreadable', reason: `${damagedRows} damaged: ${examples.join(', ')}` }];
+    const { isIntact, corruptRows, examples } = verifyStateFile(state);
+    if (isIntact) return [];
+    return [{ kind: 'projection-unreadable', reason: `${corruptRows} damaged: ${examples.join(', ')}` }];
   } catch (error) {
     return [{ kind: 'projection-unreadable', reason: error instanceof Error ? error.message : String(error) }];
   } finally {
-    if (!wasThere) rmSync(sharedMemory, { force: true });
+    if (!existedBefore) rmSync(sharedMemory, { force: true });
   }
 }
 
 const bothFilesMissing: LogInspection & { kind: 'damaged' } = {
   kind: 'damaged',
-  damages: [
+  corruptions: [
     { kind: 'missing-file', file: 'log.db' },
     { kind: 'missing-file', file: 'guard' },
   ],

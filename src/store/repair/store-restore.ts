@@ -4,39 +4,42 @@ import Database from 'better-sqlite3';
 import type { Configuration, Incarnation, InstanceId, NodeId } from '../../raft/types.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
-import { type Identity, madeAlone, randomId, writeIdentity } from '../data-directory.ts';
+import { type Identity, randomId, toSingleNodeIdentity, writeIdentity } from '../data-directory.ts';
 import { makeDirectoryDurably, syncDirectory } from '../durable-file.ts';
 import { lockDirectory } from '../exclusive-lock.ts';
 import { openGuardFile } from '../log/guard-file.ts';
-import { baseBehind, EMPTY_BASE, tailOfBase } from '../log/log-rows.ts';
+import { baseAfterSnapshot, EMPTY_LOG_BASE, tailOfBase } from '../log/log-rows.ts';
 import { createLogFile } from '../log/sqlite-log-file.ts';
-import { readSnapshot } from '../snapshots/snapshot.ts';
+import { readSnapshotMetadata } from '../snapshots/snapshot.ts';
 import { rowHash, sumHashes } from '../state/entity-hash.ts';
-import { makeReadyForState } from '../state/projection-copy.ts';
-import { readFileState, writeFileState } from '../state/projection-file.ts';
+import { enableWalInHeader } from '../state/projection-copy.ts';
+import { readStateFileMetadata, writeStateFileMetadata } from '../state/projection-file.ts';
 import { decodeMeta, encodeMeta } from '../state/rows.ts';
 import { groupPaths } from '../store-layout.ts';
-import { type BackupRecord, unsealBackup, verifyBackup } from './backup-file.ts';
+import { type BackupRecord, removeBackupRecord, verifyBackup } from './backup-file.ts';
 
-interface Restored {
+interface RestoreResult {
   readonly backup: BackupRecord;
   readonly identity: Identity;
-  /** Names of the tokens in the backup. They work again, even if they were revoked since. */
+  /**
+   * The names of the tokens in the backup. These tokens are valid again, even if they were revoked after the backup.
+   */
   readonly tokens: readonly string[];
 }
 
 /**
- * Implements `xcron store restore`. It makes an empty directory the only voter of a new cluster that begins with
- * the state of a backup. Instance and cluster id are new, so that old members do not mistake it for the old
- * node. If this is interrupted, the directory is marked as incomplete and no node starts with it. Throws
- * StorageRefused if the backup is damaged. With `isPaused`, the new cluster calls nothing until somebody resumes it.
+ * Implements `xcron store restore`: turns an empty directory into the only voter of a new cluster that starts with the
+ * state of a backup. The instance id and cluster id are new, so that old members do not mistake the node for the old
+ * one. An interrupted restore leaves the directory marked as incomplete, and no node starts in it. Throws
+ * `StorageRefused` if the backup is corrupt. With `isPaused`, the new cluster sends no callbacks until an operator
+ * resumes it.
  */
 export async function restoreStore(
   file: string,
   directory: string,
   nodeId: NodeId,
   { isPaused = false }: { readonly isPaused?: boolean } = {},
-): Promise<Result<Restored, string>> {
+): Promise<Result<RestoreResult, string>> {
   if (!existsSync(file)) return refused(`${file} does not exist`);
   if (existsSync(directory) && readdirSync(directory).length > 0)
     return refused(`${resolve(directory)} is not empty: a backup is restored into an empty directory only`);
@@ -44,29 +47,29 @@ export async function restoreStore(
   makeDirectoryDurably(directory);
   const lock = lockDirectory(directory);
   try {
-    const { meta } = readSnapshot(file);
-    const identity = fill(directory, nodeId, file, { backup, meta, isPaused });
+    const { meta } = readSnapshotMetadata(file);
+    const identity = populateDirectory(directory, nodeId, file, { backup, meta, isPaused });
     return ok({ backup, identity, tokens: Object.keys(meta.tokens ?? {}) });
   } finally {
     lock.release();
   }
 }
 
-function fill(
+function populateDirectory(
   directory: string,
   nodeId: NodeId,
   file: string,
   { backup, meta, isPaused }: { readonly backup: BackupRecord; readonly meta: StateMeta; readonly isPaused: boolean },
 ): Identity {
   const paths = groupPaths(directory);
-  // Claims in the state name their sender by node and incarnation. The new incarnation is higher than all old ones, so
-  // old claims belong to nobody, and the first start settles them.
-  const known = Object.values(meta.nodes).map(({ incarnation }) => incarnation);
-  const identity = madeAlone({
+  // Claims in the state identify their sender by node and incarnation. The new incarnation is higher than all old ones,
+  // so old claims have no owner and the first start reclaims them.
+  const incarnations = Object.values(meta.nodes).map(({ incarnation }) => incarnation);
+  const identity = toSingleNodeIdentity({
     clusterId: backup.clusterId,
     nodeId,
     instance: randomId() as InstanceId,
-    incarnation: Math.max(0, ...known) as Incarnation,
+    incarnation: Math.max(0, ...incarnations) as Incarnation,
   });
   const { format } = backup;
   writeIdentity(directory, { format, ...identity, logCreated: false, restoring: true });
@@ -79,10 +82,10 @@ function fill(
     ...(backup.configuration?.featureLevel === undefined ? {} : { featureLevel: backup.configuration.featureLevel }),
   };
   const { index, term } = backup;
-  unsealBackup(paths.state, { index, term, configuration });
-  makeReadyForState(paths.state);
+  removeBackupRecord(paths.state, { index, term, configuration });
+  enableWalInHeader(paths.state);
   // Even the log of an empty state must begin with a configuration.
-  const base = index === 0 ? { ...EMPTY_BASE, configuration } : baseBehind({ index, term, configuration });
+  const base = index === 0 ? { ...EMPTY_LOG_BASE, configuration } : baseAfterSnapshot({ index, term, configuration });
   const hardState = { term, votedFor: null };
   openGuardFile(paths.guard, { ...hardState, lastIndex: index, checksum: tailOfBase(base).checksum }).close();
   createLogFile(paths.log, { instance: identity.instance, hardState, base });
@@ -91,14 +94,14 @@ function fill(
   return identity;
 }
 
-/** Pauses all scheduling in the state of a node that does not run, as `xcron cluster pause` does in a running one. */
+/** Pauses all scheduling in the state file of a stopped node, as `xcron cluster pause` does for a running one. */
 function pauseScheduling(file: string): void {
   const database = new Database(file, { fileMustExist: true });
   try {
-    const state = readFileState(database, file);
+    const state = readStateFileMetadata(database, file);
     const meta = encodeMeta({ ...decodeMeta(state.meta), schedulingPaused: true });
     const hash = sumHashes(state.hash - rowHash('meta', '', state.meta), rowHash('meta', '', meta));
-    database.transaction(() => writeFileState(database, { ...state, meta, hash }))();
+    database.transaction(() => writeStateFileMetadata(database, { ...state, meta, hash }))();
   } finally {
     database.close();
   }

@@ -4,41 +4,41 @@ import type { Configuration, LogIndex } from '../../raft/types.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { syncDirectory, syncFile } from '../durable-file.ts';
 import { lockDirectory } from '../exclusive-lock.ts';
-import { finishReplacement, othersVote, rewriteLog } from '../log/log-recovery.ts';
+import { finishReplacement, hasOtherVoters, rewriteLog } from '../log/log-recovery.ts';
 import type { LogTail } from '../log/log-rows.ts';
 import { StorageRefused } from '../log/log-store.ts';
 import { type GroupPaths, groupPaths } from '../store-layout.ts';
-import { type DamagedStore, examineStore } from './store-check.ts';
+import { type CorruptStoreReport, checkLockedStore } from './store-check.ts';
 import type { TruncationPlan } from './truncation-plan.ts';
 
 interface TruncateOptions {
   readonly acceptLoss: boolean;
-  /** Used for the name of the folder with the damaged files. */
+  /** The timestamp in the name of the directory that receives copies of the corrupt files. */
   readonly nowMs: number;
   readonly group?: number;
 }
 
-export type PossiblePlan = Exclude<TruncationPlan, { kind: 'impossible' }>;
+export type FeasibleTruncationPlan = Exclude<TruncationPlan, { kind: 'impossible' }>;
 
-export type Truncation =
+export type TruncationResult =
   | {
       readonly kind: 'truncated';
-      readonly plan: PossiblePlan;
+      readonly plan: FeasibleTruncationPlan;
       readonly lastIndex: LogIndex;
       readonly entriesLostAtLeast: number;
-      /** The folder with copies of the damaged files. */
+      /** The directory that contains copies of the corrupt files. */
       readonly damagedCopy: string;
     }
-  /** An earlier truncation had been interrupted. It is complete now. */
+  /** An earlier, interrupted truncation has now been completed. */
   | { readonly kind: 'resumed' };
 
 type TruncateRefusal =
   | { readonly code: 'nothing_to_lose'; readonly message: string }
-  | { readonly code: 'loss_not_accepted'; readonly message: string; readonly report: DamagedStore }
-  | { readonly code: 'impossible'; readonly message: string; readonly report?: DamagedStore };
+  | { readonly code: 'loss_not_accepted'; readonly message: string; readonly report: CorruptStoreReport }
+  | { readonly code: 'impossible'; readonly message: string; readonly report?: CorruptStoreReport };
 
-/** Implements `xcron store truncate`. Throws StorageRefused if the node is running or the disk fails. */
-export function truncateStore(directory: string, options: TruncateOptions): Result<Truncation, TruncateRefusal> {
+/** Implements `xcron store truncate`. Throws `StorageRefused` if the node is running or the disk fails. */
+export function truncateStore(directory: string, options: TruncateOptions): Result<TruncationResult, TruncateRefusal> {
   if (!existsSync(directory)) return refused({ code: 'nothing_to_lose', message: `there is no ${directory}` });
   const lock = lockDirectory(directory);
   try {
@@ -56,11 +56,11 @@ export function truncateStore(directory: string, options: TruncateOptions): Resu
   }
 }
 
-function truncateLocked(directory: string, options: TruncateOptions): Result<Truncation, TruncateRefusal> {
+function truncateLocked(directory: string, options: TruncateOptions): Result<TruncationResult, TruncateRefusal> {
   const paths = groupPaths(directory, options.group);
-  const before = examineStore(directory, options.group);
+  const before = checkLockedStore(directory, options.group);
   if (before.kind === 'unfinished-truncation') finishReplacement(paths);
-  const report = before.kind === 'unfinished-truncation' ? examineStore(directory, options.group) : before;
+  const report = before.kind === 'unfinished-truncation' ? checkLockedStore(directory, options.group) : before;
   switch (report.kind) {
     case 'whole':
       if (before.kind === 'unfinished-truncation') return ok({ kind: 'resumed' });
@@ -95,8 +95,8 @@ function truncateLocked(directory: string, options: TruncateOptions): Result<Tru
       message: `at least ${report.entriesLostAtLeast} entries would be lost; add --accept-loss to accept that`,
       report,
     });
-  const damagedCopy = copyDamagedFiles(paths, options.nowMs);
-  if (plan.kind === 'keep-prefix' && plan.stateFile !== 'kept') setStateAside(paths, damagedCopy);
+  const damagedCopy = copyCorruptFiles(paths, options.nowMs);
+  if (plan.kind === 'keep-prefix' && plan.stateFile !== 'kept') moveStateFiles(paths, damagedCopy);
   const tail = prepareReplacement(paths, plan, report);
   finishReplacement(paths);
   return ok({
@@ -108,7 +108,7 @@ function truncateLocked(directory: string, options: TruncateOptions): Result<Tru
   });
 }
 
-export function copyDamagedFiles(paths: GroupPaths, nowMs: number): string {
+export function copyCorruptFiles(paths: GroupPaths, nowMs: number): string {
   const stamp = new Date(nowMs).toISOString().replace(/[-:]|\.\d+/g, '');
   const name = join(paths.directory, `damaged-${stamp}`);
   let target = name;
@@ -126,22 +126,22 @@ export function copyDamagedFiles(paths: GroupPaths, nowMs: number): string {
 }
 
 /**
- * Moves the state away before the log changes. If this is interrupted, the next run finds no projection and makes
- * the same plan. The database is moved first: SQLite deletes a WAL without a database, but would accept a
+ * Moves the state files to `target` before the log changes. After an interruption, the next run finds no projection and
+ * makes the same plan. The database is moved first: SQLite deletes a WAL that has no database, but would accept a
  * database without its WAL as complete.
  */
-function setStateAside(paths: GroupPaths, target: string): void {
+function moveStateFiles(paths: GroupPaths, target: string): void {
   for (const file of [paths.state, `${paths.state}-wal`, `${paths.state}-shm`])
     if (existsSync(file)) renameSync(file, join(target, basename(file)));
   syncDirectory(target);
   syncDirectory(paths.directory);
 }
 
-function prepareReplacement(paths: GroupPaths, plan: PossiblePlan, report: DamagedStore): LogTail {
+function prepareReplacement(paths: GroupPaths, plan: FeasibleTruncationPlan, report: CorruptStoreReport): LogTail {
   const { base, hardState } = plan;
   const { instance } = report.identity;
   const throughIndex = plan.kind === 'rest-on-projection' ? base.index : plan.lastIndex;
-  // This may be a member of a cluster. Then it must not vote until it has the lost entries again.
-  const lostTail = (configuration: Configuration | null): boolean => othersVote(configuration, instance);
+  // If the node is a cluster member, it must not vote until it has the lost entries again.
+  const lostTail = (configuration: Configuration | null): boolean => hasOtherVoters(configuration, instance);
   return rewriteLog(paths, { instance, hardState, base, throughIndex, lostTail });
 }

@@ -2,60 +2,71 @@ import { existsSync, rmSync } from 'node:fs';
 import Database from 'better-sqlite3';
 import type { LogIndex } from '../../raft/types.ts';
 import type { LogInspection } from '../log/log-inspection.ts';
-import { holdsEnd, type PlannedHardState, plannedHardState, type Salvage } from '../log/log-recovery.ts';
-import { baseBehind, type StoredBase, tailOfBase } from '../log/log-rows.ts';
+import {
+  type IntactPrefix,
+  type PlannedHardState,
+  planHardState,
+  prefixContainsStateEnd,
+} from '../log/log-recovery.ts';
+import { baseAfterSnapshot, type StoredLogBase, tailOfBase } from '../log/log-rows.ts';
 import { type LastIncluded, parseLastIncluded } from '../log/log-store.ts';
-import { formatChecksum, isCount } from '../sealed-json.ts';
+import { formatChecksum, isNonNegativeInteger } from '../sealed-json.ts';
 
 /**
- * Plans what `xcron store truncate --accept-loss` does with a damaged log. The projection contains durably every entry
- * that it has applied. So it may know more than what is left of the log. There are three cases:
+ * The plan of `xcron store truncate --accept-loss` for a corrupt log. The projection durably contains every entry that
+ * it has applied, so it may be ahead of the remaining log. There are three cases:
  *
- * - The undamaged part of the log reaches the end of the projection. Both are kept.
- * - The projection is ahead of that part, or the log has another entry at that index. Then the log is emptied and
- *   begins after the projection, as after a snapshot, so nothing in the projection is lost. If the shortened log were
- *   kept, new entries would get indexes that the projection considers applied, and they would be skipped silently. If the
- *   projection were dropped instead, everything that only it contains would be lost.
- * - The projection cannot be read. If the log goes back to entry 1, the projection is set aside and built again from
- *   the log. Otherwise only a backup helps.
+ * - The intact prefix of the log reaches the end of the projection. Both are kept.
+ * - The projection is ahead of that prefix, or the log has a different entry at that index. The log is then emptied and
+ *   starts after the projection, as after a snapshot, so nothing in the projection is lost. If the truncated log were
+ *   kept, new entries would get indexes that the projection considers applied, and would be skipped silently. If the
+ *   projection were dropped, all data that exists only there would be lost.
+ * - The projection is unreadable. If the log goes back to entry 1, the projection is moved away and rebuilt from the
+ *   log. Otherwise a backup must be restored.
  */
 export type TruncationPlan =
   | {
       readonly kind: 'keep-prefix';
-      readonly base: StoredBase;
+      readonly base: StoredLogBase;
       readonly lastIndex: LogIndex;
       readonly hardState: PlannedHardState;
       readonly stateFile: 'absent' | 'kept' | 'set-aside';
     }
-  | { readonly kind: 'rest-on-projection'; readonly base: StoredBase; readonly hardState: PlannedHardState }
+  | { readonly kind: 'rest-on-projection'; readonly base: StoredLogBase; readonly hardState: PlannedHardState }
   | { readonly kind: 'impossible'; readonly reason: string };
 
-type Damaged = LogInspection & { kind: 'damaged' };
+type CorruptInspection = LogInspection & { kind: 'damaged' };
 
-export function planTruncation(found: Damaged, salvage: Salvage | undefined, applied: AppliedIndex): TruncationPlan {
-  const hardState = plannedHardState(found, salvage);
-  const lastIndex = salvage?.tail.index;
-  const isHeld =
-    applied.kind === 'at' && salvage !== undefined && holdsEnd(salvage, applied.index, applied.lastIncluded ?? null);
-  if (applied.kind === 'at' && applied.index > 0 && !isHeld) {
+export function planTruncation(
+  inspection: CorruptInspection,
+  prefix: IntactPrefix | undefined,
+  applied: AppliedIndexResult,
+): TruncationPlan {
+  const hardState = planHardState(inspection, prefix);
+  const lastIndex = prefix?.tail.index;
+  const containsStateEnd =
+    applied.kind === 'at' &&
+    prefix !== undefined &&
+    prefixContainsStateEnd(prefix, applied.index, applied.lastIncluded ?? null);
+  if (applied.kind === 'at' && applied.index > 0 && !containsStateEnd) {
     const { lastIncluded } = applied;
     if (lastIncluded !== undefined && lastIncluded.term <= hardState.term)
-      return { kind: 'rest-on-projection', base: baseBehind(lastIncluded), hardState };
-    const endBytes = salvage?.tail.endBytes ?? 0;
-    // The chain of checksums continues if the guard has the value. Otherwise it begins anew, because nobody has
-    // the entries to compare it with.
-    const checksum = formatChecksum(found.guard?.lastIndex === applied.index ? found.guard.checksum : 0);
-    const configuration = salvage?.configuration ?? null;
-    // This is the highest possible value, because no entry has a later term than the hard state.
+      return { kind: 'rest-on-projection', base: baseAfterSnapshot(lastIncluded), hardState };
+    const endBytes = prefix?.tail.endBytes ?? 0;
+    // The checksum chain continues if the guard has the value. Otherwise a new chain starts, because no node has the
+    // entries to compare it with.
+    const checksum = formatChecksum(inspection.guard?.lastIndex === applied.index ? inspection.guard.checksum : 0);
+    const configuration = prefix?.configuration ?? null;
+    // The term is an upper bound, because no entry has a later term than the hard state.
     const base = { index: applied.index, term: hardState.term, checksum, configuration, endBytes };
     return { kind: 'rest-on-projection', base, hardState };
   }
-  if (salvage === undefined || lastIndex === undefined)
+  if (prefix === undefined || lastIndex === undefined)
     return {
       kind: 'impossible',
       reason: 'the beginning of the log cannot be read, and there is no state.db to continue from',
     };
-  const { base } = salvage;
+  const { base } = prefix;
   if (applied.kind === 'at') {
     if (applied.index < base.index)
       return {
@@ -76,33 +87,36 @@ export function planTruncation(found: Damaged, salvage: Salvage | undefined, app
 }
 
 /**
- * How many entries that were certainly written are lost with this plan. There may be more, because the guard may be
- * a second old after a power cut.
+ * Returns a lower bound on the number of written entries that this plan loses. More may be lost, because the guard can
+ * be one second old after a power failure.
  */
-export function entriesLostAtLeast(found: Damaged, plan: TruncationPlan): number {
-  const written = Math.max(found.guard?.lastIndex ?? 0, found.lastIndex ?? 0);
+export function entriesLostAtLeast(inspection: CorruptInspection, plan: TruncationPlan): number {
+  const written = Math.max(inspection.guard?.lastIndex ?? 0, inspection.lastIndex ?? 0);
   switch (plan.kind) {
     case 'keep-prefix':
       return Math.max(0, written - plan.lastIndex);
     case 'rest-on-projection':
       return Math.max(0, written - plan.base.index);
     case 'impossible':
-      return Math.max(0, written - (found.base === undefined ? 0 : tailOfBase(found.base).index));
+      return Math.max(0, written - (inspection.base === undefined ? 0 : tailOfBase(inspection.base).index));
   }
 }
 
 /**
- * How far the projection beside a log has applied it. Applied entries were committed, so they may be in the projection
- * even if the log has lost them.
+ * The applied index as read from the projection file. Applied entries are committed, so the projection may contain
+ * entries that the log has lost.
  */
-export type AppliedIndex =
+export type AppliedIndexResult =
   | { readonly kind: 'absent' }
   /** `lastIncluded` is absent if the file does not contain it. */
   | { readonly kind: 'at'; readonly index: LogIndex; readonly lastIncluded?: LastIncluded }
   | { readonly kind: 'unreadable'; readonly reason: string };
 
-/** Opens the file read-only and lets SQLite check all of it. That takes seconds for a million tasks. */
-export function readAppliedIndex(path: string): AppliedIndex {
+/**
+ * Reads the applied index after a read-only SQLite `quick_check` of the whole file, which takes seconds for a million
+ * tasks.
+ */
+export function readAppliedIndex(path: string): AppliedIndexResult {
   if (!existsSync(path)) return { kind: 'absent' };
   const hadSharedMemory = existsSync(`${path}-shm`);
   let database: Database.Database | undefined;
@@ -114,8 +128,8 @@ export function readAppliedIndex(path: string): AppliedIndex {
     // A new file that was never used has applied nothing.
     const index = value === undefined ? 0 : Number(value);
     const end: unknown = database.prepare("SELECT value FROM meta WHERE name = 'last_included'").pluck().get();
-    const lastIncluded = typeof end === 'string' && isCount(index) ? parseLastIncluded(end, index) : null;
-    return isCount(index)
+    const lastIncluded = typeof end === 'string' && isNonNegativeInteger(index) ? parseLastIncluded(end, index) : null;
+    return isNonNegativeInteger(index)
       ? { kind: 'at', index, ...(lastIncluded === null ? {} : { lastIncluded }) }
       : { kind: 'unreadable', reason: `its applied index is ${JSON.stringify(value)}` };
   } catch (error) {

@@ -7,27 +7,27 @@ import type { SnapshotMetadata } from '../../raft/messages.ts';
 import type { DataDirectory } from '../data-directory.ts';
 import { syncDirectory, writeFileDurably } from '../durable-file.ts';
 import { type LogStore, StorageRefused } from '../log/log-store.ts';
-import { seal, unseal } from '../sealed-json.ts';
+import { parseChecksummedJson, toChecksummedJson } from '../sealed-json.ts';
 import type { Projection } from '../state/projection.ts';
 import { verifyInBackground } from '../state/projection-verify.ts';
 import { type GroupPaths, groupPaths } from '../store-layout.ts';
-import { readSnapshot } from './snapshot.ts';
-import { assertInstallable, markInstall, unmarkInstall } from './snapshot-install.ts';
+import { readSnapshotMetadata } from './snapshot.ts';
+import { assertInstallable, removeInstallMarker, writeInstallMarker } from './snapshot-install.ts';
 import {
-  COPIES_MAX,
-  isWhole,
-  pieceOf,
+  isChunkIntact,
+  RETAINED_SNAPSHOTS_MAX,
+  type SnapshotChunk,
   type SnapshotCopy,
   SnapshotDamaged,
-  type SnapshotPiece,
   type SnapshotStore,
+  toSnapshotChunk,
 } from './snapshot-store.ts';
 
-/** The number of old entries that are deleted in one turn after a snapshot was installed (I10). */
-const FORGET_ROWS = 2_000;
+/** The number of old log entries that are deleted per turn after a snapshot was installed (I10). */
+const COMPACT_BATCH_ROWS = 2_000;
 
 interface FileSnapshotOptions {
-  /** `finishInstall` must have been called. */
+  /** `finishSnapshotInstall` must already have been called for this directory. */
   readonly directory: DataDirectory;
   readonly projection: Projection;
   readonly log: LogStore;
@@ -36,7 +36,7 @@ interface FileSnapshotOptions {
 }
 
 export interface FileSnapshotStore extends SnapshotStore {
-  /** Closes the copies that other nodes read. */
+  /** Closes the snapshot files that are open for other nodes to read. */
   close(): Promise<void>;
 }
 
@@ -44,15 +44,18 @@ export function createFileSnapshotStore(options: FileSnapshotOptions): FileSnaps
   const { directory, projection, log, clock } = options;
   const paths = groupPaths(directory.path, options.group);
   const copies = createSnapshotCopies({ file: paths.snapshot, projection, log, clock });
-  const partial = createSnapshotPartial(paths);
+  const partial = createPartialSnapshot(paths);
 
-  /** Checks the received state row by row. Returns what is wrong, or undefined if it is fine. */
-  async function whyDamaged(index: number): Promise<string | undefined> {
+  /**
+   * Verifies the received state row by row. Returns a description of the corruption, or undefined if the state is
+   * intact.
+   */
+  async function findCorruption(index: number): Promise<string | undefined> {
     try {
-      const { appliedIndex, isWhole } = await verifyInBackground(paths.partial, undefined, true);
-      return appliedIndex === index && isWhole ? undefined : 'its pieces do not add up to the state that was copied';
+      const { appliedIndex, isIntact } = await verifyInBackground(paths.partial, undefined, true);
+      return appliedIndex === index && isIntact ? undefined : 'its pieces do not add up to the state that was copied';
     } catch (error) {
-      // Whatever the error is, the file cannot be used as a state.
+      // Any error means that the file is unusable as a state.
       return error instanceof Error ? error.message : String(error);
     }
   }
@@ -61,46 +64,48 @@ export function createFileSnapshotStore(options: FileSnapshotOptions): FileSnaps
     make: copies.make,
     read: copies.read,
     write: partial.write,
-    async install(head) {
-      const kept = partial.kept(head.snapshotId);
-      if (kept < head.bytes) throw new SnapshotDamaged(head, `${kept} of its ${head.bytes} bytes are here`);
-      const wrong = await whyDamaged(head.index);
-      if (wrong !== undefined) {
+    async install(header) {
+      const receivedBytes = partial.receivedBytes(header.snapshotId);
+      if (receivedBytes < header.bytes)
+        throw new SnapshotDamaged(header, `${receivedBytes} of its ${header.bytes} bytes are here`);
+      const corruption = await findCorruption(header.index);
+      if (corruption !== undefined) {
         partial.discard();
-        throw new SnapshotDamaged(head, wrong);
+        throw new SnapshotDamaged(header, corruption);
       }
-      assertInstallable(head, projection, log);
-      const { index, term, configuration } = head;
+      assertInstallable(header, projection, log);
+      const { index, term, configuration } = header;
       directory.raiseFormat(configuration);
-      markInstall(paths, { index, term, configuration });
+      writeInstallMarker(paths, { index, term, configuration });
       try {
         await projection.replaceWith(paths.partial);
       } catch (error) {
-        // The error came before anything was changed.
-        if (error instanceof StorageRefused) unmarkInstall(paths);
+        // This error is thrown before anything has changed.
+        if (error instanceof StorageRefused) removeInstallMarker(paths);
         throw error;
       }
       log.resetTo({ index, term, configuration });
-      unmarkInstall(paths);
-      while (log.compact(index, configuration, FORGET_ROWS)) await nextTurn();
+      removeInstallMarker(paths);
+      while (log.compact(index, configuration, COMPACT_BATCH_ROWS)) await nextTurn();
     },
     close: copies.close,
   };
 }
 
 /**
- * The copies that other nodes read. On disk there is only one file. Compaction also writes it, and a damaged state is
- * rebuilt from it. An older copy exists only through an open file descriptor, so a crash leaves nothing behind.
+ * The snapshots that are being served to other nodes. Only one snapshot file exists on disk. Compaction also writes it,
+ * and a corrupt state is rebuilt from it. An older snapshot exists only as an open file descriptor, so a crash leaves
+ * no garbage.
  */
 interface SnapshotCopies {
   make(): Promise<SnapshotCopy>;
-  read(snapshotId: string, offset: number, maxBytes: number): Promise<SnapshotPiece | null>;
+  read(snapshotId: string, offset: number, maxBytes: number): Promise<SnapshotChunk | null>;
   close(): Promise<void>;
 }
 
 /**
- * A copy that nobody has read for this long is closed, which frees its space on the disk. A receiver that
- * comes back later gets a newer one.
+ * A snapshot that has not been read for this long is closed, which frees its disk space. A receiver that returns later
+ * gets a newer snapshot.
  */
 const COPY_IDLE_MS = 60_000;
 const ID_BYTES = 8;
@@ -119,25 +124,25 @@ interface SnapshotCopiesOptions {
 }
 
 function createSnapshotCopies({ file, projection, log, clock }: SnapshotCopiesOptions): SnapshotCopies {
-  /** The copy that was read longest ago comes first. */
-  const held = new Map<string, OpenCopy>();
+  /** The open snapshots in LRU order, least recently read first. */
+  const openCopies = new Map<string, OpenCopy>();
 
   async function release({ copy, handle, idle }: OpenCopy): Promise<void> {
     idle.cancel();
-    held.delete(copy.snapshotId);
+    openCopies.delete(copy.snapshotId);
     await handle.close();
   }
 
-  const idleTimer = (snapshotId: string): Timer =>
+  const startIdleTimer = (snapshotId: string): Timer =>
     clock.setTimer(COPY_IDLE_MS, () => {
-      const found = held.get(snapshotId);
-      // The file was only read, so a failed close loses nothing.
-      if (found !== undefined) release(found).catch(() => undefined);
+      const openCopy = openCopies.get(snapshotId);
+      // The file is read-only, so a failed close loses nothing.
+      if (openCopy !== undefined) release(openCopy).catch(() => undefined);
     });
 
   /**
-   * Opens the file and finds out at which entry it ends. A copy for compaction may replace the file in between, so
-   * it is checked again afterwards.
+   * Opens the snapshot file and reads its last index. Compaction may replace the file between those two steps, so the
+   * inode is compared afterwards.
    */
   async function openNewest(): Promise<{
     readonly handle: FileHandle;
@@ -148,7 +153,7 @@ function createSnapshotCopies({ file, projection, log, clock }: SnapshotCopiesOp
       const handle = await open(file, 'r');
       try {
         const { ino, size } = await handle.stat();
-        const { appliedIndex } = readSnapshot(file);
+        const { appliedIndex } = readSnapshotMetadata(file);
         if (statSync(file).ino === ino) return { handle, index: appliedIndex, bytes: size };
       } catch (error) {
         await handle.close();
@@ -169,63 +174,61 @@ function createSnapshotCopies({ file, projection, log, clock }: SnapshotCopiesOp
       }
       const snapshotId = `${index}-${term}-${randomBytes(ID_BYTES).toString('hex')}`;
       const copy = { snapshotId, index, term, bytes };
-      held.set(snapshotId, { copy, handle, idle: idleTimer(snapshotId) });
-      for (const oldest of [...held.values()].slice(0, -COPIES_MAX)) await release(oldest);
+      openCopies.set(snapshotId, { copy, handle, idle: startIdleTimer(snapshotId) });
+      for (const oldest of [...openCopies.values()].slice(0, -RETAINED_SNAPSHOTS_MAX)) await release(oldest);
       return copy;
     },
     async read(snapshotId, offset, maxBytes) {
-      const found = held.get(snapshotId);
-      if (found === undefined || offset >= found.copy.bytes) return null;
-      found.idle.cancel();
-      found.idle = idleTimer(snapshotId);
-      // Moves this copy to the end, so that copies nobody reads are closed first.
-      held.delete(snapshotId);
-      held.set(snapshotId, found);
-      const data = new Uint8Array(Math.min(maxBytes, found.copy.bytes - offset));
-      const { bytesRead } = await found.handle.read(data, 0, data.length, offset);
-      return bytesRead === 0 ? null : pieceOf(data.subarray(0, bytesRead));
+      const openCopy = openCopies.get(snapshotId);
+      if (openCopy === undefined || offset >= openCopy.copy.bytes) return null;
+      openCopy.idle.cancel();
+      openCopy.idle = startIdleTimer(snapshotId);
+      // Moves this snapshot to the end of the LRU order, so that unused snapshots are closed first.
+      openCopies.delete(snapshotId);
+      openCopies.set(snapshotId, openCopy);
+      const data = new Uint8Array(Math.min(maxBytes, openCopy.copy.bytes - offset));
+      const { bytesRead } = await openCopy.handle.read(data, 0, data.length, offset);
+      return bytesRead === 0 ? null : toSnapshotChunk(data.subarray(0, bytesRead));
     },
     async close() {
-      for (const copy of [...held.values()]) await release(copy);
+      for (const copy of [...openCopies.values()]) await release(copy);
     },
   };
 }
 
-/** A snapshot that is being received: a growing file, and a small file with its id. */
-export interface SnapshotPartial {
-  /** How much of this snapshot has been received. 0 if another one is being received. */
-  kept(snapshotId: string): number;
-  /** Writes a piece durably, and returns how much is there afterwards. */
-  write(head: SnapshotMetadata, offset: number, piece: SnapshotPiece): Promise<number>;
+/** An incoming snapshot: a growing data file, and a small header file with the snapshot id. */
+export interface PartialSnapshot {
+  /** Returns the number of bytes received for this snapshot, or 0 if a different snapshot is being received. */
+  receivedBytes(snapshotId: string): number;
+  /** Durably writes a chunk and returns the number of bytes received so far. */
+  write(header: SnapshotMetadata, offset: number, chunk: SnapshotChunk): Promise<number>;
   discard(): void;
 }
 
-export function createSnapshotPartial(paths: GroupPaths): SnapshotPartial {
-  const { partial, partialHead } = paths;
+export function createPartialSnapshot(paths: GroupPaths): PartialSnapshot {
+  const { partial, partialHeader } = paths;
 
-  function idOfPartial(): unknown {
-    if (!existsSync(partial) || !existsSync(partialHead)) return undefined;
-    return unseal(readFileSync(partialHead, 'utf8'))?.snapshotId;
+  function readPartialId(): unknown {
+    if (!existsSync(partial) || !existsSync(partialHeader)) return undefined;
+    return parseChecksummedJson(readFileSync(partialHeader, 'utf8'))?.snapshotId;
   }
-  /**
-   * After a power cut, the end of the file may contain zeros. This is noticed when the complete snapshot is checked.
-   */
-  const kept = (snapshotId: string): number => (idOfPartial() === snapshotId ? statSync(partial).size : 0);
+  /** After a power failure, the file may end in zeros. Verification of the complete snapshot detects that. */
+  const receivedBytes = (snapshotId: string): number => (readPartialId() === snapshotId ? statSync(partial).size : 0);
 
   /**
-   * Deletes the old file durably before a new one begins, so that its rest cannot be mistaken
-   * for the beginning of the new one.
+   * Durably deletes the old file before a new one starts, so that leftover bytes cannot be mistaken for the start of
+   * the new snapshot.
    */
   function discard(): void {
-    rmSync(partialHead, { force: true });
+    rmSync(partialHeader, { force: true });
     rmSync(partial, { force: true });
     syncDirectory(paths.directory);
   }
 
-  async function append(piece: SnapshotPiece, offset: number): Promise<void> {
+  async function append(chunk: SnapshotChunk, offset: number): Promise<void> {
     const handle = await open(partial, offset === 0 ? 'w' : 'r+', 0o600);
     try {
-      const { data } = piece;
+      const { data } = chunk;
       for (let written = 0; written < data.length; )
         written += (await handle.write(data, written, data.length - written, offset + written)).bytesWritten;
       await handle.datasync();
@@ -234,23 +237,24 @@ export function createSnapshotPartial(paths: GroupPaths): SnapshotPartial {
     }
   }
 
-  /** Pieces may arrive faster than they are written, so they are written one after the other. */
-  let writing: Promise<unknown> = Promise.resolve();
-  async function writeNext(head: SnapshotMetadata, offset: number, piece: SnapshotPiece): Promise<number> {
-    const { snapshotId } = head;
-    const at = kept(snapshotId);
-    if (offset !== at || offset + piece.data.length > head.bytes || !isWhole(piece)) return at;
+  /** Serializes the writes, because chunks may arrive faster than they are written. */
+  let lastWrite: Promise<unknown> = Promise.resolve();
+  async function writeNext(header: SnapshotMetadata, offset: number, chunk: SnapshotChunk): Promise<number> {
+    const { snapshotId } = header;
+    const expectedOffset = receivedBytes(snapshotId);
+    if (offset !== expectedOffset || offset + chunk.data.length > header.bytes || !isChunkIntact(chunk))
+      return expectedOffset;
     if (offset === 0) discard();
-    await append(piece, offset);
-    if (offset === 0) writeFileDurably(partialHead, `${seal({ snapshotId })}\n`);
-    return offset + piece.data.length;
+    await append(chunk, offset);
+    if (offset === 0) writeFileDurably(partialHeader, `${toChecksummedJson({ snapshotId })}\n`);
+    return offset + chunk.data.length;
   }
 
   return {
-    kept,
-    write(head, offset, piece) {
-      const written = writing.then(() => writeNext(head, offset, piece));
-      writing = written.catch(() => undefined);
+    receivedBytes,
+    write(header, offset, chunk) {
+      const written = lastWrite.then(() => writeNext(header, offset, chunk));
+      lastWrite = written.catch(() => undefined);
       return written;
     },
     discard,

@@ -2,27 +2,29 @@ import { crc32 } from 'node:zlib';
 import type { SnapshotMetadata } from '../../raft/messages.ts';
 
 /**
- * The interface for snapshots of the state. The leader makes a copy, sends it in pieces, and the receiver
- * writes them down and then replaces its own state with it (paper §7). There are two implementations, files and
- * memory. The same tests check both.
+ * The storage interface for Raft snapshots (paper §7). The leader creates a snapshot and sends it in chunks. The
+ * receiver writes the chunks and then replaces its own state. The file-based and in-memory implementations share a
+ * contract test suite.
  */
 export interface SnapshotStore {
-  /** Makes a durable copy of the state at an applied index. An older copy is kept until nobody reads it any more. */
+  /**
+   * Creates a durable snapshot of the state at an applied index. An older snapshot is retained while it is being read.
+   */
   make(): Promise<SnapshotCopy>;
-  /** Returns null if the copy no longer exists or ends before `offset`. */
-  read(snapshotId: string, offset: number, maxBytes: number): Promise<SnapshotPiece | null>;
+  /** Reads one chunk. Returns null if the snapshot no longer exists or ends before `offset`. */
+  read(snapshotId: string, offset: number, maxBytes: number): Promise<SnapshotChunk | null>;
   /**
-   * Writes a piece. Resolves to the offset before which everything is kept. That offset does not move if the piece has
-   * a wrong checksum or position. A piece with offset 0 of another snapshot starts that one.
+   * Writes a chunk and resolves to the number of bytes stored so far. That number does not advance if the chunk has a
+   * wrong checksum or offset. A chunk at offset 0 of a different snapshot starts receiving that snapshot.
    */
-  write(head: SnapshotMetadata, offset: number, piece: SnapshotPiece): Promise<number>;
+  write(header: SnapshotMetadata, offset: number, chunk: SnapshotChunk): Promise<number>;
   /**
-   * Replaces state and log, so that both begin at the snapshot. The change is durable when this resolves. The
-   * steps are fsync, mark, rename and reopen, and if a crash interrupts them, the next start finishes them.
-   * Nothing else may use state or log meanwhile. Rejects with `SnapshotDamaged`, and changes nothing, if the
-   * assembled snapshot is not what was copied.
+   * Durably replaces the state and the log, so that both start at the snapshot. The steps are fsync, write a marker,
+   * rename and reopen. After a crash, the next start finishes them. Nothing else may use the state or the log
+   * meanwhile. Rejects with `SnapshotDamaged`, without changing anything, if the assembled snapshot differs from the
+   * original.
    */
-  install(head: SnapshotMetadata): Promise<void>;
+  install(header: SnapshotMetadata): Promise<void>;
 }
 
 export interface SnapshotCopy {
@@ -32,14 +34,15 @@ export interface SnapshotCopy {
   readonly bytes: number;
 }
 
-export interface SnapshotPiece {
+export interface SnapshotChunk {
   readonly data: Uint8Array;
-  /** The checksum of the data, as computed by `pieceOf`. */
+  /** The checksum of the data, as computed by `toSnapshotChunk`. */
   readonly checksum: number;
 }
 
 /**
- * The received snapshot is damaged. It was deleted, state and log have not changed, and the snapshot may be sent again.
+ * Thrown when a received snapshot is corrupt. The snapshot has been deleted, the state and the log are unchanged, and
+ * the leader may send it again.
  */
 export class SnapshotDamaged extends Error {
   constructor({ snapshotId }: { readonly snapshotId: string }, reason: string) {
@@ -49,16 +52,14 @@ export class SnapshotDamaged extends Error {
 }
 
 /**
- * The checksum of a single piece, so that a damaged piece can be requested again. The complete snapshot is
- * checked row by row before it is used.
+ * Each chunk has its own checksum, so that a corrupt chunk can be requested again. The complete snapshot is verified
+ * row by row before use.
  */
-const pieceChecksum = (data: Uint8Array): number => crc32(data);
+const chunkChecksum = (data: Uint8Array): number => crc32(data);
 
-export const pieceOf = (data: Uint8Array): SnapshotPiece => ({ data, checksum: pieceChecksum(data) });
+export const toSnapshotChunk = (data: Uint8Array): SnapshotChunk => ({ data, checksum: chunkChecksum(data) });
 
-export const isWhole = ({ data, checksum }: SnapshotPiece): boolean => pieceChecksum(data) === checksum;
+export const isChunkIntact = ({ data, checksum }: SnapshotChunk): boolean => chunkChecksum(data) === checksum;
 
-/**
- * The number of copies kept at the same time: the newest, and the one before it for nodes that are still reading it.
- */
-export const COPIES_MAX = 2;
+/** The number of snapshots retained at a time: the latest, and the previous one for nodes that are still reading it. */
+export const RETAINED_SNAPSHOTS_MAX = 2;

@@ -3,24 +3,24 @@ import type { IdempotencyRecord, StateMeta } from '../../tasks/entities.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { formatHash } from '../state/entity-hash.ts';
-import { openStateFileToRead, readFileState } from '../state/projection-file.ts';
-import { verifier } from '../state/projection-queries.ts';
+import { openStateFileReadOnly, readStateFileMetadata } from '../state/projection-file.ts';
+import { createRowVerifier } from '../state/projection-queries.ts';
 import { decodeExecution, decodeKey, decodeMeta, decodeTask, runKey } from '../state/rows.ts';
 
-/** Reads a copy of the projection (see `Projection.copyTo`), or the state.db of a node that is not running. */
+/** The metadata of a copy of the projection (see `Projection.copyTo`), or of the state.db of a stopped node. */
 
-export interface SnapshotHead {
+export interface SnapshotMetadata {
   readonly appliedIndex: LogIndex;
   readonly meta: StateMeta;
   /** The hash that was stored with the last flush. `recomputeStateHash` checks whether the rows still match it. */
   readonly hash: string;
 }
 
-/** Throws `StorageRefused`. */
-export function readSnapshot(file: string): SnapshotHead {
-  const database = openStateFileToRead(file);
+/** Reads the metadata of a snapshot file. Throws `StorageRefused` if the file is unusable. */
+export function readSnapshotMetadata(file: string): SnapshotMetadata {
+  const database = openStateFileReadOnly(file);
   try {
-    const { index, meta, hash } = readFileState(database, file);
+    const { index, meta, hash } = readStateFileMetadata(database, file);
     return { appliedIndex: index, meta: decodeMeta(meta), hash: formatHash(hash) };
   } finally {
     database.close();
@@ -36,13 +36,13 @@ interface SnapshotBatch {
 const BATCH_ROWS = 500;
 
 /**
- * Returns every entity once: first tasks by id, then executions, then keys, in batches. Each
- * row is checked against its hash.
+ * Yields every entity once, in batches: tasks by id, then executions, then idempotency keys. Each row is verified
+ * against its hash.
  */
-export function* snapshotEntities(file: string, batchRows: number = BATCH_ROWS): Generator<SnapshotBatch> {
-  const database = openStateFileToRead(file);
-  const verified = verifier(file);
-  const none: SnapshotBatch = { tasks: [], executions: [], keys: [] };
+export function* readSnapshotEntities(file: string, batchRows: number = BATCH_ROWS): Generator<SnapshotBatch> {
+  const database = openStateFileReadOnly(file);
+  const verifyRow = createRowVerifier(file);
+  const emptyBatch: SnapshotBatch = { tasks: [], executions: [], keys: [] };
   function* batches<Row, T>(rows: Iterable<Row>, decode: (row: Row) => T): Generator<T[]> {
     let batch: T[] = [];
     for (const row of rows) {
@@ -63,24 +63,24 @@ export function* snapshotEntities(file: string, batchRows: number = BATCH_ROWS):
       ([taskId, status, statusHash, definition, definitionHash]) =>
         decodeTask(
           taskId,
-          verified('task', taskId, status, statusHash),
-          verified('definition', taskId, definition, definitionHash),
+          verifyRow('task', taskId, status, statusHash),
+          verifyRow('definition', taskId, definition, definitionHash),
         ),
     ))
-      yield { ...none, tasks };
+      yield { ...emptyBatch, tasks };
     for (const executions of batches(
       iterate<[TaskId, bigint, string, bigint]>(
         'SELECT CAST(task_id AS TEXT), run, document, hash FROM executions ORDER BY task_id, run',
       ),
       ([taskId, run, document, hash]) =>
-        decodeExecution(taskId, Number(run), verified('execution', runKey(taskId, Number(run)), document, hash)),
+        decodeExecution(taskId, Number(run), verifyRow('execution', runKey(taskId, Number(run)), document, hash)),
     ))
-      yield { ...none, executions };
+      yield { ...emptyBatch, executions };
     for (const keys of batches(
       iterate<[string, string, bigint]>('SELECT key, document, hash FROM keys ORDER BY key'),
-      ([key, document, hash]) => decodeKey(key, verified('key', key, document, hash)),
+      ([key, document, hash]) => decodeKey(key, verifyRow('key', key, document, hash)),
     ))
-      yield { ...none, keys };
+      yield { ...emptyBatch, keys };
   } finally {
     database.close();
   }

@@ -1,17 +1,17 @@
 import type Database from 'better-sqlite3';
 import type { ExecutionState } from '../../tasks/execution.ts';
 import type { TaskId } from '../../tasks/task.ts';
-import type { FailingTask, MissedDueTimes, MissedPlace } from './projection.ts';
-import type { Answer, Ask } from './projection-protocol.ts';
+import type { FailingTask, MissedCursor, MissedDueTimes } from './projection.ts';
+import type { WorkerRequest, WorkerResponse } from './projection-protocol.ts';
 
 /**
- * A table that is computed from others, for lists that would otherwise search all tasks or runs. It is kept with each
- * flush, and is not part of the state or its hash. Older versions of xcron do not know it, and do not keep it up to
- * date. So the file stores the applied index for which the table is valid. If that differs from the state, the table is
- * filled again when the file is opened for writing.
+ * A materialized view for list queries that would otherwise scan all tasks or runs. It is updated on every flush and is
+ * not part of the state or its hash. Older xcron versions do not update it, so the file stores the applied index for
+ * which the table is valid. If that index differs from the state's, the table is rebuilt when the file is opened for
+ * writing.
  */
 interface DerivedTable {
-  /** The name of the row in `meta` with the applied index for which the table is valid. */
+  /** The name of the `meta` row that holds the applied index for which the table is valid. */
   readonly marker: string;
   readonly schema: string;
   readonly fill: string;
@@ -27,10 +27,10 @@ const MISSED_SCHEMA = `
 `;
 
 /**
- * All skipped due times, ordered by time. They come from the event lists in `definitions`. To fill the table, every
- * definition is read once. Those that are not valid JSON are skipped here, and reported when somebody reads them.
+ * All skipped due times, ordered by time. They come from the event lists in `definitions`, so a rebuild reads every
+ * definition once. The rebuild skips definitions that are not valid JSON; those are reported when they are read.
  */
-export const MISSED: DerivedTable = {
+export const MISSED_TABLE: DerivedTable = {
   marker: 'missed_index',
   schema: MISSED_SCHEMA,
   fill: `
@@ -45,11 +45,11 @@ export const MISSED: DerivedTable = {
 };
 
 /**
- * All tasks that are failing, with the time since which they are. A run that succeeds costs one search in a small
- * table, and nothing while no task is failing. The table is filled from the runs that failed for good. A run that is
- * still being tried again is added with its next attempt.
+ * All failing tasks, with the time at which each began to fail. A successful run costs one lookup in a small table, and
+ * nothing while no task is failing. A rebuild uses the permanently failed runs. A run that is still being retried is
+ * added on its next attempt.
  */
-const FAILING: DerivedTable = {
+const FAILING_TABLE: DerivedTable = {
   marker: 'failing_index',
   schema: `
     CREATE TABLE IF NOT EXISTS failing (id INTEGER PRIMARY KEY, since INTEGER NOT NULL, run INTEGER NOT NULL) STRICT;
@@ -73,10 +73,10 @@ const FAILING: DerivedTable = {
   `,
 };
 
-export const DERIVED_TABLES: readonly DerivedTable[] = [MISSED, FAILING];
+export const DERIVED_TABLES: readonly DerivedTable[] = [MISSED_TABLE, FAILING_TABLE];
 
-/** Fills those tables again that are not valid for the applied index of the file. */
-export function bringUpToDate(database: Database.Database, appliedIndex: number): void {
+/** Rebuilds each derived table that is not valid for the applied index of the file. */
+export function rebuildStaleDerivedTables(database: Database.Database, appliedIndex: number): void {
   const validFor = database.prepare<[string], string>('SELECT value FROM meta WHERE name = ?').pluck();
   for (const { marker, schema, fill } of DERIVED_TABLES) {
     if (validFor.get(marker) === String(appliedIndex)) continue;
@@ -89,17 +89,17 @@ export function bringUpToDate(database: Database.Database, appliedIndex: number)
 }
 
 /**
- * Keeps the skipped due times. A misfire writes only the rows that have changed. Other changes of a definition need
- * only one look-up.
+ * Maintains the `missed` table. A misfire writes only the changed rows, and any other change to a definition costs one
+ * lookup.
  */
 interface MissedRows {
-  /** `missed` contains all skipped due times that are still in the task's list of events. */
+  /** Replaces the rows of a task. `missed` contains all skipped due times that are still in the task's event list. */
   put(id: bigint, missed: readonly MissedDueTimes[]): void;
   remove(id: bigint): void;
 }
 
 export function createMissedRows(database: Database.Database): MissedRows {
-  const known = database
+  const selectRows = database
     .prepare<[bigint], readonly [at: number, fromAt: number, throughAt: number]>(
       'SELECT at, from_at, through_at FROM missed WHERE task_id = ?',
     )
@@ -112,24 +112,26 @@ export function createMissedRows(database: Database.Database): MissedRows {
   const rows = createRowPresence(database, 'missed');
   return {
     put(id, missed) {
-      const held = rows.mayExist ? known.all(id) : [];
-      const isHeld = new Set(held.map((row) => row.join(' ')));
-      const isKept = new Set(missed.map(({ atMs, fromMs, throughMs }) => `${atMs} ${fromMs} ${throughMs}`));
-      for (const row of held) if (!isKept.has(row.join(' '))) rows.removed(drop.run(id, row[0], row[1]));
+      const stored = rows.mayExist ? selectRows.all(id) : [];
+      const storedKeys = new Set(stored.map((row) => row.join(' ')));
+      const wantedKeys = new Set(missed.map(({ atMs, fromMs, throughMs }) => `${atMs} ${fromMs} ${throughMs}`));
+      for (const row of stored) if (!wantedKeys.has(row.join(' '))) rows.onRemoved(drop.run(id, row[0], row[1]));
       for (const { atMs, fromMs, throughMs } of missed)
-        if (!isHeld.has(`${atMs} ${fromMs} ${throughMs}`)) rows.added(add.run(id, atMs, fromMs, throughMs));
+        if (!storedKeys.has(`${atMs} ${fromMs} ${throughMs}`)) rows.onAdded(add.run(id, atMs, fromMs, throughMs));
     },
     remove(id) {
-      if (rows.mayExist) rows.removed(remove.run(id));
+      if (rows.mayExist) rows.onRemoved(remove.run(id));
     },
   };
 }
 
 /**
- * Three statements are used instead of one, as in `projection-queries.ts`: with a row value, SQLite uses only the first
- * column of an index as a limit.
+ * Uses three statements instead of one, as `projection-queries.ts` does: in a row-value comparison, SQLite uses only
+ * the first index column as a range bound.
  */
-export function createMissedQuery(database: Database.Database): (ask: Ask<'newest-missed'>) => Answer<'newest-missed'> {
+export function createMissedQuery(
+  database: Database.Database,
+): (query: WorkerRequest<'newest-missed'>) => WorkerResponse<'newest-missed'> {
   type Row = readonly [at: number, taskId: TaskId, fromAt: number, throughAt: number];
   const rows = <P extends unknown[]>(bound: string, order: string) =>
     database
@@ -137,21 +139,21 @@ export function createMissedQuery(database: Database.Database): (ask: Ask<'newes
         `SELECT at, CAST(task_id AS TEXT), from_at, through_at FROM missed WHERE ${bound} ORDER BY ${order} LIMIT ?`,
       )
       .raw();
-  const ofTask = rows<[number, bigint, number, number]>('at = ? AND task_id = ? AND from_at < ?', 'from_at DESC');
-  const atOnce = rows<[number, bigint, number]>('at = ? AND task_id < ?', 'task_id DESC, from_at DESC');
+  const sameTask = rows<[number, bigint, number, number]>('at = ? AND task_id = ? AND from_at < ?', 'from_at DESC');
+  const sameTime = rows<[number, bigint, number]>('at = ? AND task_id < ?', 'task_id DESC, from_at DESC');
   const earlier = rows<[number, number]>('at < ?', 'at DESC, task_id DESC, from_at DESC');
   return ({ below, limit }) => {
     const at = below?.atMs ?? Number.MAX_SAFE_INTEGER;
     const id = BigInt(below?.taskId ?? 0);
     const found = [
-      ...ofTask.all(at, id, below?.fromMs ?? 0, limit),
-      ...atOnce.all(at, id, limit),
+      ...sameTask.all(at, id, below?.fromMs ?? 0, limit),
+      ...sameTime.all(at, id, limit),
       ...earlier.all(at, limit),
     ]
       .slice(0, limit)
       .map(([atMs, taskId, fromMs, throughMs]): MissedDueTimes => ({ taskId, atMs, fromMs, throughMs }));
     const last = found.at(-1);
-    const through: MissedPlace | null = found.length < limit || last === undefined ? null : last;
+    const through: MissedCursor | null = found.length < limit || last === undefined ? null : last;
     return { rows: found, through };
   };
 }
@@ -159,13 +161,16 @@ export function createMissedQuery(database: Database.Database): (ask: Ask<'newes
 interface FailingRows {
   /** `sinceMs` is null if the run is not failing. */
   put(id: bigint, run: number, state: ExecutionState, sinceMs: number | null): void;
-  /** The run was removed. If the task is in the table because of it, nothing would explain that any more. */
+  /**
+   * Handles the removal of a run. A task that is listed because of that run is removed too, because no run would
+   * explain the row.
+   */
   removeRun(id: bigint, run: number): void;
   remove(id: bigint): void;
 }
 
 export function createFailingRows(database: Database.Database): FailingRows {
-  // The runs of a flush come in any order, and an earlier run may end after a later one that has succeeded.
+  // The runs of a flush arrive in any order, and an earlier run may end after a later one has succeeded.
   const add = database.prepare<{ id: bigint; run: number; sinceMs: number }>(
     `INSERT INTO failing (id, since, run) SELECT @id, @sinceMs, @run
      WHERE NOT EXISTS (SELECT 1 FROM executions WHERE task_id = @id AND run > @run AND state = 'succeeded')
@@ -177,42 +182,45 @@ export function createFailingRows(database: Database.Database): FailingRows {
   const rows = createRowPresence(database, 'failing');
   return {
     put(id, run, state, sinceMs) {
-      if (sinceMs !== null) rows.added(add.run({ id, run, sinceMs }));
-      else if (state === 'succeeded' && rows.mayExist) rows.removed(succeeded.run(id, run));
+      if (sinceMs !== null) rows.onAdded(add.run({ id, run, sinceMs }));
+      else if (state === 'succeeded' && rows.mayExist) rows.onRemoved(succeeded.run(id, run));
     },
     removeRun(id, run) {
-      if (rows.mayExist) rows.removed(removeRun.run(id, run));
+      if (rows.mayExist) rows.onRemoved(removeRun.run(id, run));
     },
     remove(id) {
-      if (rows.mayExist) rows.removed(remove.run(id));
+      if (rows.mayExist) rows.onRemoved(remove.run(id));
     },
   };
 }
 
 export function createFailingQuery(
   database: Database.Database,
-): (ask: Ask<'newest-failing'>) => Answer<'newest-failing'> {
+): (query: WorkerRequest<'newest-failing'>) => WorkerResponse<'newest-failing'> {
   const rows = <P extends unknown[]>(bound: string) =>
     database
       .prepare<P, readonly [TaskId, number]>(
         `SELECT CAST(id AS TEXT), since FROM failing WHERE ${bound} ORDER BY since DESC, failing.id DESC LIMIT ?`,
       )
       .raw();
-  const atOnce = rows<[number, bigint, number]>('since = ? AND failing.id < ?');
+  const sameTime = rows<[number, bigint, number]>('since = ? AND failing.id < ?');
   const earlier = rows<[number, number]>('since < ?');
   return ({ below, limit }) => {
     const sinceMs = below?.sinceMs ?? Number.MAX_SAFE_INTEGER;
-    return [...atOnce.all(sinceMs, BigInt(below?.taskId ?? 0), limit), ...earlier.all(sinceMs, limit)]
+    return [...sameTime.all(sinceMs, BigInt(below?.taskId ?? 0), limit), ...earlier.all(sinceMs, limit)]
       .slice(0, limit)
       .map(([taskId, since]): FailingTask => ({ taskId, sinceMs: since }));
   };
 }
 
-/** Knows whether a table has any rows. Tables of exceptions are mostly empty, and each run would search them. */
+/**
+ * Caches whether a table has any rows. The `failing` and `missed` tables are usually empty, and every run would
+ * otherwise query them.
+ */
 interface RowPresence {
   readonly mayExist: boolean;
-  added(result: Database.RunResult): void;
-  removed(result: Database.RunResult): void;
+  onAdded(result: Database.RunResult): void;
+  onRemoved(result: Database.RunResult): void;
 }
 
 function createRowPresence(database: Database.Database, table: 'failing' | 'missed'): RowPresence {
@@ -222,11 +230,11 @@ function createRowPresence(database: Database.Database, table: 'failing' | 'miss
     get mayExist() {
       return mayExist;
     },
-    added({ changes }) {
+    onAdded({ changes }) {
       mayExist ||= changes > 0;
     },
-    removed({ changes }) {
-      // A rollback would bring rows back, but after one nothing is written to the file any more.
+    onRemoved({ changes }) {
+      // A rollback would restore rows, but nothing is written to the file after a rollback.
       if (changes > 0) mayExist = any.get() === 1;
     },
   };

@@ -1,17 +1,22 @@
 import { hash } from 'node:crypto';
 
 /**
- * The hash of the state is the sum, modulo 2^64, of the hashes of all rows (I4). The order of the rows does not matter
- * for a sum, and a changed row needs only one subtraction and one addition.
+ * The state hash is the sum, modulo 2^64, of the hashes of all rows (I4). A sum is independent of row order, and can be
+ * updated for a changed row with one subtraction and one addition.
  */
 
-/** A task has two rows: one with what a fire changes, and one with what only its owner changes. */
+/**
+ * A task has two rows: `task` for the fields that change when it fires, and `definition` for the fields that only a
+ * client changes.
+ */
 export type RowKind = 'task' | 'definition' | 'execution' | 'key' | 'meta';
 
 const HASH_BITS = 64;
 const HASH_HEX_DIGITS = HASH_BITS / 4;
 
-/** The result is signed, like integers in SQLite. `key` and `document` are the texts that `rows.ts` makes. */
+/**
+ * Hashes one row. The result is signed, like SQLite integers. `key` and `document` are the encodings from `rows.ts`.
+ */
 export const rowHash = (kind: RowKind, key: string, document: string): bigint =>
   BigInt.asIntN(
     HASH_BITS,

@@ -8,31 +8,32 @@ import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
 import type { ProjectionCounts } from './projection.ts';
 import { runKey } from './rows.ts';
 
-interface ExecutionNote {
+interface ExecutionChangeInfo {
   /**
-   * The state of the task when the execution was stored. A later state is in the layers of the tasks. Undefined
-   * if the task was not in memory.
+   * The state of the task when the execution was stored, or undefined if the task was not in memory. Any later state is
+   * in the task layers.
    */
   readonly taskState: TaskState | undefined;
-  /** The file does not have it yet. */
+  /** True if the execution is not in the file yet. */
   readonly isNew: boolean;
 }
 
-export interface Frozen {
+export interface FrozenOverlay {
   readonly index: LogIndex;
   readonly meta: StateMeta;
-  readonly tasks: ReadonlyMap<string, Change<Task, TaskNote>>;
-  readonly executions: ReadonlyMap<string, Change<Execution, ExecutionNote>>;
-  readonly keys: ReadonlyMap<string, Change<IdempotencyRecord, null>>;
+  readonly tasks: ReadonlyMap<string, EntityChange<Task, TaskChangeInfo>>;
+  readonly executions: ReadonlyMap<string, EntityChange<Execution, ExecutionChangeInfo>>;
+  readonly keys: ReadonlyMap<string, EntityChange<IdempotencyRecord, null>>;
 }
 
 /**
- * The part of the state that is in memory: changes that are not in the file yet, and a cache of what was read from it.
+ * The in-memory part of the state: a write-back buffer of changes that are not in the file yet, and a cache of entities
+ * that were read from the file.
  */
 export interface Overlay {
   readonly entities: Entities;
-  readonly tasks: Collection<Task, TaskNote>;
-  readonly executions: Collection<Execution, ExecutionNote>;
+  readonly tasks: Collection<Task, TaskChangeInfo>;
+  readonly executions: Collection<Execution, ExecutionChangeInfo>;
   readonly keys: Collection<IdempotencyRecord, null>;
   readonly appliedIndex: LogIndex;
   readonly size: number;
@@ -40,17 +41,25 @@ export interface Overlay {
   readonly cachedEntities: number;
   /** The number of tasks in each state at the applied index. */
   readonly taskCounts: ProjectionCounts['tasks'];
-  missing(refs: readonly EntityRef[]): readonly EntityRef[];
+  findMissing(refs: readonly EntityRef[]): readonly EntityRef[];
   pin(refs: readonly EntityRef[]): void;
-  /** `entry` is the text of the entry. Tasks that it created can be created from it again. */
-  applied(index: LogIndex, entry?: string): void;
-  /** The requests of the previous batch were answered, so its new tasks are no longer needed as objects. */
-  batchOver(): void;
-  /** Must be called between two entries, so that the frozen state belongs to exactly one index (I4). */
-  freeze(): Frozen;
-  settle(enough: () => boolean): boolean;
-  /** Continues with another file and forgets everything in memory. */
-  startAnew(appliedIndex: LogIndex, meta: StateMeta, taskCounts: ProjectionCounts['tasks']): void;
+  /**
+   * Marks the entry at `index` as applied. `entry` is its serialized text, from which the tasks that it created can be
+   * rebuilt.
+   */
+  markApplied(index: LogIndex, entry?: string): void;
+  /**
+   * Ends a batch. Responses for the previous batch have been sent, so its new tasks are no longer needed as objects.
+   */
+  endBatch(): void;
+  /**
+   * Freezes the pending changes for a flush. Must be called between two entries, so that the frozen state belongs to
+   * exactly one index (I4).
+   */
+  freeze(): FrozenOverlay;
+  moveFlushedToCache(shouldYield: () => boolean): boolean;
+  /** Discards everything in memory, after the file has been replaced. */
+  reset(appliedIndex: LogIndex, meta: StateMeta, taskCounts: ProjectionCounts['tasks']): void;
 }
 
 interface OverlayOptions {
@@ -62,34 +71,35 @@ interface OverlayOptions {
 }
 
 /**
- * The cache leaves out tasks and runs that are over, because they are hardly needed again. It also leaves out new tasks
- * that nobody has asked for: they are only text, and are not worth turning into objects.
+ * Finished tasks and runs are not cached, because they are rarely needed again. Neither are new tasks that have not
+ * been read: they exist only as text and are not worth materializing.
  */
-const isTaskCached = (change: Change<Task, TaskNote>): boolean =>
-  change instanceof CreatedTask ? change.isObject : (change.value?.finishedAtMs ?? null) === null;
-const isRunCached = ({ value }: Change<Execution, ExecutionNote>): boolean => (value?.endedAtMs ?? null) === null;
+const isTaskCached = (change: EntityChange<Task, TaskChangeInfo>): boolean =>
+  change instanceof CreatedTask ? change.isMaterialized : (change.value?.finishedAtMs ?? null) === null;
+const isRunCached = ({ value }: EntityChange<Execution, ExecutionChangeInfo>): boolean =>
+  (value?.endedAtMs ?? null) === null;
 
 /**
- * How the cache is divided. Executions are mostly needed only while they are in the overlay,
- * and a key is looked up only once.
+ * The share of the cache for each kind of entity. Executions are mostly needed only while they are in the overlay, and
+ * an idempotency key is looked up only once.
  */
 const TASK_SHARE = 1 / 2;
 const EXECUTION_SHARE = 3 / 8;
 const KEY_SHARE = 1 / 8;
 
 export function createOverlay(options: OverlayOptions): Overlay {
-  const bounds = (share: number) => ({
+  const limits = (share: number) => ({
     entriesMax: Math.max(1, Math.floor(options.cachedEntitiesMax * share)),
     weightMax: options.cachedBytesMax * share,
   });
-  const tasks = createCollection<Task, TaskNote>('task', taskWeight, bounds(TASK_SHARE), isTaskCached);
-  const executions = createCollection<Execution, ExecutionNote>(
+  const tasks = createCollection<Task, TaskChangeInfo>('task', taskWeight, limits(TASK_SHARE), isTaskCached);
+  const executions = createCollection<Execution, ExecutionChangeInfo>(
     'execution',
     executionWeight,
-    bounds(EXECUTION_SHARE),
+    limits(EXECUTION_SHARE),
     isRunCached,
   );
-  const keys = createCollection<IdempotencyRecord, null>('key', keyWeight, bounds(KEY_SHARE));
+  const keys = createCollection<IdempotencyRecord, null>('key', keyWeight, limits(KEY_SHARE));
   let meta = options.meta;
   let appliedIndex = options.appliedIndex;
   let taskCounts = { ...options.taskCounts };
@@ -120,7 +130,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
           before?.definition !== task.definition ||
           before.records !== task.records,
         // The task may have been resumed in any layer that is not in the file yet.
-        resumed: resuming || tasks.shadow(task.taskId)?.note.resumed === true,
+        resumed: resuming || tasks.unflushedChange(task.taskId)?.note.resumed === true,
         createdBy: null,
       });
     },
@@ -204,11 +214,11 @@ export function createOverlay(options: OverlayOptions): Overlay {
     get taskCounts() {
       return taskCounts;
     },
-    missing: (refs) => refs.filter(isMissing),
+    findMissing: (refs) => refs.filter(isMissing),
     pin(refs) {
       for (const ref of refs) pin(ref);
     },
-    applied(index, entry) {
+    markApplied(index, entry) {
       invariant(index > appliedIndex, 'I4', `entry ${index} is applied after ${appliedIndex}`);
       appliedIndex = index;
       betweenEntries = true;
@@ -221,7 +231,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
       executions.unpin();
       keys.unpin();
     },
-    batchOver() {
+    endBatch() {
       for (const creations of createdBefore) creations.release();
       createdBefore = created;
       created = [];
@@ -238,8 +248,11 @@ export function createOverlay(options: OverlayOptions): Overlay {
     },
     // Executions are moved first. While a changed execution is in memory, its task must be too, because the state of
     // the task decides whether the execution is due.
-    settle: (enough) => executions.settle(enough) && tasks.settle(enough) && keys.settle(enough),
-    startAnew(index, stored, counts) {
+    moveFlushedToCache: (shouldYield) =>
+      executions.moveFlushedToCache(shouldYield) &&
+      tasks.moveFlushedToCache(shouldYield) &&
+      keys.moveFlushedToCache(shouldYield),
+    reset(index, stored, counts) {
       for (const collection of [tasks, executions, keys]) collection.clear();
       creating = null;
       created = [];
@@ -253,91 +266,91 @@ export function createOverlay(options: OverlayOptions): Overlay {
 }
 
 /**
- * A change that is not in the file yet. `value` is undefined if the entity was removed. `note` contains
- * further information about the change.
+ * A change that is not in the file yet. `value` is undefined if the entity was removed. `note` holds metadata about the
+ * change.
  */
-export interface Change<V, N> {
+export interface EntityChange<V, N> {
   readonly value: V | undefined;
   readonly note: N;
   readonly weight: number;
 }
 
 /**
- * All entities of one kind, in four layers: the overlay (changed since the last freeze), flushing (being written now),
- * the cache (as in the file), and pinned entities (loaded for the next entry). A look-up uses the first layer that
- * knows the key. The layers also remember that something does not exist.
+ * All entities of one kind, in four layers: overlay (changed since the last freeze), flushing (being written), cache
+ * (identical to the file) and pinned (loaded for the next entry). A lookup uses the first layer that has the key. The
+ * layers also hold negative entries for keys that do not exist.
  */
 interface Collection<V, N> {
   readonly overlaySize: number;
   readonly overlayWeight: number;
   readonly cacheSize: number;
-  /** Whether memory knows the key, even if only that it does not exist. */
+  /** Whether any layer has the key, including as a negative entry. */
   has(key: string): boolean;
-  /** Throws if the key is not known. A guess could make the states of the nodes differ (I4). */
+  /** Throws if the key was not loaded, because a guess could make the states of the nodes diverge (I4). */
   get(key: string): V | undefined;
-  /** Undefined if the overlay itself has no change for this key. */
-  pending(key: string): Change<V, N> | undefined;
+  /** Returns the change for this key in the overlay layer only, or undefined if there is none. */
+  pending(key: string): EntityChange<V, N> | undefined;
   put(key: string, value: V | undefined, note: N): void;
-  set(key: string, change: Change<V, N>): void;
+  set(key: string, change: EntityChange<V, N>): void;
   /**
-   * Adds an entity that was read from the file. If memory already knows the key, that is kept, because it is never
-   * older than an answer from the file.
+   * Caches an entity that was read from the file. An entry that is already in memory wins, because it is never older
+   * than the file.
    */
-  remember(key: string, entry: Clean<V>, pin: boolean): void;
+  cacheLoaded(key: string, entry: CleanEntry<V>, pin: boolean): void;
   /** Keeps an entity in memory until `unpin`. */
   pin(key: string): void;
   unpin(): void;
   /** Moves the overlay to the flushing layer, which must be empty. */
-  freeze(): ReadonlyMap<string, Change<V, N>>;
+  freeze(): ReadonlyMap<string, EntityChange<V, N>>;
   /**
-   * Call this after the commit. Moves flushed entities to the cache until `enough()` returns true.
-   * Returns whether all were moved.
+   * Moves flushed entities to the cache until `shouldYield()` returns true. Call this after the commit. Returns whether
+   * all entities were moved.
    */
-  settle(enough: () => boolean): boolean;
-  /** The change that makes the row in the file outdated, if there is one. */
-  shadow(key: string): Change<V, N> | undefined;
-  /** Calls `visit` for every key whose row in the file is outdated, with its newest change. */
-  eachShadow(visit: (key: string, change: Change<V, N>) => void): void;
-  /** The file was replaced, so everything in memory is forgotten. */
+  moveFlushedToCache(shouldYield: () => boolean): boolean;
+  /** Returns the unflushed change that supersedes the row in the file, if there is one. */
+  unflushedChange(key: string): EntityChange<V, N> | undefined;
+  /** Calls `visit` with the latest unflushed change of every key that has one. */
+  forEachUnflushed(visit: (key: string, change: EntityChange<V, N>) => void): void;
+  /** Discards all layers, after the file has been replaced. */
   clear(): void;
 }
 
-/** The memory that each entry needs in addition to its texts. */
-const ENTRY_WEIGHT = 100;
+/** The memory overhead of each entry in bytes, in addition to its strings. */
+const ENTRY_OVERHEAD_BYTES = 100;
 
 function createCollection<V, N>(
   kind: string,
-  weigh: (value: V) => number,
-  bounds: CacheBounds,
-  isCached: (change: Change<V, N>) => boolean = () => true,
+  weightOf: (value: V) => number,
+  limits: CacheLimits,
+  isCached: (change: EntityChange<V, N>) => boolean = () => true,
 ): Collection<V, N> {
-  let overlay = new Map<string, Change<V, N>>();
-  let flushing = new Map<string, Change<V, N>>();
-  const cache = createCache<V>(bounds);
-  const pinned = new Map<string, Clean<V>>();
+  let overlay = new Map<string, EntityChange<V, N>>();
+  let flushing = new Map<string, EntityChange<V, N>>();
+  const cache = createCache<V>(limits);
+  const pinned = new Map<string, CleanEntry<V>>();
   let overlayWeight = 0;
 
-  const shadow = (key: string): Change<V, N> | undefined => overlay.get(key) ?? flushing.get(key);
+  const unflushedChange = (key: string): EntityChange<V, N> | undefined => overlay.get(key) ?? flushing.get(key);
   /**
-   * The key that was asked for last, and what is known of it. A decision or an event asks for the same one many times in
-   * a row. Whatever adds or drops other keys resets this.
+   * A one-entry cache of the most recent lookup, because deciding or applying an event reads the same key many times in
+   * succession. Any operation that adds or drops other keys resets it.
    */
   let lastKey: string | null = null;
-  let last: Clean<V> | undefined;
+  let last: CleanEntry<V> | undefined;
 
-  function known(key: string): Clean<V> | undefined {
-    if (key !== lastKey) last = shadow(key) ?? cache.get(key) ?? pinned.get(key);
+  function lookup(key: string): CleanEntry<V> | undefined {
+    if (key !== lastKey) last = unflushedChange(key) ?? cache.get(key) ?? pinned.get(key);
     lastKey = key;
     return last;
   }
 
-  function set(key: string, change: Change<V, N>): void {
+  function set(key: string, change: EntityChange<V, N>): void {
     const before = overlay.get(key);
     overlayWeight += change.weight - (before?.weight ?? 0);
     overlay.set(key, change);
     lastKey = key;
     last = change;
-    // The first change has removed it from the cache already.
+    // Only the first change needs to evict the key from the cache.
     if (before === undefined) cache.delete(key);
     pinned.delete(key);
   }
@@ -352,25 +365,25 @@ function createCollection<V, N>(
     get cacheSize() {
       return cache.size;
     },
-    has: (key) => known(key) !== undefined,
+    has: (key) => lookup(key) !== undefined,
     get(key) {
-      const entry = known(key);
+      const entry = lookup(key);
       if (entry === undefined) throw new InvariantBroken('I4', `${kind} ${key} is used before it was loaded`);
       return entry.value;
     },
     pending: (key) => overlay.get(key),
     put(key, value, note) {
-      set(key, { value, note, weight: ENTRY_WEIGHT + (value === undefined ? 0 : weigh(value)) });
+      set(key, { value, note, weight: ENTRY_OVERHEAD_BYTES + (value === undefined ? 0 : weightOf(value)) });
     },
     set,
-    remember(key, entry, pin) {
-      const current = known(key) ?? entry;
+    cacheLoaded(key, entry, pin) {
+      const current = lookup(key) ?? entry;
       lastKey = null;
       if (pin) pinned.set(key, current);
-      if (current === entry) cache.set(key, { value: entry.value, weight: ENTRY_WEIGHT + entry.weight });
+      if (current === entry) cache.set(key, { value: entry.value, weight: ENTRY_OVERHEAD_BYTES + entry.weight });
     },
     pin(key) {
-      const entry = known(key);
+      const entry = lookup(key);
       if (entry !== undefined) pinned.set(key, entry);
     },
     unpin() {
@@ -384,10 +397,10 @@ function createCollection<V, N>(
       overlayWeight = 0;
       return flushing;
     },
-    settle(enough) {
+    moveFlushedToCache(shouldYield) {
       lastKey = null;
       for (const [key, change] of flushing) {
-        if (enough()) return false;
+        if (shouldYield()) return false;
         flushing.delete(key);
         // A pinned entity is still read when its entry is applied.
         if (!(isCached(change) || pinned.has(key)) || overlay.has(key)) continue;
@@ -395,8 +408,8 @@ function createCollection<V, N>(
       }
       return true;
     },
-    shadow,
-    eachShadow(visit) {
+    unflushedChange,
+    forEachUnflushed(visit) {
       for (const [key, change] of overlay) visit(key, change);
       for (const [key, change] of flushing) if (!overlay.has(key)) visit(key, change);
     },
@@ -412,87 +425,94 @@ function createCollection<V, N>(
 }
 
 /**
- * Saves memory for new tasks. Most tasks are not used again before they are written to the file. Until then, only
- * the text of the entry that created them is kept, which many tasks share. If somebody asks for a task, it is
- * created from that text again. As objects, these tasks would survive the young generation of the garbage
- * collector, and handling them would cost more than anything else except writing to the socket (0009). The worker
- * also makes the rows from this text.
+ * Lazy materialization of new tasks, which saves memory. Most tasks are not read again before they are flushed. Until
+ * then, only the text of the log entry that created them is retained, and many tasks share that text. A read rebuilds
+ * the task from the text. As objects, these tasks would survive the young generation of the garbage collector, which
+ * would cost more than anything else except socket writes (0009). The worker also builds the rows from this text.
  */
 interface Creations {
-  /** Null until the entry is applied. It stays null if nobody passes the text. */
+  /** The text of the log entry. Null until the entry is applied, and afterwards if the caller did not pass the text. */
   readonly entry: string | null;
   /** None of these tasks is due before this time. */
   readonly dueFromMs: number;
 }
 
-interface TaskNote {
+interface TaskChangeInfo {
   /** The row in `definitions` differs from the one in the layer below. */
   readonly definitionChanged: boolean;
-  /** The task was paused at some time in this layer and is scheduled now. So its waiting executions are due again. */
+  /**
+   * True if the task was paused at some point in this layer and is scheduled now, which makes its waiting executions
+   * due again.
+   */
   readonly resumed: boolean;
-  /** Set if nothing else happened to the task in this layer, so that its row can be made from that entry. */
+  /**
+   * Set if the task is unchanged since its creation in this layer, so that its row can be built from the creating
+   * entry.
+   */
   readonly createdBy: Creations | null;
 }
 
-/** A task that is due sooner than this after its creation will be needed again soon, so it stays an object. */
-const WANTED_SOON_MS = 10_000;
+/** A task that is due within this time after its creation will be needed again soon, so it stays materialized. */
+const DUE_SOON_MS = 10_000;
 
 /** The tasks that one entry creates. */
 class EntryCreations implements Creations {
   entry: string | null = null;
   dueFromMs = Number.POSITIVE_INFINITY;
-  readonly #note: TaskNote = { definitionChanged: true, resumed: false, createdBy: this };
-  #held: CreatedTask[] = [];
-  #made: Map<string, Task> | null = null;
+  readonly #note: TaskChangeInfo = { definitionChanged: true, resumed: false, createdBy: this };
+  #releasable: CreatedTask[] = [];
+  #materialized: Map<string, Task> | null = null;
 
-  add(task: Task): Change<Task, TaskNote> {
+  add(task: Task): EntityChange<Task, TaskChangeInfo> {
     const created = new CreatedTask(task, this, this.#note);
     if (task.nextAtMs !== null) this.dueFromMs = Math.min(this.dueFromMs, task.nextAtMs);
-    if (task.nextAtMs !== null && task.nextAtMs - task.createdAtMs > WANTED_SOON_MS) this.#held.push(created);
+    if (task.nextAtMs !== null && task.nextAtMs - task.createdAtMs > DUE_SOON_MS) this.#releasable.push(created);
     return created;
   }
 
-  /** The requests that created these tasks have been answered, so the objects are no longer needed. */
+  /**
+   * Releases the task objects. They are no longer needed once the responses to the creating requests have been sent.
+   */
   release(): void {
-    for (const created of this.#held) created.release();
-    this.#held = [];
+    for (const created of this.#releasable) created.release();
+    this.#releasable = [];
   }
 
-  /** Creates all tasks of the entry when the first of them is requested. */
-  make(taskId: TaskId): Task {
+  /** Rebuilds a task from the entry text. The first call rebuilds all tasks of the entry. */
+  materialize(taskId: TaskId): Task {
     invariant(this.entry !== null, 'I4', `task ${taskId} was released before its entry was applied`);
-    if (this.#made === null) {
-      this.#made = new Map();
-      for (const task of creationsIn(this.entry)) this.#made.set(task.taskId, task);
+    if (this.#materialized === null) {
+      this.#materialized = new Map();
+      for (const task of creationsIn(this.entry)) this.#materialized.set(task.taskId, task);
     }
-    const task = this.#made.get(taskId);
+    const task = this.#materialized.get(taskId);
     invariant(task !== undefined, 'I4', `the entry that created task ${taskId} does not name it`);
     return task;
   }
 }
 
-class CreatedTask implements Change<Task, TaskNote> {
-  readonly note: TaskNote;
+class CreatedTask implements EntityChange<Task, TaskChangeInfo> {
+  readonly note: TaskChangeInfo;
   readonly weight: number;
   readonly #taskId: TaskId;
   readonly #creations: EntryCreations;
   #task: Task | null;
 
-  constructor(task: Task, creations: EntryCreations, note: TaskNote) {
+  constructor(task: Task, creations: EntryCreations, note: TaskChangeInfo) {
     this.note = note;
-    this.weight = ENTRY_WEIGHT + taskWeight(task);
+    this.weight = ENTRY_OVERHEAD_BYTES + taskWeight(task);
     this.#taskId = task.taskId;
     this.#creations = creations;
     this.#task = task;
   }
 
   get value(): Task {
-    this.#task ??= this.#creations.make(this.#taskId);
+    this.#task ??= this.#creations.materialize(this.#taskId);
     return this.#task;
   }
 
-  /** The task exists as an object, because it was requested or will be soon. */
-  get isObject(): boolean {
+  /** Whether the task exists as an object, because it has been read or will be needed soon. */
+  get isMaterialized(): boolean {
     return this.#task !== null;
   }
 
@@ -501,38 +521,37 @@ class CreatedTask implements Change<Task, TaskNote> {
   }
 }
 
-/** An entity as it is in the file. `value` is undefined if it is known that the file does not have it. */
-interface Clean<V> {
+/** An entity that is identical to its row in the file. `value` is undefined if the file is known not to have it. */
+interface CleanEntry<V> {
   readonly value: V | undefined;
   readonly weight: number;
 }
 
-interface CacheBounds {
+interface CacheLimits {
   readonly entriesMax: number;
   readonly weightMax: number;
 }
 
 /**
- * A cache with two generations. Entries that are used move to the young one. When that is full, it becomes the old
- * one, and the previous old one is dropped. This is about as good as dropping the least recently used entries, but
- * needs no work for each dropped entry. The cache is limited by number and by size, because the body of one callback
- * can be as large as a thousand tasks.
+ * A two-generation cache that approximates LRU without per-entry eviction work. Used entries move to the young
+ * generation. When that is full, it becomes the old generation, and the previous old one is dropped. The cache is
+ * limited by count and by size, because one callback body can be as large as a thousand tasks.
  */
 interface Cache<V> {
   readonly size: number;
-  get(key: string): Clean<V> | undefined;
-  set(key: string, entry: Clean<V>): void;
+  get(key: string): CleanEntry<V> | undefined;
+  set(key: string, entry: CleanEntry<V>): void;
   delete(key: string): void;
   clear(): void;
 }
 
-function createCache<V>({ entriesMax, weightMax }: CacheBounds): Cache<V> {
-  let young = new Map<string, Clean<V>>();
-  let old = new Map<string, Clean<V>>();
+function createCache<V>({ entriesMax, weightMax }: CacheLimits): Cache<V> {
+  let young = new Map<string, CleanEntry<V>>();
+  let old = new Map<string, CleanEntry<V>>();
   let youngWeight = 0;
   const generationMax = Math.max(1, Math.floor(entriesMax / 2));
 
-  function set(key: string, entry: Clean<V>): void {
+  function set(key: string, entry: CleanEntry<V>): void {
     const before = young.get(key);
     if (before !== undefined) youngWeight -= before.weight;
     else if (young.size >= generationMax || youngWeight + entry.weight > weightMax / 2) {
@@ -554,8 +573,7 @@ function createCache<V>({ entriesMax, weightMax }: CacheBounds): Cache<V> {
       if (entry !== undefined) return entry;
       const aged = old.get(key);
       if (aged === undefined) return undefined;
-      // Reading never drops other entries, because callers pin several entities one after
-      // the other and need all of them.
+      // A read never evicts other entries, because callers pin several entities in succession and need all of them.
       old.delete(key);
       young.set(key, aged);
       youngWeight += aged.weight;
@@ -577,7 +595,7 @@ function createCache<V>({ entriesMax, weightMax }: CacheBounds): Cache<V> {
   };
 }
 
-/** The approximate memory of an entity in bytes: its texts, and a measured constant for the rest. */
+/** Estimates of the memory overhead in bytes. The size of an entity is its strings plus these measured constants. */
 const TASK_BYTES = 1_200;
 const RECORD_BYTES = 80;
 const EXECUTION_BYTES = 400;

@@ -1,75 +1,79 @@
-/** All limits of the projection are here (I10). */
+/** All resource limits of the projection (I10). */
 
-/** A flush begins when the overlay has this many entities or bytes. */
+/** A flush starts when the overlay holds this many entities or bytes. */
 export const FLUSH_AT_ENTITIES = 5_000;
 export const FLUSH_AT_BYTES = 16 * 2 ** 20;
 /**
- * A flush also begins when the oldest change has waited this long. That is longer than most runs take from their claim
- * to their end, so their rows are written once. The log has everything meanwhile.
+ * A flush also starts when the oldest change is this old. Most runs go from claim to completion in less time, so their
+ * rows are written only once. Meanwhile the changes are durable in the log.
  */
 export const FLUSH_AFTER_MS = 5_000;
-/** If the overlay grows to this many times those limits while a flush is running, `untilRoom()` waits. */
-export const OVERLAY_PRESSED_FACTOR = 2;
+/**
+ * Backpressure: `waitForCapacity()` blocks if the overlay reaches this multiple of the flush thresholds during a flush.
+ */
+export const OVERLAY_BACKPRESSURE_FACTOR = 2;
 
 /**
- * Limits the cache of unchanged entities. Half of them are tasks. This is more than the number of tasks that can
- * wait for one busy target. With 5,000 tasks, each of 10,000 tasks that were due at once was loaded 2.6 times, and
- * sending them took 1.5 times as long.
+ * The size of the cache of unchanged entities, half of which are tasks. That is more than the number of tasks that can
+ * wait for one busy target. With a cache of 5,000 tasks, each of 10,000 simultaneously due tasks was loaded 2.6 times,
+ * and sending them took 1.5 times as long.
  */
 export const CACHED_ENTITIES_MAX = 32_000;
 export const CACHED_BYTES_MAX = 48 * 2 ** 20;
 
 /**
- * In one turn of the event loop, a flush works for at most this long. That is far below the 50 ms of I10, because
- * the turn does other work as well.
+ * The time budget of a flush per event loop iteration. It is far below the 50 ms of I10, because the same iteration
+ * also does other work.
  */
-export const LOOP_SLICE_MS = 3;
-/** The time is checked once for this many entities. */
-export const LOOP_CHECK_EVERY = 16;
+export const FLUSH_TIME_BUDGET_MS = 3;
+/** A flush reads the clock once per this many entities. */
+export const ENTITIES_PER_CLOCK_CHECK = 16;
 /**
- * Limits the rows and text in one message to the worker, and so the time that a read waits behind it. With a million
- * tasks, 250 random rows take about 15 ms. New tasks from the same entry stay together, up to a thousand. Their ids are
- * consecutive, so they take only 11 ms.
+ * The maximum rows and text in one message to the worker, which bounds how long a read waits behind that message. With
+ * a million tasks, 250 random rows take about 15 ms. New tasks from the same entry stay together, up to a thousand.
+ * Their ids are consecutive, so they take only 11 ms.
  */
 export const SLICE_ROWS_MAX = 250;
 export const SLICE_CHARACTERS_MAX = 256 * 2 ** 10;
-/** The number of slices that were sent and are not written yet. Two are enough to keep the worker busy. */
+/** The maximum number of slices that are sent but not yet written. Two are enough to keep the worker busy. */
 export const SLICES_IN_FLIGHT_MAX = 2;
 
 /**
- * The number of rows that one step of a search reads. If they are in memory, this takes the worker 2 ms, and up to 30
- * ms if they come from the disk.
+ * The number of rows that one search step scans. The worker needs 2 ms if they are cached, and up to 30 ms if they come
+ * from disk.
  */
 export const SEARCH_ROWS_MAX = 25_000;
-/** The same for a search through whole definitions. Each takes a microsecond, and more if it has a large body. */
+/**
+ * The scan limit for a search through full definitions. Each definition takes a microsecond, or more with a large body.
+ */
 export const SEARCH_DEFINITIONS_MAX = 2_500;
 /**
- * The number of changed tasks that one step of a list may turn into objects. This takes about 5 ms, including
+ * The number of unflushed tasks that one step of a list query may materialize. That takes about 5 ms, including the
  * other tasks of the same entries.
  */
-export const CHANGED_TASKS_LOOKED_AT_MAX = 1_000;
+export const UNFLUSHED_TASKS_SCAN_MAX = 1_000;
 /**
- * Limits the text in the answer to one read. It keeps the worker busy for about 5 ms, and the
- * event loop for 2 ms (parsing).
+ * The maximum text size of one read response. Such a response takes the worker about 5 ms, and the event loop 2 ms to
+ * parse.
  */
-export const ANSWER_CHARACTERS_MAX = 256 * 2 ** 10;
-/** The number of entities that one message may ask for. */
+export const RESPONSE_CHARACTERS_MAX = 256 * 2 ** 10;
+/** The maximum number of entities in one fetch request. */
 export const FETCH_REFS_MAX = 1_000;
-/** The number of runs of one task in one answer of the retention queries. */
-export const RUNS_PER_ANSWER_MAX = 1_000;
+/** The maximum number of runs per task in one response to a retention query. */
+export const RUNS_PER_RESPONSE_MAX = 1_000;
 
 /**
- * SQLite's page cache in the worker. The memory of a node grows by this much while the cache fills, which takes
- * minutes if callbacks are sent all the time. It does not grow further. There is no mmap, because its pages would
- * count as memory of the process.
+ * The size of SQLite's page cache in the worker. The node's memory grows by this amount and no further as the cache
+ * fills, which takes minutes under a constant callback load. mmap is disabled, because its pages would count as process
+ * memory.
  */
 export const SQLITE_CACHE_KIB = 24 * 1_024;
-/** The young generation of the worker's heap. Rows only pass through it. */
+/** The size of the young generation of the worker's heap. Rows are short-lived. */
 export const WORKER_YOUNG_GENERATION_MIB = 4;
 
 /**
- * A copy is written and fsynced in pieces of this size. After each piece it pauses for as long as the piece took, so
- * that the log can use the disk.
+ * A snapshot is written and fsynced in chunks of this size. After each chunk, the copy pauses for as long as the chunk
+ * took, to leave disk bandwidth for the log.
  */
-export const COPY_SLICE_BYTES = 2 ** 20;
+export const COPY_CHUNK_BYTES = 2 ** 20;
 export const COPY_PAUSE_MS_MIN = 2;

@@ -3,64 +3,64 @@ import { dirname } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type Database from 'better-sqlite3';
 import { syncDirectory } from '../durable-file.ts';
-import { COPY_PAUSE_MS_MIN, COPY_SLICE_BYTES } from './projection-bounds.ts';
-import { damaged } from './projection-file.ts';
+import { COPY_CHUNK_BYTES, COPY_PAUSE_MS_MIN } from './projection-bounds.ts';
+import { corruptProjectionError } from './projection-file.ts';
 import { verifyInBackground } from './projection-verify.ts';
 
 /**
- * Copies the state file while flushes continue. First, a checkpoint moves everything from the WAL into the
- * main file. Until the copy is finished there is no other checkpoint. So later flushes stay in the WAL, and
- * the main file does not change.
+ * Online copy of the state file while flushes continue. A checkpoint first moves the whole WAL into the main file.
+ * Further checkpoints are disabled until the copy is finished, so later flushes stay in the WAL and the main file does
+ * not change.
  *
- * A copy replaces the previous one and allows the log before it to be removed. So it is checked completely
- * before it gets its final name.
+ * A copy replaces the previous one and allows the log to be compacted up to it, so it is fully verified before it gets
+ * its final name.
  */
-interface StateCopies {
+interface StateCopier {
   /**
-   * Must be called between two transactions. Resolves when `file` is checked, fsynced and in place. Rejects with
-   * `StorageRefused` if the state is damaged.
+   * Copies the state to `file`. Must be called between two transactions. Resolves when the file is verified, fsynced
+   * and renamed. Rejects with `StorageRefused` if the state is corrupt.
    */
-  copyTo(file: string, verified: boolean): Promise<void>;
-  /** Ends a copy that is in progress. Its promise is rejected, and no file is left. */
+  copyTo(file: string, shouldVerify: boolean): Promise<void>;
+  /** Aborts a copy in progress. Its promise is rejected and its temporary file is removed. */
   abort(): void;
   /** Call this after the database is closed. */
   close(): void;
 }
 
 /**
- * The position of two version numbers in a database file: 2 means that it uses a WAL, 1 means that it does not
+ * The offset of the two format version bytes in a database file: 2 means WAL mode, and 1 means no WAL
  * (https://www.sqlite.org/fileformat2.html#file_format_version_numbers).
  */
 const FORMAT_VERSIONS_OFFSET = 18;
 const WITHOUT_WAL = Buffer.from([1, 1]);
-const CLOSED = 'the projection was closed while it was copied';
-/** SQLite's default. */
+const CLOSED_MESSAGE = 'the projection was closed while it was copied';
+/** SQLite's default for `wal_autocheckpoint`. */
 const AUTOCHECKPOINT_PAGES = 1_000;
 
-export function createStateCopies(database: Database.Database, path: string): StateCopies {
-  // This file stays open as long as the database. Closing any descriptor of a file releases all POSIX locks of this
-  // process on it (fcntl(2)), including those of SQLite.
+export function createStateCopier(database: Database.Database, path: string): StateCopier {
+  // This descriptor stays open as long as the database. Closing any descriptor of a file releases all of the process's
+  // POSIX locks on it (fcntl(2)), including SQLite's.
   const source = openSync(path, 'r');
-  const aborting = new AbortController();
+  const abortController = new AbortController();
 
-  async function copySlices(target: number): Promise<void> {
-    const buffer = Buffer.alloc(COPY_SLICE_BYTES);
+  async function copyChunks(target: number): Promise<void> {
+    const buffer = Buffer.alloc(COPY_CHUNK_BYTES);
     for (let position = 0; ; ) {
       const startedMs = performance.now();
       const bytes = readSync(source, buffer, 0, buffer.length, position);
       if (bytes === 0) return;
       for (let written = 0; written < bytes; )
         written += writeSync(target, buffer, written, bytes - written, position + written);
-      // Marks the copy as a database without a WAL. Then a reader does not need to write any files beside it.
+      // Marks the copy as a database without a WAL, so that readers do not need to create auxiliary files.
       if (position === 0) writeSync(target, WITHOUT_WAL, 0, WITHOUT_WAL.length, FORMAT_VERSIONS_OFFSET);
       fdatasyncSync(target);
       position += bytes;
       await pause(Math.max(COPY_PAUSE_MS_MIN, performance.now() - startedMs));
-      aborting.signal.throwIfAborted();
+      abortController.signal.throwIfAborted();
     }
   }
 
-  /** The main file does not change in the meantime. */
+  /** Copies the main file with checkpoints disabled, so that it does not change during the copy. */
   async function copyPages(to: string): Promise<void> {
     database.pragma('wal_autocheckpoint = 0');
     try {
@@ -68,7 +68,7 @@ export function createStateCopies(database: Database.Database, path: string): St
       if (result?.busy !== 0) throw new Error(`the WAL of ${path} could not be emptied for a copy`);
       const target = openSync(to, 'w', 0o600);
       try {
-        await copySlices(target);
+        await copyChunks(target);
       } finally {
         closeSync(target);
       }
@@ -78,26 +78,26 @@ export function createStateCopies(database: Database.Database, path: string): St
   }
 
   async function verify(copy: string): Promise<void> {
-    const { isWhole, examples } = await verifyInBackground(copy, aborting.signal);
-    if (!isWhole) throw damaged(path, examples.join(', '));
+    const { isIntact, examples } = await verifyInBackground(copy, abortController.signal);
+    if (!isIntact) throw corruptProjectionError(path, examples.join(', '));
   }
 
   return {
-    async copyTo(file, verified) {
-      if (aborting.signal.aborted) throw new Error('the projection was closed before it was copied');
+    async copyTo(file, shouldVerify) {
+      if (abortController.signal.aborted) throw new Error('the projection was closed before it was copied');
       const temporary = `${file}.new`;
       try {
         await copyPages(temporary);
-        if (verified) await verify(temporary);
+        if (shouldVerify) await verify(temporary);
         renameSync(temporary, file);
         syncDirectory(dirname(file));
       } catch (error) {
         rmSync(temporary, { force: true });
-        throw aborting.signal.aborted ? new Error(CLOSED, { cause: error }) : error;
+        throw abortController.signal.aborted ? new Error(CLOSED_MESSAGE, { cause: error }) : error;
       }
     },
     abort() {
-      aborting.abort();
+      abortController.abort();
     },
     close: () => closeSync(source),
   };
@@ -106,11 +106,11 @@ export function createStateCopies(database: Database.Database, path: string): St
 const WITH_WAL = Buffer.from([2, 2]);
 
 /**
- * Prepares a copy for use as state.db. Copies are marked as databases without a WAL. If SQLite changed that mark
- * itself, it would do so in a transaction. An interrupted one would leave a journal, which a process that may only read
- * cannot remove. So the mark is changed here directly.
+ * Switches a copy to WAL mode, for use as state.db. SQLite would make this change in a transaction, and an interrupted
+ * transaction would leave a journal that a read-only process cannot remove. The header bytes are therefore written
+ * directly.
  */
-export function makeReadyForState(copy: string): void {
+export function enableWalInHeader(copy: string): void {
   const handle = openSync(copy, 'r+');
   try {
     writeSync(handle, WITH_WAL, 0, WITH_WAL.length, FORMAT_VERSIONS_OFFSET);
@@ -121,11 +121,11 @@ export function makeReadyForState(copy: string): void {
 }
 
 /**
- * Makes another file the new state.db. That file must be prepared and on the same file system, and state.db must not be
- * open. The old WAL is deleted durably first, because SQLite would apply it to whatever file is beside it. This can be
+ * Renames `file` to state.db. The file must be in WAL mode and on the same file system, and state.db must be closed.
+ * The old WAL is durably deleted first, because SQLite would apply it to any database of that name. The call can be
  * repeated after a crash as long as `file` exists.
  */
-export function putStateInPlace(file: string, state: string): void {
+export function replaceStateFile(file: string, state: string): void {
   for (const suffix of ['-wal', '-shm', '-journal']) rmSync(`${state}${suffix}`, { force: true });
   syncDirectory(dirname(state));
   renameSync(file, state);

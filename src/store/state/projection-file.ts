@@ -3,28 +3,29 @@ import { dirname } from 'node:path';
 import Database from 'better-sqlite3';
 import { makeDirectoryDurably, syncDirectory } from '../durable-file.ts';
 import { type LastIncluded, parseLastIncluded, StorageRefused } from '../log/log-store.ts';
-import { newerFormat } from '../store-format.ts';
-import { bringUpToDate, DERIVED_TABLES } from './derived-tables.ts';
+import { newerFormatError } from '../store-format.ts';
+import { DERIVED_TABLES, rebuildStaleDerivedTables } from './derived-tables.ts';
 import { formatHash, rowHash } from './entity-hash.ts';
-import { NO_COUNTS, NO_META, type ProjectionCounts } from './projection.ts';
+import { EMPTY_COUNTS, INITIAL_STATE_META, type ProjectionCounts } from './projection.ts';
 import { SQLITE_CACHE_KIB } from './projection-bounds.ts';
 import { encodeMeta } from './rows.ts';
 
-/** Raised when older versions of xcron could not read what a newer one writes. */
+/** The format version of state.db. It is raised when older xcron versions cannot read what a newer one writes. */
 export const PROJECTION_FORMAT = 1;
-/** Identifies the file as one of xcron (`PRAGMA application_id`). It is the text 'xcst'. */
+/** The `PRAGMA application_id` that identifies an xcron state file: the ASCII text 'xcst'. */
 const APPLICATION_ID = 0x78637374;
 
 /**
- * The columns `document`, `status` and `definition` contain the text of an entity, and only this text counts. All other
- * columns are computed from it, for the indexes. `hash` is the row's part of the hash of the state.
+ * The columns `document`, `status` and `definition` hold the serialized entities and are the source of truth. All other
+ * columns are derived from them for indexing. `hash` is the row's contribution to the state hash.
  *
- * - `executions.state` is `attempting` also while a node holds the run ahead of its time, or the target works on it.
- * - `tasks.due_at` is null unless the task is scheduled. `executions.due_at` is null unless the execution is waiting, or
- *   the target works on it, *and* its task is scheduled. So a pause removes both from their indexes, and a search for what is due never finds
- *   paused work. A pause changes the rows of all open runs, at most OPEN_RUNS_MAX.
- * - `tasks.history` counts the ended executions that are not dead letters. So retention can use an index
- *   instead of reading the executions.
+ * - `executions.state` is also `attempting` while a node holds a preclaim on the run, or while the target is still
+ *   working on it.
+ * - `tasks.due_at` is null unless the task is scheduled. `executions.due_at` is null unless the execution is waiting,
+ *   or the target is working on it, *and* its task is scheduled. A pause therefore removes both from their indexes, and
+ *   a query for due work never returns paused work. A pause updates the rows of all open runs, at most `OPEN_RUNS_MAX`.
+ * - `tasks.history` counts the ended executions that are not dead letters, so that retention can use an index instead
+ *   of reading the executions.
  */
 const SCHEMA = `
   CREATE TABLE meta (name TEXT PRIMARY KEY, value TEXT NOT NULL) STRICT, WITHOUT ROWID;
@@ -55,48 +56,51 @@ const SCHEMA = `
 `;
 
 /**
- * The index `tasks_with_history` contains tasks with at least this much history. That is less than retention keeps, so
- * the index can answer its question.
+ * The index `tasks_with_history` contains the tasks with at least this many ended executions. Retention keeps more than
+ * that, so its query can use the index.
  */
-export const HISTORY_INDEXED_FROM = 40;
+export const INDEXED_HISTORY_MIN = 40;
 
-export interface FileState {
+export interface StateFileMetadata {
   readonly index: number;
   readonly meta: string;
   readonly hash: bigint;
   readonly counts: ProjectionCounts;
-  /** The end of the state in the log. This is not part of the state or its hash. */
+  /** The last log entry included in the state. It is not part of the state or its hash. */
   readonly lastIncluded: LastIncluded | null;
-  /** The text of `refused-pairs.ts`. It is not part of the state either. Null in files of older versions of xcron. */
+  /**
+   * The serialized record from `refused-pairs.ts`, which is not part of the state. Null in files of older xcron
+   * versions.
+   */
   readonly refused: string | null;
 }
 
 const REBUILD_REMEDY =
   'Run `xcron store rebuild`: it builds the projection again from the log or, if the log no longer goes back to the beginning, from snapshot.db.';
 
-/** Opens or creates the file. Only this process writes to it. Throws `StorageRefused`. */
+/** Opens or creates the state file for exclusive writing. Throws `StorageRefused`. */
 export function openStateFile(path: string): Database.Database {
-  return refusing(path, () => {
+  return withStorageErrors(path, () => {
     makeDirectoryDurably(dirname(path));
-    // This must happen before SQLite opens the file, because closing a descriptor releases all
-    // locks of this process (fcntl(2)).
-    if (isOfLaterSqlite(path)) throw damaged(path, 'its header requires a newer version of SQLite');
+    // This check must run before SQLite opens the file, because closing a descriptor releases all of the process's
+    // locks on it (fcntl(2)).
+    if (requiresNewerSqlite(path)) throw corruptProjectionError(path, 'its header requires a newer version of SQLite');
     const database = new Database(path, { timeout: 0 });
     try {
-      // With an exclusive lock there is no shared-memory file, and no other reader can stop the WAL from being emptied.
+      // With an exclusive lock, there is no shared-memory file and no other reader can block a WAL checkpoint.
       database.pragma('locking_mode = EXCLUSIVE');
       checkFormat(database, path);
       database.pragma('journal_mode = WAL');
-      // This must come after journal_mode. Turning the WAL on sets NORMAL, with which commits are not fsynced.
+      // This pragma must follow journal_mode. Enabling the WAL sets NORMAL, which does not fsync commits.
       database.pragma('synchronous = FULL');
       database.pragma('fullfsync = ON');
       database.pragma(`cache_size = -${SQLITE_CACHE_KIB}`);
       database.pragma('mmap_size = 0');
       database.pragma('temp_store = MEMORY');
-      if (database.pragma('user_version', { simple: true }) === 0) create(database);
+      if (database.pragma('user_version', { simple: true }) === 0) createSchema(database);
       syncDirectory(dirname(path));
-      const { index } = readFileState(database, path);
-      bringUpToDate(database, index);
+      const { index } = readStateFileMetadata(database, path);
+      rebuildStaleDerivedTables(database, index);
       return database;
     } catch (error) {
       database.close();
@@ -110,7 +114,7 @@ export function openStateFile(path: string): Database.Database {
  * (https://www.sqlite.org/fileformat2.html#file_format_version_numbers). With a higher version for writing, SQLite
  * would open the file and fail only at the first write.
  */
-function isOfLaterSqlite(path: string): boolean {
+function requiresNewerSqlite(path: string): boolean {
   if (!existsSync(path)) return false;
   const file = openSync(path, 'r');
   try {
@@ -121,14 +125,14 @@ function isOfLaterSqlite(path: string): boolean {
   }
 }
 
-/** Opens a file only for reading: a copy, or the state of a node that is not running. */
-export function openStateFileToRead(path: string): Database.Database {
-  return refusing(path, () => {
+/** Opens a snapshot, or the state of a stopped node, read-only. */
+export function openStateFileReadOnly(path: string): Database.Database {
+  return withStorageErrors(path, () => {
     const database = new Database(path, { readonly: true, fileMustExist: true, timeout: 0 });
     try {
       checkFormat(database, path);
       database.pragma(`cache_size = -${SQLITE_CACHE_KIB}`);
-      readFileState(database, path);
+      readStateFileMetadata(database, path);
       return database;
     } catch (error) {
       database.close();
@@ -137,18 +141,18 @@ export function openStateFileToRead(path: string): Database.Database {
   });
 }
 
-function create(database: Database.Database): void {
+function createSchema(database: Database.Database): void {
   database.transaction(() => {
     database.exec(SCHEMA);
     for (const { schema } of DERIVED_TABLES) database.exec(schema);
     database.pragma(`application_id = ${APPLICATION_ID}`);
     database.pragma(`user_version = ${PROJECTION_FORMAT}`);
-    const meta = encodeMeta(NO_META);
-    writeFileState(database, {
+    const meta = encodeMeta(INITIAL_STATE_META);
+    writeStateFileMetadata(database, {
       index: 0,
       meta,
       hash: rowHash('meta', '', meta),
-      counts: NO_COUNTS,
+      counts: EMPTY_COUNTS,
       lastIncluded: null,
       refused: null,
     });
@@ -160,34 +164,35 @@ function checkFormat(database: Database.Database, path: string): void {
   const application = database.pragma('application_id', { simple: true }) as number;
   const tables = database.prepare('SELECT count(*) FROM sqlite_schema').pluck().get() as number;
   if (version === 0 && tables === 0 && !database.readonly) return;
-  if (application !== APPLICATION_ID) throw damaged(path, 'it is not a projection of xcron');
-  if (version > PROJECTION_FORMAT && formatIn(database) <= PROJECTION_FORMAT)
-    throw damaged(path, `its header has format ${version}, but its table \`meta\` has another one`);
-  if (version > PROJECTION_FORMAT) throw newerFormat(path, version, PROJECTION_FORMAT);
+  if (application !== APPLICATION_ID) throw corruptProjectionError(path, 'it is not a projection of xcron');
+  if (version > PROJECTION_FORMAT && readStoredFormat(database) <= PROJECTION_FORMAT)
+    throw corruptProjectionError(path, `its header has format ${version}, but its table \`meta\` has another one`);
+  if (version > PROJECTION_FORMAT) throw newerFormatError(path, version, PROJECTION_FORMAT);
 }
 
 /**
- * The format is stored twice, so that a flipped bit in the header is not mistaken for a newer version of xcron. The
- * first versions wrote format 1 without this second record.
+ * Reads the format version from the `meta` table. The version is stored twice, so that a flipped bit in the header is
+ * not mistaken for a newer xcron. The first versions wrote format 1 without this row.
  */
-function formatIn(database: Database.Database): number {
-  const text: unknown = database.prepare('SELECT value FROM meta WHERE name = ?').pluck().get(FORMAT);
+function readStoredFormat(database: Database.Database): number {
+  const text: unknown = database.prepare('SELECT value FROM meta WHERE name = ?').pluck().get(FORMAT_KEY);
   return typeof text === 'string' ? Number(text) : 1;
 }
 
-/** Older versions of xcron did not write all of these. */
-const FORMAT = 'format';
-const LAST_INCLUDED = 'last_included';
-const REFUSED = 'refused_pairs';
+/** Names of optional `meta` rows. Older xcron versions did not write all of them. */
+const FORMAT_KEY = 'format';
+const LAST_INCLUDED_KEY = 'last_included';
+const REJECTED_DECISIONS_KEY = 'refused_pairs';
 const META_NAMES = ['applied_index', 'state', 'state_hash', 'counts'] as const;
 
-export function readFileState(database: Database.Database, path: string): FileState {
+export function readStateFileMetadata(database: Database.Database, path: string): StateFileMetadata {
   const rows = database.prepare('SELECT name, value FROM meta').raw().all() as [string, string][];
   const values = new Map(rows);
   const [index, meta, hash, counts] = META_NAMES.map((name) => values.get(name));
   if (index === undefined || meta === undefined || hash === undefined || counts === undefined)
-    throw damaged(path, 'its table `meta` is incomplete');
-  if (!/^\d+$/.test(index) || !/^[0-9a-f]{16}$/.test(hash)) throw damaged(path, 'its table `meta` has wrong values');
+    throw corruptProjectionError(path, 'its table `meta` is incomplete');
+  if (!/^\d+$/.test(index) || !/^[0-9a-f]{16}$/.test(hash))
+    throw corruptProjectionError(path, 'its table `meta` has wrong values');
   try {
     JSON.parse(meta);
     return {
@@ -195,36 +200,39 @@ export function readFileState(database: Database.Database, path: string): FileSt
       meta,
       hash: BigInt.asIntN(64, BigInt(`0x${hash}`)),
       counts: JSON.parse(counts) as ProjectionCounts,
-      lastIncluded: parseLastIncluded(values.get(LAST_INCLUDED), Number(index)),
-      refused: values.get(REFUSED) ?? null,
+      lastIncluded: parseLastIncluded(values.get(LAST_INCLUDED_KEY), Number(index)),
+      refused: values.get(REJECTED_DECISIONS_KEY) ?? null,
     };
   } catch (error) {
-    throw damaged(path, `its table \`meta\` cannot be read (${error instanceof Error ? error.message : error})`);
+    throw corruptProjectionError(
+      path,
+      `its table \`meta\` cannot be read (${error instanceof Error ? error.message : error})`,
+    );
   }
 }
 
-export function writeFileState(database: Database.Database, state: FileState): void {
+export function writeStateFileMetadata(database: Database.Database, state: StateFileMetadata): void {
   const write = database.prepare('INSERT OR REPLACE INTO meta (name, value) VALUES (?, ?)');
-  write.run(FORMAT, String(PROJECTION_FORMAT));
+  write.run(FORMAT_KEY, String(PROJECTION_FORMAT));
   write.run('applied_index', String(state.index));
   for (const { marker } of DERIVED_TABLES) write.run(marker, String(state.index));
   write.run('state', state.meta);
   write.run('state_hash', formatHash(state.hash));
   write.run('counts', JSON.stringify(state.counts));
-  if (state.refused !== null) write.run(REFUSED, state.refused);
+  if (state.refused !== null) write.run(REJECTED_DECISIONS_KEY, state.refused);
   writeLastIncluded(database, state.lastIncluded);
 }
 
 export function writeLastIncluded(database: Database.Database, end: LastIncluded | null): void {
   const write = database.prepare('INSERT OR REPLACE INTO meta (name, value) VALUES (?, ?)');
-  write.run(LAST_INCLUDED, JSON.stringify(end));
+  write.run(LAST_INCLUDED_KEY, JSON.stringify(end));
 }
 
-export const damaged = (path: string, how: string, cause?: unknown): StorageRefused =>
-  new StorageRefused('damaged', `the projection ${path} is damaged: ${how}`, REBUILD_REMEDY, cause);
+export const corruptProjectionError = (path: string, reason: string, cause?: unknown): StorageRefused =>
+  new StorageRefused('damaged', `the projection ${path} is damaged: ${reason}`, REBUILD_REMEDY, cause);
 
-/** Replaces SQLite's error messages by ones that say what to do. */
-function refusing<T>(path: string, open: () => T): T {
+/** Runs `open` and converts SQLite errors into errors with a remedy for the operator. */
+function withStorageErrors<T>(path: string, open: () => T): T {
   try {
     return open();
   } catch (error) {
@@ -232,7 +240,7 @@ function refusing<T>(path: string, open: () => T): T {
     const message = error instanceof Error ? error.message : String(error);
     const code = error instanceof Database.SqliteError ? error.code : '';
     if (code.startsWith('SQLITE_CORRUPT') || code === 'SQLITE_NOTADB' || code === 'SQLITE_ERROR')
-      throw damaged(path, message, error);
+      throw corruptProjectionError(path, message, error);
     if (code.startsWith('SQLITE_BUSY') || code.startsWith('SQLITE_LOCKED'))
       throw new StorageRefused('locked', `${path} is in use by another process`, 'Stop that process first.', error);
     throw new StorageRefused(

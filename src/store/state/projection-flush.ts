@@ -2,53 +2,60 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Clock, Timer } from '../../clock.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import type { TaskId } from '../../tasks/task.ts';
-import { isDamage, type LastIncluded, type LogEnds, lastIncludedAt, StorageFailed } from '../log/log-store.ts';
-import type { Frozen, Overlay } from './overlay.ts';
+import {
+  isCorruptionError,
+  type LastIncluded,
+  type LastIncludedSource,
+  lastIncludedAt,
+  StorageFailed,
+} from '../log/log-store.ts';
+import type { FrozenOverlay, Overlay } from './overlay.ts';
 import type { ProjectionCounts } from './projection.ts';
 import {
+  ENTITIES_PER_CLOCK_CHECK,
   FLUSH_AT_BYTES,
-  LOOP_CHECK_EVERY,
-  LOOP_SLICE_MS,
-  OVERLAY_PRESSED_FACTOR,
+  FLUSH_TIME_BUDGET_MS,
+  OVERLAY_BACKPRESSURE_FACTOR,
   SLICE_CHARACTERS_MAX,
   SLICE_ROWS_MAX,
   SLICES_IN_FLIGHT_MAX,
 } from './projection-bounds.ts';
-import type { ProjectionLink } from './projection-link.ts';
-import type { OpenedState, Slice } from './projection-protocol.ts';
-import { executionRow, taskRow } from './row-columns.ts';
+import type { ProjectionClient } from './projection-link.ts';
+import type { FlushSlice, OpenedStateMetadata } from './projection-protocol.ts';
+import { toExecutionRow, toTaskRow } from './row-columns.ts';
 import { encodeKey, encodeMeta, parseRunKey } from './rows.ts';
 
 /**
- * Writes changes to the file in the background: overlay → flushing → file. There is one flush at a time. Requests that
- * come during a flush share the next one. The index is written in the same transaction, so the file always contains the
- * state at exactly one index (I4).
+ * Write-behind flushing of the projection: overlay → flushing → file.
+ *
+ * Invariants: at most one flush runs at a time, and flush requests that arrive meanwhile share the next one. The
+ * applied index is written in the same transaction as the rows, so the file always contains the state at exactly one
+ * index (I4).
  */
 interface Flusher {
   readonly durableIndex: LogIndex;
   readonly hash: string;
   readonly counts: ProjectionCounts;
   readonly lastIncluded: LastIncluded | null;
-  /** Sets the log, from which each flush reads where it ends. */
-  standOn(log: LogEnds): void;
+  /** Sets the log from which each flush reads its last included term and configuration. */
+  attachLog(log: LastIncludedSource): void;
   readonly failure: Error | undefined;
   /** Resolves when everything that was applied before this call is durable. */
   flush(): Promise<void>;
   /**
-   * Call this after each applied entry. Starts a flush if there are enough changes, and otherwise
-   * sets the timer for the next one.
+   * Call this after each applied entry. Starts a flush if a threshold is reached, and otherwise starts the flush timer.
    */
-  changed(): void;
+  scheduleFlush(): void;
   /**
-   * Resolves at once if the overlay is within its limits, and otherwise when a flush has made
-   * room. Rejects after a failure.
+   * Backpressure: resolves immediately if the overlay is within its limits, and otherwise once a flush has freed
+   * capacity. Rejects after a failure.
    */
-  untilRoom(): Promise<void>;
+  waitForCapacity(): Promise<void>;
   fail(error: Error): void;
-  onFailure(tell: (error: Error) => void): void;
-  /** Replaces the file. This waits until no flush is running, and new flushes wait until `replace` is done. */
-  startAnew(replace: () => Promise<OpenedState>): Promise<void>;
-  /** Stops automatic flushes, and waits for the one that is running. */
+  onFailure(listener: (error: Error) => void): void;
+  /** Replaces the file. Waits for a running flush, and holds back new flushes until `replace` is done. */
+  replaceFile(replace: () => Promise<OpenedStateMetadata>): Promise<void>;
+  /** Stops automatic flushes and waits for the running one. */
   stop(): Promise<void>;
 }
 
@@ -57,25 +64,25 @@ interface FlushOptions {
   readonly flushAtEntities: number;
   readonly flushAfterMs: number;
   /**
-   * Called if the file is damaged. Resolves when it was replaced by one that contains everything that was applied.
-   * Rejects if that is not possible.
+   * Called if the file is corrupt. Resolves once the file has been replaced by one that contains all applied entries,
+   * and rejects if that is impossible.
    */
-  readonly mend: (damage: Error) => Promise<void>;
-  /** The text to store about refused pairs. The state ends at `through`. */
-  readonly refusedText: (through: LogIndex) => string;
+  readonly repair: (corruption: Error) => Promise<void>;
+  /** Serializes the rejected decisions for a state whose applied index is `through`. */
+  readonly serializeRejections: (through: LogIndex) => string;
 }
 
-export function createFlusher(overlay: Overlay, link: ProjectionLink, options: FlushOptions): Flusher {
+export function createFlusher(overlay: Overlay, link: ProjectionClient, options: FlushOptions): Flusher {
   const { clock, flushAtEntities, flushAfterMs } = options;
   let durableIndex = link.opened.index;
   let { hash, counts, lastIncluded } = link.opened;
-  let log: LogEnds | undefined;
+  let log: LastIncludedSource | undefined;
   let failure: Error | undefined;
   /**
-   * A write found damage. Nothing more is written to this file. Waiting changes are already
-   * contained in the file that replaces it.
+   * Set once a write has found corruption. Nothing more is written to this file. The replacement file will already
+   * contain the pending changes.
    */
-  let damage: Error | undefined;
+  let corruption: Error | undefined;
   let running: Promise<void> | undefined;
   let next: Promise<void> | undefined;
   let timer: Timer | undefined;
@@ -87,24 +94,24 @@ export function createFlusher(overlay: Overlay, link: ProjectionLink, options: F
     if (failure !== undefined) return;
     failure = error;
     timer?.cancel();
-    for (const tell of listeners) tell(error);
+    for (const listener of listeners) listener(error);
   }
 
   async function writeOverlay(): Promise<void> {
-    const refusal = failure ?? damage;
-    if (refusal !== undefined) throw refusal;
+    const blockingError = failure ?? corruption;
+    if (blockingError !== undefined) throw blockingError;
     timer?.cancel();
     timer = undefined;
     const frozen = overlay.freeze();
     if (frozen.index === durableIndex) return;
-    const refused = options.refusedText(frozen.index);
+    const refused = options.serializeRejections(frozen.index);
     const end = log === undefined ? null : lastIncludedAt(log, frozen.index);
     try {
       let acknowledged: Promise<unknown>[] = [];
-      for (const slice of slicesOf(frozen)) {
-        const written = link.ask('slice', slice, () => undefined);
-        // The result is awaited below. This line only prevents an earlier error from
-        // counting as an unhandled rejection.
+      for (const slice of toFlushSlices(frozen)) {
+        const written = link.request('slice', slice, () => undefined);
+        // The promise is awaited below. This handler only prevents an early error from counting as an unhandled
+        // rejection.
         written.catch(() => undefined);
         acknowledged.push(written);
         await nextTurn();
@@ -114,30 +121,30 @@ export function createFlusher(overlay: Overlay, link: ProjectionLink, options: F
       }
       await Promise.all(acknowledged);
       const meta = encodeMeta(frozen.meta);
-      await link.ask('commit', { index: frozen.index, meta, lastIncluded: end, refused }, (answer) => {
+      await link.request('commit', { index: frozen.index, meta, lastIncluded: end, refused }, (response) => {
         durableIndex = frozen.index;
         lastIncluded = end;
-        ({ hash, counts } = answer);
+        ({ hash, counts } = response);
       });
     } catch (error) {
       const cause = error instanceof Error ? error : new StorageFailed('flush the projection', error);
-      if (isDamage(cause)) damage = cause;
+      if (isCorruptionError(cause)) corruption = cause;
       else fail(cause);
       throw cause;
     }
-    while (!overlay.settle(turnBudget())) await nextTurn();
+    while (!overlay.moveFlushedToCache(createTimeBudget())) await nextTurn();
   }
 
   function start(): Promise<void> {
     const flushed = writeOverlay().finally(() => {
       running = undefined;
-      if (next === undefined) changed();
+      if (next === undefined) scheduleFlush();
     });
     running = flushed;
     return flushed;
   }
 
-  /** Starts a flush, or returns the next one that has not begun. */
+  /** Starts a flush, or joins the queued one if a flush is already running. */
   function flushOnce(): Promise<void> {
     if (next !== undefined) return next;
     if (running === undefined) return start();
@@ -154,33 +161,33 @@ export function createFlusher(overlay: Overlay, link: ProjectionLink, options: F
     try {
       await flushOnce();
     } catch (error) {
-      if (!isDamage(error)) throw error;
-      // The file may already have been replaced by one that contains all of this.
-      if (damage === undefined) return;
-      // If the repair fails, and the node is not stopping, `mend` reports that to the node itself.
-      await options.mend(damage);
+      if (!isCorruptionError(error)) throw error;
+      // The file may already have been replaced by one that contains all these changes.
+      if (corruption === undefined) return;
+      // If the repair fails and the node is not stopping, `repair` itself reports the failure to the node.
+      await options.repair(corruption);
     }
   }
 
-  async function rest(): Promise<void> {
+  async function waitUntilIdle(): Promise<void> {
     timer?.cancel();
     timer = undefined;
     while (running !== undefined || next !== undefined) await (running ?? next)?.catch(() => undefined);
   }
 
-  const reached = (factor: number): boolean =>
+  const hasReachedLimit = (factor: number): boolean =>
     overlay.size >= flushAtEntities * factor || overlay.weight >= FLUSH_AT_BYTES * factor;
 
-  /** Errors are reported through `onFailure`. */
-  const flushByItself = (): void => {
+  /** Starts a flush without waiting for it. Errors are reported through `onFailure`. */
+  const flushInBackground = (): void => {
     flush().catch(() => undefined);
   };
 
-  function changed(): void {
+  function scheduleFlush(): void {
     if (stopped || replacing || running !== undefined || overlay.appliedIndex === durableIndex) return;
-    if (failure !== undefined || damage !== undefined) return;
-    if (reached(1)) flushByItself();
-    else timer ??= clock.setTimer(flushAfterMs, flushByItself);
+    if (failure !== undefined || corruption !== undefined) return;
+    if (hasReachedLimit(1)) flushInBackground();
+    else timer ??= clock.setTimer(flushAfterMs, flushInBackground);
   }
 
   return {
@@ -196,62 +203,62 @@ export function createFlusher(overlay: Overlay, link: ProjectionLink, options: F
     get lastIncluded() {
       return lastIncluded;
     },
-    standOn(ends) {
+    attachLog(ends) {
       log = ends;
     },
     get failure() {
       return failure;
     },
     flush,
-    changed,
-    async untilRoom() {
-      while (reached(OVERLAY_PRESSED_FACTOR)) await flush();
+    scheduleFlush,
+    async waitForCapacity() {
+      while (hasReachedLimit(OVERLAY_BACKPRESSURE_FACTOR)) await flush();
       if (failure !== undefined) throw failure;
     },
     fail,
-    async startAnew(replace) {
+    async replaceFile(replace) {
       replacing = true;
       // Another caller that was waiting for the same flush may have started a new one.
-      do await rest();
+      do await waitUntilIdle();
       while (running !== undefined);
       running = (failure === undefined ? replace() : Promise.reject(failure))
         .then((opened) => {
-          damage = undefined;
+          corruption = undefined;
           durableIndex = opened.index;
           ({ hash, counts, lastIncluded } = opened);
         })
         .finally(() => {
           running = undefined;
           replacing = false;
-          changed();
+          scheduleFlush();
         });
       return running;
     },
-    onFailure(tell) {
-      if (failure === undefined) listeners.push(tell);
-      else tell(failure);
+    onFailure(listener) {
+      if (failure === undefined) listeners.push(listener);
+      else listener(failure);
     },
     stop() {
       stopped = true;
-      return rest();
+      return waitUntilIdle();
     },
   };
 }
 
 /**
- * Returns a function that tells whether this turn of the event loop has worked long enough. It checks the time only
- * once in LOOP_CHECK_EVERY calls.
+ * Returns a function that reports whether the time budget of this event loop iteration is used up. It reads the clock
+ * once per `ENTITIES_PER_CLOCK_CHECK` calls.
  */
-function turnBudget(): () => boolean {
-  const endMs = performance.now() + LOOP_SLICE_MS;
+function createTimeBudget(): () => boolean {
+  const endMs = performance.now() + FLUSH_TIME_BUDGET_MS;
   let calls = 0;
   return () => {
     calls += 1;
-    return calls % LOOP_CHECK_EVERY === 0 && performance.now() >= endMs;
+    return calls % ENTITIES_PER_CLOCK_CHECK === 0 && performance.now() >= endMs;
   };
 }
 
-const emptySlice = (): Slice => ({
+const emptySlice = (): FlushSlice => ({
   executions: [],
   removedExecutions: [],
   createdTasks: [],
@@ -261,30 +268,30 @@ const emptySlice = (): Slice => ({
   removedKeys: [],
 });
 
-/** Converts a frozen overlay to rows. Each slice is small enough for one turn of the event loop. */
-export function* slicesOf(frozen: Frozen): Generator<Slice> {
+/** Converts a frozen overlay into slices of rows, each small enough for one event loop iteration. */
+export function* toFlushSlices(frozen: FrozenOverlay): Generator<FlushSlice> {
   let slice = emptySlice();
   let rows = 0;
   let characters = 0;
-  let spent = turnBudget();
-  function* cut(): Generator<Slice> {
-    if (rows === 0 || (rows < SLICE_ROWS_MAX && characters < SLICE_CHARACTERS_MAX && !spent())) return;
+  let isBudgetSpent = createTimeBudget();
+  function* yieldIfFull(): Generator<FlushSlice> {
+    if (rows === 0 || (rows < SLICE_ROWS_MAX && characters < SLICE_CHARACTERS_MAX && !isBudgetSpent())) return;
     yield slice;
     slice = emptySlice();
     rows = 0;
     characters = 0;
-    spent = turnBudget();
+    isBudgetSpent = createTimeBudget();
   }
 
   for (const [key, { value, note }] of frozen.executions) {
     if (value === undefined) slice.removedExecutions.push(parseRunKey(key));
     else {
-      const row = executionRow(value, note.isNew);
+      const row = toExecutionRow(value, note.isNew);
       slice.executions.push(row);
       characters += row.document.length;
     }
     rows += 1;
-    yield* cut();
+    yield* yieldIfFull();
   }
   // The text of an entry is sent only once, even if some of the tasks that it created have changed since.
   const created = new Map<string, TaskId[]>();
@@ -300,24 +307,24 @@ export function* slicesOf(frozen: Frozen): Generator<Slice> {
     const { value } = change;
     if (value === undefined) slice.removedTasks.push(taskId as TaskId);
     else {
-      const row = taskRow(value, note.definitionChanged);
+      const row = toTaskRow(value, note.definitionChanged);
       slice.tasks.push(row);
-      characters += row.status.length + (row.wide?.definition.length ?? 0);
+      characters += row.status.length + (row.definitionRow?.definition.length ?? 0);
     }
     rows += 1;
-    yield* cut();
+    yield* yieldIfFull();
   }
   for (const [entry, taskIds] of created) {
     slice.createdTasks.push({ entry, taskIds });
     characters += entry.length;
     rows += taskIds.length;
-    yield* cut();
+    yield* yieldIfFull();
   }
   for (const [key, { value }] of frozen.keys) {
     if (value === undefined) slice.removedKeys.push(key);
     else slice.keys.push({ key, expiresAtMs: value.expiresAtMs, document: encodeKey(value) });
     rows += 1;
-    yield* cut();
+    yield* yieldIfFull();
   }
   if (rows > 0) yield slice;
 }

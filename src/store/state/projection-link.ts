@@ -1,42 +1,44 @@
 import { Worker } from 'node:worker_threads';
-import { isDamage, StorageFailed, StorageRefused } from '../log/log-store.ts';
+import { isCorruptionError, StorageFailed, StorageRefused } from '../log/log-store.ts';
 import { WORKER_YOUNG_GENERATION_MIB } from './projection-bounds.ts';
 import type {
-  Answer,
-  Ask,
-  ErrorMessage,
   OpenMessage,
   RequestMessage,
-  RequestName,
+  SerializedError,
   WorkerMessage,
+  WorkerOperationName,
+  WorkerRequest,
+  WorkerResponse,
 } from './projection-protocol.ts';
 
-/** A thread that is started early and gets its state.db later. */
+/** A worker thread that is started early and is given the path of state.db later. */
 export interface ProjectionThread {
-  /** Throws StorageFailed if the thread has already failed. */
+  /** Throws `StorageFailed` if the thread has already failed. */
   open(path: string): ProjectionChannel;
 }
 
-/** The connection to the thread that serves the file (`serveProjection`). The event `exit` tells that it has ended. */
+/**
+ * The message channel to the thread that runs `serveProjection`. The `exit` event signals that the thread has ended.
+ */
 export interface ProjectionChannel {
-  on(event: 'message', heard: (message: WorkerMessage) => void): unknown;
-  once(event: 'error', failed: (error: Error) => void): unknown;
-  once(event: 'exit', ended: (code: number) => void): unknown;
+  on(event: 'message', onMessage: (message: WorkerMessage) => void): unknown;
+  once(event: 'error', onError: (error: Error) => void): unknown;
+  once(event: 'exit', onExit: (code: number) => void): unknown;
   postMessage(message: RequestMessage): void;
 }
 
-/** From a checkout, the TypeScript source is run directly. In a compiled package, this is a `.js` file. */
-export const WORKER_URL = new URL(
+/** The worker's entry point: the TypeScript source in a checkout, or a `.js` file in a compiled package. */
+export const PROJECTION_WORKER_URL = new URL(
   `./projection-worker${import.meta.url.endsWith('.ts') ? '.ts' : '.js'}`,
   import.meta.url,
 );
 
 /**
- * Starts the thread before the rest of the node is loaded, on the other core. It takes a third as long to start as the
- * node takes to load. Until it owns a file, the thread does not keep the process alive, so a start that fails can end.
+ * Starts the worker thread on another core while the rest of the node is loading. Its startup takes a third of the
+ * node's load time. The thread does not keep the process alive until it opens a file, so that a failed start can exit.
  */
-export function beginProjectionThread(): ProjectionThread {
-  const worker = new Worker(WORKER_URL, {
+export function startProjectionThread(): ProjectionThread {
+  const worker = new Worker(PROJECTION_WORKER_URL, {
     name: 'projection',
     resourceLimits: { maxYoungGenerationSizeMb: WORKER_YOUNG_GENERATION_MIB },
   });
@@ -55,178 +57,185 @@ export function beginProjectionThread(): ProjectionThread {
   };
 }
 
-/** The main thread's connection to the thread that owns state.db. */
-export interface ProjectionLink {
+/** The main thread's RPC client for the worker thread that owns state.db. */
+export interface ProjectionClient {
   readonly opened: WorkerMessage & { readonly type: 'opened' };
   /**
-   * Sends a request. `take` is called while the answer is being handled, before any later message. So the layers in
-   * memory still match the state that the worker had when it answered.
+   * Sends a request. `onResponse` runs synchronously when the response arrives, before any later message. The in-memory
+   * layers therefore still match the state that the worker had when it responded.
    */
-  ask<Name extends RequestName, T>(name: Name, ask: Ask<Name>, take: (answer: Answer<Name>) => T): Promise<T>;
+  request<Name extends WorkerOperationName, T>(
+    name: Name,
+    request: WorkerRequest<Name>,
+    onResponse: (response: WorkerResponse<Name>) => T,
+  ): Promise<T>;
   /** Closes the file. Resolves when the thread has ended. */
   close(): Promise<void>;
 }
 
-interface Waiting {
-  readonly name: RequestName;
-  take(answer: never): void;
-  refuse(error: Error): void;
+interface PendingRequest {
+  readonly name: WorkerOperationName;
+  onResponse(response: never): void;
+  onError(error: Error): void;
 }
 
-/** `lost` is called if the thread ends unexpectedly. */
-export async function openProjectionLink(
+/** Connects to the worker and opens the state file. `onLost` is called if the thread exits unexpectedly. */
+export async function openProjectionClient(
   thread: ProjectionThread,
   path: string,
-  lost: (error: Error) => void,
-): Promise<ProjectionLink> {
+  onLost: (error: Error) => void,
+): Promise<ProjectionClient> {
   const channel = thread.open(path);
-  const waiting = new Map<number, Waiting>();
+  const pending = new Map<number, PendingRequest>();
   let lastId = 0;
-  let ending = false;
-  let gone: Error | undefined;
+  let isClosing = false;
+  let exitError: Error | undefined;
 
   const exited = new Promise<void>((resolve) => channel.once('exit', () => resolve()));
-  const end = (error: Error): void => {
-    if (gone !== undefined) return;
-    gone = error;
-    for (const { refuse } of waiting.values()) refuse(error);
-    waiting.clear();
-    if (!ending) lost(error);
+  const handleExit = (error: Error): void => {
+    if (exitError !== undefined) return;
+    exitError = error;
+    for (const { onError } of pending.values()) onError(error);
+    pending.clear();
+    if (!isClosing) onLost(error);
   };
 
-  const opened = await new Promise<ProjectionLink['opened']>((resolve, reject) => {
+  const opened = await new Promise<ProjectionClient['opened']>((resolve, reject) => {
     channel.on('message', (message) => {
       switch (message.type) {
         case 'opened':
           return resolve(message);
         case 'refused':
-          ending = true;
-          return reject(revive('open the projection', message.error));
+          isClosing = true;
+          return reject(deserializeError('open the projection', message.error));
         case 'answer':
         case 'error': {
-          const entry = waiting.get(message.id);
-          waiting.delete(message.id);
+          const entry = pending.get(message.id);
+          pending.delete(message.id);
           if (entry === undefined) return;
-          if (message.type === 'answer') entry.take(message.answer as never);
-          else entry.refuse(revive(entry.name, message.error));
+          if (message.type === 'answer') entry.onResponse(message.response as never);
+          else entry.onError(deserializeError(entry.name, message.error));
         }
       }
     });
     channel.once('error', (error) => {
       const failure = new StorageFailed('the projection worker', error);
       reject(failure);
-      end(failure);
+      handleExit(failure);
     });
     channel.once('exit', (code) => {
       const failure = new StorageFailed('the projection worker', new Error(`it ended with code ${code}`));
       reject(failure);
-      end(failure);
+      handleExit(failure);
     });
   });
 
-  const link: ProjectionLink = {
+  const client: ProjectionClient = {
     opened,
-    ask: (name, ask, take) =>
+    request: (name, request, onResponse) =>
       new Promise((resolve, reject) => {
-        if (gone !== undefined) return reject(gone);
+        if (exitError !== undefined) return reject(exitError);
         lastId += 1;
-        waiting.set(lastId, {
+        pending.set(lastId, {
           name,
-          take(answer) {
+          onResponse(response) {
             try {
-              resolve(take(answer));
+              resolve(onResponse(response));
             } catch (error) {
               reject(error);
             }
           },
-          refuse: reject,
+          onError: reject,
         });
-        channel.postMessage({ id: lastId, name, ask });
+        channel.postMessage({ id: lastId, name, request });
       }),
     async close() {
-      if (gone === undefined) {
-        const closed = link.ask('close', null, () => undefined);
-        ending = true;
+      if (exitError === undefined) {
+        const closed = client.request('close', null, () => undefined);
+        isClosing = true;
         await closed;
       }
       await exited;
     },
   };
-  return link;
+  return client;
 }
 
-/** Errors are sent as plain data. This creates an error of the right type again. */
-function revive(operation: string, { name, message, code, remedy }: ErrorMessage): Error {
+/** Rebuilds an error of the right class from the plain data that the worker sent. */
+function deserializeError(operation: string, { name, message, code, remedy }: SerializedError): Error {
   if (remedy !== null) return new StorageRefused((code ?? 'io') as StorageRefused['code'], message, remedy);
   return new StorageFailed(`${operation} (projection)`, Object.assign(new Error(message), { name, code }));
 }
 
 /**
- * Handles damage in the state file. A request that finds damage waits until the file was replaced, and is then sent
- * again. So damage only causes a delay, and callers need not know about it.
+ * A projection client that repairs corruption transparently. A request that hits corruption waits until the file has
+ * been replaced and is then retried, so callers only see a delay.
  */
-interface MendingLink extends ProjectionLink {
-  mendBy(mend: (damage: Error) => Promise<void>): void;
-  /** Repairs run one at a time. Requests that find damage during a repair wait for the same one. */
-  mend(damage: Error): Promise<void>;
-  /** Calls `work` again until it gets its answer from an undamaged file. */
-  whole<T>(work: () => Promise<T>): Promise<T>;
-  /** No requests are sent while the file is being replaced. */
-  replacing<T>(replace: () => Promise<T>): Promise<T>;
-  /** Allows no further replacements. Resolves when the current one is done. */
+interface RepairingClient extends ProjectionClient {
+  setRepairHandler(repair: (corruption: Error) => Promise<void>): void;
+  /** Starts a repair, or joins the one in progress. Only one repair runs at a time. */
+  repair(corruption: Error): Promise<void>;
+  /** Retries `work` after each repair, until it completes against an intact file. */
+  retryOnCorruption<T>(work: () => Promise<T>): Promise<T>;
+  /** Runs `replace` and holds back all requests until it is done. */
+  withReplacement<T>(replace: () => Promise<T>): Promise<T>;
+  /** Rejects further replacements and waits for the current one. */
   stop(): Promise<void>;
 }
 
-/** If the new files get damaged as well, the disk itself is bad. After this many repairs, the error is reported. */
-const MENDED_MAX = 3;
+/**
+ * The maximum number of repairs per request before the error is reported. Repeated corruption of new files means that
+ * the disk is faulty.
+ */
+const REPAIRS_MAX = 3;
 
-export function createMendingLink(link: ProjectionLink): MendingLink {
-  let mendFile: ((damage: Error) => Promise<void>) | undefined;
-  let mending: Promise<void> | undefined;
+export function createRepairingClient(client: ProjectionClient): RepairingClient {
+  let repairHandler: ((corruption: Error) => Promise<void>) | undefined;
+  let repairInProgress: Promise<void> | undefined;
   let replacement: Promise<unknown> | undefined;
-  let files = 0;
+  let fileGeneration = 0;
   let stopped = false;
 
-  function mend(damage: Error): Promise<void> {
-    if (mendFile === undefined) return Promise.reject(damage);
-    mending ??= mendFile(damage).finally(() => {
-      mending = undefined;
+  function repair(corruption: Error): Promise<void> {
+    if (repairHandler === undefined) return Promise.reject(corruption);
+    repairInProgress ??= repairHandler(corruption).finally(() => {
+      repairInProgress = undefined;
     });
-    return mending;
+    return repairInProgress;
   }
 
-  async function whole<T>(work: () => Promise<T>): Promise<T> {
-    for (let mended = 0; ; ) {
+  async function retryOnCorruption<T>(work: () => Promise<T>): Promise<T> {
+    for (let repairs = 0; ; ) {
       if (replacement !== undefined) await replacement.catch(() => undefined);
-      const file = files;
+      const generation = fileGeneration;
       try {
         return await work();
       } catch (error) {
-        // The request went to a file that has been replaced, or is being replaced now. A copy of it ends with that.
-        if (file !== files || replacement !== undefined) continue;
-        if (!isDamage(error) || mended === MENDED_MAX) throw error;
-        mended += 1;
-        await mend(error);
+        // The request or copy was aborted because its file has been replaced or is being replaced.
+        if (generation !== fileGeneration || replacement !== undefined) continue;
+        if (!isCorruptionError(error) || repairs === REPAIRS_MAX) throw error;
+        repairs += 1;
+        await repair(error);
       }
     }
   }
 
   return {
-    ...link,
-    ask: (name, ask, take) => whole(() => link.ask(name, ask, take)),
-    mendBy(by) {
-      mendFile = by;
+    ...client,
+    request: (name, request, onResponse) => retryOnCorruption(() => client.request(name, request, onResponse)),
+    setRepairHandler(handler) {
+      repairHandler = handler;
     },
-    mend,
-    whole,
-    async replacing(replace) {
+    repair,
+    retryOnCorruption,
+    async withReplacement(replace) {
       if (stopped) throw new StorageRefused('io', 'the projection is being closed', 'Start the node again.');
       const replaced = replace();
       replacement = replaced;
       try {
         return await replaced;
       } finally {
-        files += 1;
+        fileGeneration += 1;
         replacement = undefined;
       }
     },

@@ -2,45 +2,50 @@ import type { MessagePort } from 'node:worker_threads';
 import Database from 'better-sqlite3';
 import { StorageFailed, StorageRefused } from '../log/log-store.ts';
 import { formatHash } from './entity-hash.ts';
-import { createStateCopies, makeReadyForState, putStateInPlace } from './projection-copy.ts';
-import { damaged, openStateFile, openStateFileToRead, readFileState } from './projection-file.ts';
+import { createStateCopier, enableWalInHeader, replaceStateFile } from './projection-copy.ts';
+import {
+  corruptProjectionError,
+  openStateFile,
+  openStateFileReadOnly,
+  readStateFileMetadata,
+} from './projection-file.ts';
 import type {
-  Answer,
-  Ask,
-  ErrorMessage,
-  OpenedState,
+  OpenedStateMetadata,
   OpenMessage,
   RequestMessage,
-  RequestName,
+  SerializedError,
   WorkerMessage,
+  WorkerOperationName,
+  WorkerRequest,
+  WorkerResponse,
 } from './projection-protocol.ts';
-import { createQueries } from './projection-queries.ts';
-import { createWrites } from './projection-writes.ts';
+import { createProjectionQueries } from './projection-queries.ts';
+import { createProjectionWrites } from './projection-writes.ts';
 
 /**
- * The worker's side of the connection. It is the only one that opens state.db. It answers requests in order. Only a
- * copy is answered later, because it takes a while.
+ * The RPC server in the projection worker, which is the only thread that opens state.db. It responds to requests in
+ * order. Only a copy request gets a deferred response, because copying is slow.
  */
 
-type Handlers<Name extends RequestName = RequestName> = {
-  readonly [One in Name]: (ask: Ask<One>) => Answer<One> | Promise<Answer<One>>;
+type Handlers<Name extends WorkerOperationName = WorkerOperationName> = {
+  readonly [One in Name]: (request: WorkerRequest<One>) => WorkerResponse<One> | Promise<WorkerResponse<One>>;
 };
 
-/** One open file, with a handler for each request. */
+/** An open state file, with a handler for each operation. */
 interface StateFile {
-  readonly opened: OpenedState;
-  readonly handlers: Handlers<Exclude<RequestName, 'replace'>>;
+  readonly opened: OpenedStateMetadata;
+  readonly handlers: Handlers<Exclude<WorkerOperationName, 'replace'>>;
 }
 
 /**
- * The worker only parses texts from the file. So a text that cannot be parsed is damaged, and so
- * is a page that SQLite refuses.
+ * Whether an error indicates corruption. The worker parses only text from the file, so a syntax error counts, as does a
+ * page that SQLite rejects.
  */
-const isOfDamage = (error: unknown): error is Error =>
+const indicatesCorruption = (error: unknown): error is Error =>
   error instanceof SyntaxError || (error instanceof Database.SqliteError && error.code.startsWith('SQLITE_CORRUPT'));
 
-function describe(thrown: unknown, path: string): ErrorMessage {
-  const error = isOfDamage(thrown) ? damaged(path, thrown.message, thrown) : thrown;
+function serializeError(thrown: unknown, path: string): SerializedError {
+  const error = indicatesCorruption(thrown) ? corruptProjectionError(path, thrown.message, thrown) : thrown;
   if (!(error instanceof Error)) return { name: 'Error', message: String(error), code: null, remedy: null };
   const { name, message } = error;
   const code = 'code' in error && typeof error.code === 'string' ? error.code : null;
@@ -49,34 +54,36 @@ function describe(thrown: unknown, path: string): ErrorMessage {
 
 function openState(path: string): StateFile {
   const database = openStateFile(path);
-  const opened = readFileState(database, path);
-  const writes = createWrites(database, opened);
-  const copies = createStateCopies(database, path);
-  let copying: Promise<unknown> = Promise.resolve();
-  /** A copy that was requested in the middle of a flush waits for this. */
+  const opened = readStateFileMetadata(database, path);
+  const writes = createProjectionWrites(database, opened);
+  const copier = createStateCopier(database, path);
+  let lastCopy: Promise<unknown> = Promise.resolve();
+  /** Resolves at the next commit. A copy that is requested during a flush waits for it. */
   let committed: PromiseWithResolvers<void> | undefined;
-  /** After a failed write, nobody knows what is on the disk until the next start. So nothing more is written. */
-  let failed: Error | undefined;
+  /**
+   * The first write error. The content of the disk is then unknown until the next start, so nothing more is written.
+   */
+  let writeError: Error | undefined;
 
   function write(apply: () => void): void {
-    if (failed !== undefined) throw failed;
+    if (writeError !== undefined) throw writeError;
     try {
       apply();
     } catch (error) {
-      failed = error instanceof Error ? error : new Error(String(error));
+      writeError = error instanceof Error ? error : new Error(String(error));
       committed?.resolve();
       try {
         writes.rollback();
       } catch {
-        // A full or broken disk may refuse the rollback as well. The transaction ends with the process
-        // anyway, and it is not in the WAL.
+        // The rollback can also fail on a full or broken disk. The transaction ends with the process anyway, and is not
+        // in the WAL.
       }
-      throw failed;
+      throw writeError;
     }
   }
 
   const handlers: StateFile['handlers'] = {
-    ...createQueries(database, path),
+    ...createProjectionQueries(database, path),
     slice(slice) {
       write(() => writes.apply(slice));
       return null;
@@ -87,68 +94,68 @@ function openState(path: string): StateFile {
       committed = undefined;
       return { hash: formatHash(writes.state.hash), counts: writes.state.counts };
     },
-    copy({ file, verified }) {
-      const copied = copying.then(async () => {
-        while (database.inTransaction && failed === undefined) {
+    copy({ file, shouldVerify }) {
+      const copied = lastCopy.then(async () => {
+        while (database.inTransaction && writeError === undefined) {
           committed ??= Promise.withResolvers<void>();
           await committed.promise;
         }
-        if (failed !== undefined && verified) throw failed;
+        if (writeError !== undefined && shouldVerify) throw writeError;
         const { index } = writes.state;
-        await copies.copyTo(file, verified);
+        await copier.copyTo(file, shouldVerify);
         return { index };
       });
-      copying = copied.catch(() => undefined);
+      lastCopy = copied.catch(() => undefined);
       return copied;
     },
     async close() {
       if (!database.open) return null;
-      copies.abort();
+      copier.abort();
       writes.rollback();
       committed?.resolve();
-      await copying;
+      await lastCopy;
       database.close();
-      copies.close();
+      copier.close();
       return null;
     },
   };
   return { opened: { ...opened, hash: formatHash(opened.hash) }, handlers };
 }
 
-const answerFrom = <Name extends keyof StateFile['handlers']>(
+const callHandler = <Name extends keyof StateFile['handlers']>(
   handlers: StateFile['handlers'],
   name: Name,
-  ask: Ask<RequestName>,
-) => handlers[name](ask as Ask<Name>);
+  request: WorkerRequest<WorkerOperationName>,
+) => handlers[name](request as WorkerRequest<Name>);
 
 function serve(path: string, port: MessagePort): void {
-  const say = (message: WorkerMessage): void => port.postMessage(message);
+  const send = (message: WorkerMessage): void => port.postMessage(message);
   let current = openState(path);
 
-  async function replace({ file }: Ask<'replace'>): Promise<OpenedState> {
-    openStateFileToRead(file).close();
-    makeReadyForState(file);
+  async function replace({ file }: WorkerRequest<'replace'>): Promise<OpenedStateMetadata> {
+    openStateFileReadOnly(file).close();
+    enableWalInHeader(file);
     await current.handlers.close(null);
     try {
-      putStateInPlace(file, path);
+      replaceStateFile(file, path);
       current = openState(path);
       return current.opened;
     } catch (error) {
-      // The old file is already closed or deleted, so this is no longer a harmless refusal.
+      // The old file is already closed or deleted, so this error is fatal.
       throw new StorageFailed('replace the state', error);
     }
   }
 
-  const handle = (name: RequestName, ask: Ask<RequestName>): unknown =>
-    name === 'replace' ? replace(ask as Ask<'replace'>) : answerFrom(current.handlers, name, ask);
-  port.on('message', ({ id, name, ask }: RequestMessage) => {
-    const fail = (error: unknown): void => say({ type: 'error', id, error: describe(error, path) });
+  const handle = (name: WorkerOperationName, request: WorkerRequest<WorkerOperationName>): unknown =>
+    name === 'replace' ? replace(request as WorkerRequest<'replace'>) : callHandler(current.handlers, name, request);
+  port.on('message', ({ id, name, request }: RequestMessage) => {
+    const fail = (error: unknown): void => send({ type: 'error', id, error: serializeError(error, path) });
     try {
-      const answer = handle(name, ask);
-      if (!(answer instanceof Promise)) say({ type: 'answer', id, answer });
+      const response = handle(name, request);
+      if (!(response instanceof Promise)) send({ type: 'answer', id, response });
       else
-        answer
-          .then((later) => say({ type: 'answer', id, answer: later }), fail)
+        response
+          .then((resolved) => send({ type: 'answer', id, response: resolved }), fail)
           .finally(() => {
             if (name === 'close') port.close();
           });
@@ -156,16 +163,16 @@ function serve(path: string, port: MessagePort): void {
       fail(error);
     }
   });
-  say({ type: 'opened', ...current.opened });
+  send({ type: 'opened', ...current.opened });
 }
 
-/** Waits for the path of the file, opens it, and answers requests until it is told to close. */
+/** Waits for the path of the state file, opens it, and serves requests until the `close` request. */
 export function serveProjection(port: MessagePort): void {
   port.once('message', ({ path }: OpenMessage) => {
     try {
       serve(path, port);
     } catch (error) {
-      port.postMessage({ type: 'refused', error: describe(error, path) } satisfies WorkerMessage);
+      port.postMessage({ type: 'refused', error: serializeError(error, path) } satisfies WorkerMessage);
       port.close();
     }
   });

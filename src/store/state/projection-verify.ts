@@ -7,34 +7,34 @@ import type { LogIndex } from '../../raft/types.ts';
 import { lookAtMs } from '../../tasks/due-times.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
-import { MISSED } from './derived-tables.ts';
+import { MISSED_TABLE } from './derived-tables.ts';
 import { formatHash, type RowKind, rowHash, sumHashes } from './entity-hash.ts';
 import type { ProjectionCounts } from './projection.ts';
-import { damaged, openStateFileToRead, readFileState } from './projection-file.ts';
-import { WORKER_URL } from './projection-link.ts';
+import { corruptProjectionError, openStateFileReadOnly, readStateFileMetadata } from './projection-file.ts';
+import { PROJECTION_WORKER_URL } from './projection-link.ts';
 import {
-  dueAtOf,
+  executionDueAtOf,
   foldName,
-  isLabelled,
-  missedBy,
+  hasLabels,
+  indexTagsOf,
+  missedDueTimesOf,
   openAttemptOf,
-  searchedName,
-  stateInRow,
-  tagsOf,
+  searchableNameOf,
+  stateColumnOf,
 } from './row-columns.ts';
 import { decodeExecution, decodeKey, decodeTask, runKey } from './rows.ts';
 
-interface Recomputation {
+interface StateVerification {
   readonly appliedIndex: LogIndex;
-  /** The hash of the rows as they are now. */
+  /** The hash that was recomputed from the rows. */
   readonly hash: string;
   /** The hash that was stored with the last flush. */
   readonly recorded: string;
   readonly rows: number;
-  /** True if nothing is wrong, and every read would find exactly what was written. */
-  readonly isWhole: boolean;
-  /** The number of rows that are damaged, or that a read would not find. */
-  readonly damagedRows: number;
+  /** True if no problem was found, so that every read would return exactly what was written. */
+  readonly isIntact: boolean;
+  /** The number of rows that are corrupt or that a read would not find. */
+  readonly corruptRows: number;
   /**
    * The first few problems: names such as `task 12` or `execution 12/3`, followed by SQLite's
    * messages about pages and indexes.
@@ -46,16 +46,15 @@ const EXAMPLES_MAX = 10;
 const ROWS_PER_TURN = 500;
 
 /**
- * Checks a whole state file: a copy, or the state.db of a node that is not running. It also finds damage that a
- * normal read would not notice. It compares the text of each row with its hash, the other columns with the text,
- * each index with its table, and all rows together with the hash of the state. Throws `StorageRefused` if the file
- * cannot even be opened as a state.
+ * Verifies a whole state file: a snapshot, or the state.db of a stopped node. This also finds corruption that normal
+ * reads miss. It compares each row's text with its hash, the derived columns with the text, each index with its table,
+ * and the sum of all rows with the state hash. Throws `StorageRefused` if the file cannot be opened as a state.
  */
 export async function recomputeStateHash(
   file: string,
   progress: (rows: number) => void = () => undefined,
-): Promise<Recomputation> {
-  const steps = verification(file);
+): Promise<StateVerification> {
+  const steps = verifyIncrementally(file);
   for (;;) {
     const step = steps.next();
     if (step.done === true) {
@@ -67,53 +66,53 @@ export async function recomputeStateHash(
   }
 }
 
-/** The same without pauses, for a command that has nothing else to do. */
-export function verifyStateFile(file: string): Recomputation {
-  const steps = verification(file);
+/** The synchronous form of `recomputeStateHash`, for offline commands. */
+export function verifyStateFile(file: string): StateVerification {
+  const steps = verifyIncrementally(file);
   for (;;) {
     const step = steps.next();
     if (step.done === true) return step.value;
   }
 }
 
-/** Yields the number of rows read so far from time to time. */
-function* verification(file: string): Generator<number, Recomputation> {
-  const database = openStateFileToRead(file);
+/** Verifies the file, and periodically yields the number of rows read so far. */
+function* verifyIncrementally(file: string): Generator<number, StateVerification> {
+  const database = openStateFileReadOnly(file);
   try {
-    const { index, meta, hash: recorded, counts } = readFileState(database, file);
+    const { index, meta, hash: recorded, counts } = readStateFileMetadata(database, file);
     let hash = rowHash('meta', '', meta);
     let rows = 0;
-    let damagedRows = 0;
+    let corruptRows = 0;
     const examples: string[] = [];
-    const found = (what: string): void => {
-      damagedRows += 1;
-      if (examples.length < EXAMPLES_MAX) examples.push(what);
+    const reportProblem = (description: string): void => {
+      corruptRows += 1;
+      if (examples.length < EXAMPLES_MAX) examples.push(description);
     };
     for (const scan of rowScans(database, index)) {
       try {
-        for (const { key, share, isWhole } of scan.rows()) {
-          hash = sumHashes(hash, share);
+        for (const { key, contribution, isIntact } of scan.rows()) {
+          hash = sumHashes(hash, contribution);
           rows += 1;
-          if (!isWhole) found(`${scan.kind} ${key}`);
+          if (!isIntact) reportProblem(`${scan.kind} ${key}`);
           if (rows % ROWS_PER_TURN === 0) yield rows;
         }
       } catch (error) {
-        // A page that cannot be read ends the check of this table. The others may still be fine.
+        // An unreadable page ends the scan of this table. The other tables may still be intact.
         if (!(error instanceof Database.SqliteError)) throw error;
-        found(`${scan.kind} rows: ${error.message}`);
+        reportProblem(`${scan.kind} rows: ${error.message}`);
       }
     }
-    for (const problem of structureProblems(database)) found(problem);
-    // If every row and page is fine, a row may still be missing, or there may be one too many.
-    if (damagedRows === 0 && (hash !== recorded || !isCounted(database, counts)))
-      found('the rows do not match the totals that are stored in the file');
+    for (const problem of structureProblems(database)) reportProblem(problem);
+    // Even if every row and page is intact, there may be a missing or an extra row.
+    if (corruptRows === 0 && (hash !== recorded || !countsMatch(database, counts)))
+      reportProblem('the rows do not match the totals that are stored in the file');
     return {
       appliedIndex: index,
       hash: formatHash(hash),
       recorded: formatHash(recorded),
       rows,
-      isWhole: damagedRows === 0,
-      damagedRows,
+      isIntact: corruptRows === 0,
+      corruptRows,
       examples,
     };
   } finally {
@@ -122,7 +121,7 @@ function* verification(file: string): Generator<number, Recomputation> {
 }
 
 /**
- * SQLite compares each index with its table and accounts for every page
+ * Runs SQLite's integrity check, which compares each index with its table and accounts for every page
  * (https://www.sqlite.org/pragma.html#pragma_integrity_check).
  */
 function structureProblems(database: Database.Database): readonly string[] {
@@ -134,7 +133,7 @@ function structureProblems(database: Database.Database): readonly string[] {
   }
 }
 
-function isCounted(database: Database.Database, { tasks, executions }: ProjectionCounts): boolean {
+function countsMatch(database: Database.Database, { tasks, executions }: ProjectionCounts): boolean {
   const count = (sql: string): number => Number(database.prepare(`SELECT count(*) FROM ${sql}`).pluck().get());
   const states = Object.entries(tasks);
   return (
@@ -146,10 +145,10 @@ function isCounted(database: Database.Database, { tasks, executions }: Projectio
 
 interface CheckedRow {
   readonly key: string;
-  /** The row's part of the hash of the state, computed from its present text. */
-  readonly share: bigint;
-  /** True if the text matches its hash, and everything that was computed from it is right. */
-  readonly isWhole: boolean;
+  /** The row's contribution to the state hash, computed from its current text. */
+  readonly contribution: bigint;
+  /** True if the text matches its hash and all derived values are correct. */
+  readonly isIntact: boolean;
 }
 
 interface RowScan {
@@ -158,17 +157,23 @@ interface RowScan {
 }
 
 /**
- * Goes through all rows of a state file and checks them. The hash of a row covers only its text. The other
- * columns, and the small tables of names, tags and skipped due times, were computed from the text. So they are
- * checked by computing them again.
+ * Creates the scans that verify all rows of a state file. A row's hash covers only its text. The other columns, and the
+ * small tables of names, tags and skipped due times, are derived from the text, so they are verified by recomputing
+ * them.
  */
 function rowScans(database: Database.Database, appliedIndex: number): readonly RowScan[] {
   const rows = <P extends unknown[], R>(sql: string) => database.prepare<P, R>(sql).raw().safeIntegers();
   const one = <P extends unknown[], R>(sql: string) => database.prepare<P, R>(sql).pluck();
 
-  function checked(kind: RowKind, key: string, text: string, stored: bigint, fits: () => boolean): CheckedRow {
-    const share = rowHash(kind, key, text);
-    return { key, share, isWhole: share === stored && fits() };
+  function checkRow(
+    kind: RowKind,
+    key: string,
+    text: string,
+    stored: bigint,
+    derivedValuesMatch: () => boolean,
+  ): CheckedRow {
+    const contribution = rowHash(kind, key, text);
+    return { key, contribution, isIntact: contribution === stored && derivedValuesMatch() };
   }
 
   function* tasks(): Generator<CheckedRow> {
@@ -179,12 +184,12 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
        ) FROM tasks`,
     );
     for (const [id, status, hash, state, dueAt, finishedAt, history, ended] of scan.iterate())
-      yield checked('task', String(id), status, hash, () => {
+      yield checkRow('task', String(id), status, hash, () => {
         const task = JSON.parse(status) as Task;
         return (
           state === task.state &&
-          same(dueAt, task.state === 'scheduled' ? lookAtMs(task) : null) &&
-          same(finishedAt, task.finishedAtMs) &&
+          equalsColumn(dueAt, task.state === 'scheduled' ? lookAtMs(task) : null) &&
+          equalsColumn(finishedAt, task.finishedAtMs) &&
           history === ended
         );
       });
@@ -193,24 +198,24 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
   function* definitions(): Generator<CheckedRow> {
     const nameOf = one<[bigint], string>('SELECT folded FROM names WHERE task_id = ?');
     const isTagged = one<[string, bigint], number>('SELECT 1 FROM tags WHERE tag = ? AND task_id = ?');
-    const missedOf = missedRows(database, appliedIndex);
+    const missedOf = createMissedRowsCheck(database, appliedIndex);
     const scan = rows<[], readonly [bigint, string, bigint, bigint, bigint | null]>(
       `SELECT definitions.id, definition, definitions.hash, labelled, tasks.id
        FROM definitions LEFT JOIN tasks ON tasks.id = definitions.id`,
     );
     for (const [id, text, hash, labelled, taskId] of scan.iterate())
-      yield checked('definition', String(id), text, hash, () => {
+      yield checkRow('definition', String(id), text, hash, () => {
         if (taskId === null) return false;
-        // Most definitions have no name, tags or skipped due times. Not parsing those
-        // halves the time of the whole check.
-        if (text.startsWith(UNLABELLED) && !text.includes('"DueTimesSkipped"')) return labelled === 0n;
+        // Most definitions have no name, tags or skipped due times. Not parsing those halves the total verification
+        // time.
+        if (text.startsWith(UNLABELLED_PREFIX) && !text.includes('"DueTimesSkipped"')) return labelled === 0n;
         const task = decodeTask(String(id) as TaskId, '{}', text);
         const { definition } = task;
-        const name = searchedName(definition);
+        const name = searchableNameOf(definition);
         return (
-          same(labelled, isLabelled(definition) ? 1 : 0) &&
+          equalsColumn(labelled, hasLabels(definition) ? 1 : 0) &&
           nameOf.get(id) === (name === null ? undefined : foldName(name)) &&
-          tagsOf(definition).every((tag) => isTagged.get(tag, id) === 1) &&
+          indexTagsOf(definition).every((tag) => isTagged.get(tag, id) === 1) &&
           missedOf(id, task)
         );
       });
@@ -227,16 +232,16 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
     );
     for (const [id, run, text, hash, state, dueAt, endedAt, nodeId, incarnation] of scan.iterate()) {
       const taskId = String(id) as TaskId;
-      yield checked('execution', runKey(taskId, Number(run)), text, hash, () => {
+      yield checkRow('execution', runKey(taskId, Number(run)), text, hash, () => {
         const execution: Execution = decodeExecution(taskId, Number(run), text);
         const sender = openAttemptOf(execution);
         const isDue = stateOf.get(id) === 'scheduled';
         return (
-          state === stateInRow(execution) &&
-          same(dueAt, isDue ? dueAtOf(execution) : null) &&
-          same(endedAt, execution.endedAtMs) &&
+          state === stateColumnOf(execution) &&
+          equalsColumn(dueAt, isDue ? executionDueAtOf(execution) : null) &&
+          equalsColumn(endedAt, execution.endedAtMs) &&
           nodeId === (sender?.nodeId ?? null) &&
-          same(incarnation, sender?.incarnation ?? null)
+          equalsColumn(incarnation, sender?.incarnation ?? null)
         );
       });
     }
@@ -247,7 +252,7 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
       'SELECT key, document, hash, expires_at FROM keys',
     );
     for (const [key, text, hash, expiresAt] of scan.iterate())
-      yield checked('key', key, text, hash, () => same(expiresAt, decodeKey(key, text).expiresAtMs));
+      yield checkRow('key', key, text, hash, () => equalsColumn(expiresAt, decodeKey(key, text).expiresAtMs));
   }
 
   return [
@@ -258,58 +263,64 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
   ];
 }
 
-/** The beginning of a definition without namespace, key, name and tags, as `rows.ts` writes it. */
-const UNLABELLED = '{"definition":{"name":null,"tags":[],';
+/** The prefix of a definition without namespace, key, name and tags, as `rows.ts` serializes it. */
+const UNLABELLED_PREFIX = '{"definition":{"name":null,"tags":[],';
 
-const same = (stored: bigint | null, value: number | null): boolean =>
+const equalsColumn = (stored: bigint | null, value: number | null): boolean =>
   stored === null ? value === null : value !== null && stored === BigInt(value);
 
 /**
- * Checks the table of skipped due times. In files of older versions of xcron it may be missing or outdated, and is then
- * ignored. It is built again when the file is opened for writing.
+ * Returns a check for the table of skipped due times. In files of older xcron versions, the table may be missing or
+ * stale. It is then ignored, and is rebuilt when the file is opened for writing.
  */
-function missedRows(database: Database.Database, appliedIndex: number): (id: bigint, task: Task) => boolean {
-  const standsAt = database
+function createMissedRowsCheck(database: Database.Database, appliedIndex: number): (id: bigint, task: Task) => boolean {
+  const validForIndex = database
     .prepare<[string], string>('SELECT value FROM meta WHERE name = ?')
     .pluck()
-    .get(MISSED.marker);
-  if (standsAt !== String(appliedIndex)) return () => true;
-  const held = database.prepare<[bigint], string>(
+    .get(MISSED_TABLE.marker);
+  if (validForIndex !== String(appliedIndex)) return () => true;
+  const selectMissed = database.prepare<[bigint], string>(
     `SELECT at || ' ' || from_at || ' ' || through_at FROM missed WHERE task_id = ?`,
   );
-  const texts = held.pluck();
+  const texts = selectMissed.pluck();
   return (id, task) => {
-    const missed = new Set(missedBy(task).map(({ atMs, fromMs, throughMs }) => `${atMs} ${fromMs} ${throughMs}`));
+    const missed = new Set(
+      missedDueTimesOf(task).map(({ atMs, fromMs, throughMs }) => `${atMs} ${fromMs} ${throughMs}`),
+    );
     const stored = texts.all(id);
     return stored.length === missed.size && stored.every((one) => missed.has(one));
   };
 }
 
 /**
- * Checks a state file while the node is working. This runs in a thread with a low priority, so that it does not slow
- * down the node. For a million tasks it takes most of a minute, and compaction and lagging members wait for it. With
- * `urgent` the priority is normal, because the whole node waits.
+ * Verifies a state file while the node is running, in a low-priority thread that does not slow the node down. A million
+ * tasks take most of a minute, during which compaction and lagging members wait. `urgent` selects normal priority, for
+ * cases in which the whole node waits.
  */
-export async function verifyInBackground(file: string, signal?: AbortSignal, urgent = false): Promise<Recomputation> {
-  // A thread inherits the priority of the thread that starts it. Node starts its shared thread pool when it is first
-  // used. This call makes sure that it is started here, and not by the slow thread below.
+export async function verifyInBackground(
+  file: string,
+  signal?: AbortSignal,
+  urgent = false,
+): Promise<StateVerification> {
+  // A thread inherits the priority of its creator, and Node starts its shared thread pool on first use. This call
+  // ensures that the pool is started here rather than by the low-priority thread below.
   await stat(file);
   signal?.throwIfAborted();
-  const worker = new Worker(WORKER_URL, {
+  const worker = new Worker(PROJECTION_WORKER_URL, {
     name: 'state-check',
-    workerData: { check: file, urgent } satisfies CheckAsked,
+    workerData: { check: file, urgent } satisfies VerifyRequest,
   });
   let stop = (): void => undefined;
   try {
-    return await new Promise<Recomputation>((resolve, reject) => {
+    return await new Promise<StateVerification>((resolve, reject) => {
       stop = () => {
-        // The thread may end much later, when SQLite returns from what it is doing.
+        // The thread may exit much later, when the current SQLite call returns.
         void worker.terminate();
         reject(new Error(`the check of ${file} was given up`));
       };
       signal?.addEventListener('abort', stop);
-      worker.once('message', ({ checked, error }: CheckTold) => {
-        if (checked === null) reject(damaged(file, error ?? 'it cannot be read'));
+      worker.once('message', ({ checked, error }: VerifyResponse) => {
+        if (checked === null) reject(corruptProjectionError(file, error ?? 'it cannot be read'));
         else resolve(checked);
       });
       worker.once('error', reject);
@@ -320,28 +331,28 @@ export async function verifyInBackground(file: string, signal?: AbortSignal, urg
   }
 }
 
-export interface CheckAsked {
+export interface VerifyRequest {
   readonly check: string;
   readonly urgent: boolean;
 }
-interface CheckTold {
-  readonly checked: Recomputation | null;
+interface VerifyResponse {
+  readonly checked: StateVerification | null;
   readonly error: string | null;
 }
 
-/** Runs in the thread. */
-export async function checkForParent({ check, urgent }: CheckAsked, port: MessagePort): Promise<void> {
+/** The worker side of `verifyInBackground`: verifies the file and posts the result. */
+export async function serveVerifyRequest({ check, urgent }: VerifyRequest, port: MessagePort): Promise<void> {
   // Only on Linux does a thread have its own priority (setpriority(2), "C library/kernel differences").
-  if (process.platform === 'linux' && !urgent) setPriority(YIELDING_PRIORITY);
-  const told: CheckTold = await recomputeStateHash(check).then(
+  if (process.platform === 'linux' && !urgent) setPriority(BACKGROUND_PRIORITY);
+  const response: VerifyResponse = await recomputeStateHash(check).then(
     (checked) => ({ checked, error: null }),
     (error: unknown) => ({ checked: null, error: error instanceof Error ? error.message : String(error) }),
   );
-  port.postMessage(told);
+  port.postMessage(response);
 }
 
 /**
- * With this priority, the thread gets a third of what another one gets on a busy processor. With 19 it would get a
- * seventieth, and a check of one minute would take an hour.
+ * The nice value of the verification thread. On a busy processor, it gets a third of a normal thread's share. With 19
+ * it would get a seventieth, and a one-minute check would take an hour.
  */
-const YIELDING_PRIORITY = 5;
+const BACKGROUND_PRIORITY = 5;

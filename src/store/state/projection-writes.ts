@@ -5,24 +5,40 @@ import type { Task, TaskId } from '../../tasks/task.ts';
 import { createFailingRows, createMissedRows } from './derived-tables.ts';
 import { rowHash, sumHashes } from './entity-hash.ts';
 import type { ProjectionCounts } from './projection.ts';
-import { type FileState, writeFileState } from './projection-file.ts';
-import type { Ask, CreatedTasks, ExecutionRow, KeyRow, Labels, Slice, TaskRow } from './projection-protocol.ts';
-import { countsAsHistory, foldName, isLabelled, labelsOf, searchedName, tagsOf, taskRow } from './row-columns.ts';
+import { type StateFileMetadata, writeStateFileMetadata } from './projection-file.ts';
+import type {
+  CreatedTasks,
+  ExecutionRow,
+  FlushSlice,
+  KeyRow,
+  TaskLabels,
+  TaskRow,
+  WorkerRequest,
+} from './projection-protocol.ts';
+import {
+  countsAsHistory,
+  foldName,
+  hasLabels,
+  indexTagsOf,
+  labelsOf,
+  searchableNameOf,
+  toTaskRow,
+} from './row-columns.ts';
 import { decodeMeta, encodeTaskDefinition, runKey } from './rows.ts';
 
 /** Writes to the state file. A flush is one transaction that consists of several slices. */
 interface ProjectionWrites {
-  readonly state: FileState;
-  /** The first slice begins the transaction. */
-  apply(slice: Slice): void;
-  /** Writes the index and everything else that has changed, and commits. It is durable when this returns. */
-  commit(end: Ask<'commit'>): void;
+  readonly state: StateFileMetadata;
+  /** Writes one slice. The first slice of a flush begins the transaction. */
+  apply(slice: FlushSlice): void;
+  /** Writes the applied index and the remaining metadata, and commits durably. */
+  commit(end: WorkerRequest<'commit'>): void;
   rollback(): void;
 }
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
-export function createWrites(database: Database.Database, opened: FileState): ProjectionWrites {
+export function createProjectionWrites(database: Database.Database, opened: StateFileMetadata): ProjectionWrites {
   const statements = prepareWrites(database);
   const missedRows = createMissedRows(database);
   const failingRows = createFailingRows(database);
@@ -33,19 +49,19 @@ export function createWrites(database: Database.Database, opened: FileState): Pr
   let executions = opened.counts.executions;
   let hash = opened.hash;
   let lastTaskId = decodeMeta(opened.meta).lastTaskId;
-  /** Changes of `history` for tasks whose rows were not written in this transaction yet. */
+  /** Pending deltas of the `history` column, for tasks whose rows have not been written in this transaction. */
   const historyChanges = new Map<TaskId, number>();
 
   const replaceHash = (before: bigint | undefined, after: bigint): void => {
     hash = sumHashes(hash, after - (before ?? 0n));
   };
-  const changeHistory = (taskId: TaskId, by: number): void => {
-    if (by !== 0) historyChanges.set(taskId, (historyChanges.get(taskId) ?? 0) + by);
+  const changeHistory = (taskId: TaskId, delta: number): void => {
+    if (delta !== 0) historyChanges.set(taskId, (historyChanges.get(taskId) ?? 0) + delta);
   };
 
   /**
-   * Task ids only grow. So a task with a higher id than the last one in the file is new, and need not be
-   * looked up. This saves 1 µs of 8.
+   * Task ids are monotonic, so a task with a higher id than the last one in the file is new and needs no lookup. This
+   * saves 1 µs of 8.
    */
   const isNew = (taskId: TaskId): boolean =>
     taskId.length === lastTaskId.length ? taskId > lastTaskId : taskId.length > lastTaskId.length;
@@ -58,9 +74,9 @@ export function createWrites(database: Database.Database, opened: FileState): Pr
     const { taskId, run, state: to, endedAtMs, nodeId, incarnation, document } = row;
     const id = BigInt(taskId);
     const old = row.isNew ? undefined : statements.oldExecution.get(id, run);
-    const share = rowHash('execution', runKey(taskId, run), document);
-    // This uses the state that the task has in the file. If the same flush changes it, `putTask`
-    // corrects the waiting executions.
+    const newHash = rowHash('execution', runKey(taskId, run), document);
+    // Uses the task's state in the file. If the same flush changes that state, `putTask` corrects the waiting
+    // executions.
     const parked = row.nextAttemptAtMs !== null && (statements.taskState.get(id) ?? 'scheduled') !== 'scheduled';
     statements.putExecution.run(
       id,
@@ -70,13 +86,13 @@ export function createWrites(database: Database.Database, opened: FileState): Pr
       endedAtMs,
       nodeId,
       incarnation,
-      share,
+      newHash,
       document,
     );
-    replaceHash(old?.[0], share);
+    replaceHash(old?.[0], newHash);
     if (old === undefined) executions += 1;
     failingRows.put(id, run, to, row.failingSinceMs);
-    changeHistory(taskId, Number(countsAsHistory({ state: to, endedAtMs })) - historyShare(old));
+    changeHistory(taskId, Number(countsAsHistory({ state: to, endedAtMs })) - historyContribution(old));
   }
 
   function removeExecution(taskId: TaskId, run: number): void {
@@ -87,17 +103,17 @@ export function createWrites(database: Database.Database, opened: FileState): Pr
     replaceHash(old[0], 0n);
     executions -= 1;
     if (old[1] === 'failed' || old[1] === 'unknown') failingRows.removeRun(id, run);
-    changeHistory(taskId, -historyShare(old));
+    changeHistory(taskId, -historyContribution(old));
   }
 
   function putTask(row: TaskRow): void {
     const id = BigInt(row.taskId);
     const old = isNew(row.taskId) ? undefined : statements.oldTask.get(id);
-    const share = rowHash('task', row.taskId, row.status);
+    const newHash = rowHash('task', row.taskId, row.status);
     const history = historyChanges.get(row.taskId) ?? 0;
     historyChanges.delete(row.taskId);
-    statements.putTask.run(id, row.state, row.dueAtMs, row.finishedAtMs, history, share, row.status, history);
-    replaceHash(old?.[0], share);
+    statements.putTask.run(id, row.state, row.dueAtMs, row.finishedAtMs, history, newHash, row.status, history);
+    replaceHash(old?.[0], newHash);
     if (old !== undefined) tasks[old[1]] -= 1;
     tasks[row.state] += 1;
     const scheduled = row.state === 'scheduled';
@@ -105,65 +121,65 @@ export function createWrites(database: Database.Database, opened: FileState): Pr
       const { openRuns } = JSON.parse(row.status) as { readonly openRuns: readonly number[] };
       for (const run of openRuns) (scheduled ? statements.unparkRun : statements.parkRun).run(id, run);
     }
-    // Nobody has to look after a cancelled task. Its runs were written before it.
+    // A cancelled task needs no attention, so it is not listed as failing. Its runs were written earlier in this flush.
     if (row.state === 'cancelled') failingRows.remove(id);
-    if (row.wide !== null) putDefinition(row.taskId, id, row.wide);
+    if (row.definitionRow !== null) putDefinition(row.taskId, id, row.definitionRow);
   }
 
   /**
-   * Makes the rows from the text of the entry. The result is the same as from the main thread, because the state there
-   * was made from the same text (I4).
+   * Builds the rows of new tasks from the text of the log entry. The rows equal those that the main thread would send,
+   * because its state was built from the same text (I4).
    */
   function putCreated({ entry, taskIds }: CreatedTasks): void {
     const wanted = new Set(taskIds);
     for (const task of creationsIn(entry)) {
       if (!wanted.delete(task.taskId)) continue;
       if (isNew(task.taskId)) addTask(task);
-      else putTask(taskRow(task, true));
+      else putTask(toTaskRow(task, true));
     }
     invariant(wanted.size === 0, 'I4', `an entry does not create ${[...wanted].join(', ')}`);
   }
 
-  /** Adds a task that is certainly new. There is no old row, and nothing was fired yet. */
+  /** Inserts a task that is known to be new: it has no existing row and has not fired yet. */
   function addTask(task: Task): void {
     const { taskId, definition } = task;
     const id = BigInt(taskId);
-    const { state, dueAtMs, finishedAtMs, status } = taskRow(task, false);
-    const wide = encodeTaskDefinition(task);
-    const [share, wideShare] = [rowHash('task', taskId, status), rowHash('definition', taskId, wide)];
-    newTasks.add(id, state, dueAtMs, finishedAtMs, 0, share, status);
-    newDefinitions.add(id, isLabelled(labelsOf(definition)) ? 1 : 0, wideShare, wide);
+    const { state, dueAtMs, finishedAtMs, status } = toTaskRow(task, false);
+    const definitionRow = encodeTaskDefinition(task);
+    const [newHash, definitionHash] = [rowHash('task', taskId, status), rowHash('definition', taskId, definitionRow)];
+    newTasks.add(id, state, dueAtMs, finishedAtMs, 0, newHash, status);
+    newDefinitions.add(id, hasLabels(labelsOf(definition)) ? 1 : 0, definitionHash, definitionRow);
     putLabels(id, labelsOf(definition));
-    replaceHash(undefined, share + wideShare);
+    replaceHash(undefined, newHash + definitionHash);
     tasks[state] += 1;
   }
 
-  function putDefinition(taskId: TaskId, id: bigint, wide: NonNullable<TaskRow['wide']>): void {
-    const { definition, labels, missed } = wide;
+  function putDefinition(taskId: TaskId, id: bigint, definitionRow: NonNullable<TaskRow['definitionRow']>): void {
+    const { definition, labels, missed } = definitionRow;
     const old = isNew(taskId) ? undefined : statements.oldDefinition.get(id);
     const before = old?.[1] === 1n ? labelsInFile(id) : null;
-    // Most changes leave them as they are, also that of a state, which only adds to the history of the task.
-    const areKept = before !== null && JSON.stringify(before) === JSON.stringify(labels);
-    if (before !== null && !areKept) removeLabels(id, before);
-    const share = rowHash('definition', taskId, definition);
-    statements.putDefinition.run(id, isLabelled(labels) ? 1 : 0, share, definition);
-    replaceHash(old?.[0], share);
-    if (!areKept) putLabels(id, labels);
+    // Most changes leave the labels unchanged, including a state change, which only appends to the task's history.
+    const labelsUnchanged = before !== null && JSON.stringify(before) === JSON.stringify(labels);
+    if (before !== null && !labelsUnchanged) removeLabels(id, before);
+    const newHash = rowHash('definition', taskId, definition);
+    statements.putDefinition.run(id, hasLabels(labels) ? 1 : 0, newHash, definition);
+    replaceHash(old?.[0], newHash);
+    if (!labelsUnchanged) putLabels(id, labels);
     if (old !== undefined || missed.length > 0) missedRows.put(id, missed);
   }
 
-  function putLabels(id: bigint, labels: Labels): void {
-    const name = searchedName(labels);
+  function putLabels(id: bigint, labels: TaskLabels): void {
+    const name = searchableNameOf(labels);
     if (name !== null) statements.putName.run(id, foldName(name));
-    for (const tag of tagsOf(labels)) statements.putTag.run(tag, id);
+    for (const tag of indexTagsOf(labels)) statements.putTag.run(tag, id);
   }
 
-  const labelsInFile = (id: bigint): Labels =>
+  const labelsInFile = (id: bigint): TaskLabels =>
     labelsOf((JSON.parse(statements.definition.get(id) ?? '') as Pick<Task, 'definition'>).definition);
 
-  function removeLabels(id: bigint, labels: Labels): void {
+  function removeLabels(id: bigint, labels: TaskLabels): void {
     statements.removeName.run(id);
-    for (const tag of tagsOf(labels)) statements.removeTag.run(tag, id);
+    for (const tag of indexTagsOf(labels)) statements.removeTag.run(tag, id);
   }
 
   function removeTask(taskId: TaskId): void {
@@ -171,21 +187,21 @@ export function createWrites(database: Database.Database, opened: FileState): Pr
     historyChanges.delete(taskId);
     const old = statements.oldTask.get(id);
     if (old === undefined) return;
-    const wide = statements.oldDefinition.get(id);
-    if (wide?.[1] === 1n) removeLabels(id, labelsInFile(id));
+    const definitionRow = statements.oldDefinition.get(id);
+    if (definitionRow?.[1] === 1n) removeLabels(id, labelsInFile(id));
     statements.removeTask.run(id);
     statements.removeDefinition.run(id);
     missedRows.remove(id);
     failingRows.remove(id);
     replaceHash(old[0], 0n);
-    replaceHash(wide?.[0], 0n);
+    replaceHash(definitionRow?.[0], 0n);
     tasks[old[1]] -= 1;
   }
 
   function putKey({ key, expiresAtMs, document }: KeyRow): void {
-    const share = rowHash('key', key, document);
-    replaceHash(statements.oldKey.get(key), share);
-    statements.putKey.run(key, expiresAtMs, share, document);
+    const newHash = rowHash('key', key, document);
+    replaceHash(statements.oldKey.get(key), newHash);
+    statements.putKey.run(key, expiresAtMs, newHash, document);
   }
 
   function removeKey(key: string): void {
@@ -213,10 +229,10 @@ export function createWrites(database: Database.Database, opened: FileState): Pr
     },
     commit({ index, meta, lastIncluded, refused }) {
       begin();
-      for (const [taskId, by] of historyChanges) statements.changeHistory.run(by, BigInt(taskId));
+      for (const [taskId, delta] of historyChanges) statements.changeHistory.run(delta, BigInt(taskId));
       historyChanges.clear();
       if (meta !== state.meta) replaceHash(rowHash('meta', '', state.meta), rowHash('meta', '', meta));
-      const next: FileState = {
+      const next: StateFileMetadata = {
         index,
         meta,
         hash,
@@ -224,7 +240,7 @@ export function createWrites(database: Database.Database, opened: FileState): Pr
         lastIncluded,
         refused,
       };
-      writeFileState(database, next);
+      writeStateFileMetadata(database, next);
       database.exec('COMMIT');
       state = next;
       lastTaskId = decodeMeta(meta).lastTaskId;
@@ -243,7 +259,7 @@ export function createWrites(database: Database.Database, opened: FileState): Pr
 
 type OldExecution = readonly [hash: bigint, state: ExecutionRow['state'], endedAtMs: bigint | null];
 
-const historyShare = (old: OldExecution | undefined): number =>
+const historyContribution = (old: OldExecution | undefined): number =>
   old === undefined
     ? 0
     : Number(countsAsHistory({ state: old[1], endedAtMs: old[2] === null ? null : Number(old[2]) }));
@@ -298,42 +314,39 @@ function prepareWrites(database: Database.Database) {
 }
 
 /**
- * Collects new rows of one table and inserts many with one statement. So a new task takes
- * the worker 14 µs instead of 18.
+ * Buffers new rows of one table for multi-row inserts. This reduces the worker's time per new task from 18 µs to 14 µs.
  */
 interface RowBatch {
   add(...values: readonly unknown[]): void;
-  /**
-   * Inserts the rows that are still waiting. Call this before anybody reads the table, and before the transaction ends.
-   */
+  /** Inserts the buffered rows. Call this before the table is read and before the transaction ends. */
   write(): void;
-  /** Forgets the waiting rows, because the transaction was rolled back. */
+  /** Discards the buffered rows after a rollback. */
   drop(): void;
 }
 
-const ROWS_A_STATEMENT = 16;
+const ROWS_PER_STATEMENT = 16;
 
-/** `into` contains the name of the table and its columns, in the order of the values. */
+/** `into` is the table name followed by its column list, in the order of the values. */
 function createRowBatch(database: Database.Database, into: string, columns: number): RowBatch {
   const row = `(${Array(columns).fill('?').join(', ')})`;
   const prepare = (rows: number): Database.Statement<unknown[]> =>
     database.prepare(`INSERT INTO ${into} VALUES ${Array(rows).fill(row).join(', ')}`);
-  const [one, many] = [prepare(1), prepare(ROWS_A_STATEMENT)];
-  let waiting: unknown[] = [];
+  const [one, many] = [prepare(1), prepare(ROWS_PER_STATEMENT)];
+  let buffered: unknown[] = [];
 
   return {
     add(...values) {
-      waiting.push(...values);
-      if (waiting.length < columns * ROWS_A_STATEMENT) return;
-      many.run(...waiting);
-      waiting = [];
+      buffered.push(...values);
+      if (buffered.length < columns * ROWS_PER_STATEMENT) return;
+      many.run(...buffered);
+      buffered = [];
     },
     write() {
-      for (let at = 0; at < waiting.length; at += columns) one.run(...waiting.slice(at, at + columns));
-      waiting = [];
+      for (let at = 0; at < buffered.length; at += columns) one.run(...buffered.slice(at, at + columns));
+      buffered = [];
     },
     drop() {
-      waiting = [];
+      buffered = [];
     },
   };
 }

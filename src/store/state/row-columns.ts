@@ -3,15 +3,15 @@ import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskDefinition } from '../../tasks/task.ts';
 import type { NamedByKey } from '../../tasks/task-name.ts';
 import type { MissedDueTimes } from './projection.ts';
-import type { ExecutionRow, Labels, TaskRow } from './projection-protocol.ts';
+import type { ExecutionRow, TaskLabels, TaskRow } from './projection-protocol.ts';
 import { encodeExecution, encodeTaskDefinition, encodeTaskStatus } from './rows.ts';
 
 /**
- * The columns that a row has besides the text of its entity (`rows.ts`). They are computed from the entity, for the
- * indexes of the file. Reads in memory use the same functions, so that both find the same.
+ * The derived columns of a row, which are stored next to the serialized entity (`rows.ts`) for indexing. In-memory
+ * reads use the same functions, so that memory and file give the same results.
  */
 
-export function taskRow(task: Task, withDefinition: boolean): TaskRow {
+export function toTaskRow(task: Task, withDefinition: boolean): TaskRow {
   const { taskId, state, finishedAtMs, definition } = task;
   return {
     taskId,
@@ -19,21 +19,21 @@ export function taskRow(task: Task, withDefinition: boolean): TaskRow {
     dueAtMs: state === 'scheduled' ? lookAtMs(task) : null,
     finishedAtMs,
     status: encodeTaskStatus(task),
-    wide: withDefinition
-      ? { definition: encodeTaskDefinition(task), labels: labelsOf(definition), missed: missedBy(task) }
+    definitionRow: withDefinition
+      ? { definition: encodeTaskDefinition(task), labels: labelsOf(definition), missed: missedDueTimesOf(task) }
       : null,
   };
 }
 
-export function executionRow(execution: Execution, isNew: boolean): ExecutionRow {
+export function toExecutionRow(execution: Execution, isNew: boolean): ExecutionRow {
   const { taskId, run, endedAtMs } = execution;
   const sender = openAttemptOf(execution);
   return {
     taskId,
     run,
     isNew,
-    state: stateInRow(execution),
-    nextAttemptAtMs: dueAtOf(execution),
+    state: stateColumnOf(execution),
+    nextAttemptAtMs: executionDueAtOf(execution),
     endedAtMs,
     failingSinceMs: failingSinceMs(execution),
     nodeId: sender?.nodeId ?? null,
@@ -42,18 +42,27 @@ export function executionRow(execution: Execution, isNew: boolean): ExecutionRow
   };
 }
 
-/** When the leader has to look at an execution again. Null if only a node or the target can tell more about it. */
-export const dueAtOf = ({ state, nextAttemptAtMs }: Execution): number | null =>
+/**
+ * The time at which the leader must next act on an execution. Null if only a report from a node or the target can
+ * advance it.
+ */
+export const executionDueAtOf = ({ state, nextAttemptAtMs }: Execution): number | null =>
   state === 'waiting' || state === 'running' ? nextAttemptAtMs : null;
 
-/** The attempt that a node is making, or that the target works on. */
+/** The attempt that a node is making or that the target is working on, if any. */
 export const openAttemptOf = (execution: Execution) =>
-  stateInRow(execution) === 'attempting' ? execution.attempts.at(-1) : undefined;
+  stateColumnOf(execution) === 'attempting' ? execution.attempts.at(-1) : undefined;
 
-/** One index has to find all of them, so the column does not tell them apart. */
-export const stateInRow = ({ state }: Execution) => (state === 'running' || state === 'held' ? 'attempting' : state);
+/**
+ * The value of the `state` column. `running` and `held` are stored as `attempting`, so that one index finds all open
+ * attempts.
+ */
+export const stateColumnOf = ({ state }: Execution) => (state === 'running' || state === 'held' ? 'attempting' : state);
 
-/** Returns since when a run is failing, or null if it is not. A run also fails while it waits for its next attempt. */
+/**
+ * Returns the time since which a run has been failing, or null if it is not failing. A run that is waiting for a retry
+ * counts as failing.
+ */
 export function failingSinceMs({ state, failures, attempts, endedAtMs, revivedAtMs = 0 }: Execution): number | null {
   // Failed connections and spare attempts do not count in `failures`.
   const hasFailed = failures > 0 || attempts.some((one) => one.isAway === true && (one.endedAtMs ?? 0) > revivedAtMs);
@@ -63,20 +72,20 @@ export function failingSinceMs({ state, failures, attempts, endedAtMs, revivedAt
   return attempts.find(({ result }) => result === 'failed' || result === 'lost')?.endedAtMs ?? endedAtMs;
 }
 
-export function missedBy({ taskId, records }: Task): readonly MissedDueTimes[] {
+export function missedDueTimesOf({ taskId, records }: Task): readonly MissedDueTimes[] {
   const missed: MissedDueTimes[] = [];
-  // A run that a person skipped was not missed.
+  // A manually skipped run does not count as missed.
   for (const { type, by, atMs, fromMs, throughMs } of records)
     if (type === 'DueTimesSkipped' && by === 'schedule' && fromMs !== undefined && throughMs !== undefined)
       missed.push({ taskId, atMs, fromMs, throughMs });
   return missed;
 }
 
-/** Dead letters do not count as history. They have their own time limit, which is longer. */
+/** Dead letters do not count as history, because they have their own, longer retention period. */
 export const countsAsHistory = (execution: Pick<Execution, 'state' | 'endedAtMs'>): boolean =>
   execution.endedAtMs !== null && execution.state !== 'failed';
 
-export function labelsOf({ name, tags, namespace, key, schedule }: TaskDefinition): Labels {
+export function labelsOf({ name, tags, namespace, key, schedule }: TaskDefinition): TaskLabels {
   const calendars = schedule.kind === 'once' ? undefined : schedule.within?.except?.calendars;
   return {
     name,
@@ -87,15 +96,15 @@ export function labelsOf({ name, tags, namespace, key, schedule }: TaskDefinitio
   };
 }
 
-export const isLabelled = ({ name, tags, namespace, key, calendars }: Labels): boolean =>
+export const hasLabels = ({ name, tags, namespace, key, calendars }: TaskLabels): boolean =>
   name !== null || tags.length > 0 || (namespace ?? key ?? calendars) !== undefined;
 
-/** The text that a search by name looks at. The pages and commands show a task without a name by its key. */
-export const searchedName = ({ name, key }: Labels): string | null => name ?? key ?? null;
+/** The text that a search by name matches. The dashboard and the CLI show an unnamed task by its key. */
+export const searchableNameOf = ({ name, key }: TaskLabels): string | null => name ?? key ?? null;
 
 /**
- * Keys, namespaces and calendars are stored like tags. Their texts contain a line break, which no real tag can have, so
- * they are never confused.
+ * Keys, namespaces and calendars are stored in the `tags` table. Their encodings contain a line break, which is invalid
+ * in a real tag, so they cannot collide with one.
  */
 export const tagOfKey = ({ namespace, key }: NamedByKey): string =>
   namespace === undefined ? `key\n${key}` : `key\n${namespace}\n${key}`;
@@ -103,20 +112,20 @@ export const tagOfNamespace = (namespace: string): string => `namespace\n${names
 
 export const tagOfCalendar = (name: string): string => `calendar\n${name}`;
 
-export function tagsOf({ tags, namespace, key, calendars = [] }: Labels): readonly string[] {
+export function indexTagsOf({ tags, namespace, key, calendars = [] }: TaskLabels): readonly string[] {
   if ((key ?? namespace) === undefined && calendars.length === 0) return tags;
-  // If its namespace has no such calendar, the task means the one outside of all.
-  const meant = calendars.flatMap((name) => [...new Set([name, name.slice(name.indexOf('/') + 1)])]);
+  // A task falls back to the global calendar of that name if its namespace has none.
+  const candidates = calendars.flatMap((name) => [...new Set([name, name.slice(name.indexOf('/') + 1)])]);
   return [
     ...tags,
-    ...meant.map(tagOfCalendar),
+    ...candidates.map(tagOfCalendar),
     ...(namespace === undefined ? [] : [tagOfNamespace(namespace)]),
     ...(key === undefined ? [] : [tagOfKey({ ...(namespace === undefined ? {} : { namespace }), key })]),
   ];
 }
 
-/** Ignores upper and lower case, by Unicode's default rules and without a locale. */
+/** Folds case by Unicode's default rules, independently of the locale. */
 export const foldName = (name: string): string => name.toLowerCase();
 
-/** Ignores the case of ASCII letters only, as SQLite does. */
+/** Folds the case of ASCII letters only, as SQLite does. */
 export const foldAscii = (text: string): string => text.replaceAll(/[A-Z]+/g, (letters) => letters.toLowerCase());

@@ -9,7 +9,7 @@ import type { Pair } from '../../../src/tasks/entry.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import { decideOutcome } from '../../../src/tasks/outcome.ts';
 import type { Task } from '../../../src/tasks/task.ts';
-import { applyTo } from '../../contract/projection.ts';
+import { applyToProjection } from '../../contract/projection.ts';
 import { openMemoryProjection } from '../../sim/memory/memory-projection.ts';
 import { Scenario } from '../../tasks/scenario.ts';
 import { until } from '../../whole/serving.ts';
@@ -38,7 +38,7 @@ test('what a node that is gone holds is settled by plan B where it was refused a
   scenario.at(scenario.task.nextAtMs ?? 0);
   scenario.claim();
   const projection = openMemoryProjection();
-  for (const [at, entry] of scenario.entries.entries()) await applyTo(projection, at + 1, entry);
+  for (const [at, entry] of scenario.entries.entries()) await applyToProjection(projection, at + 1, entry);
   const adopted: string[] = [];
   const proposed: string[] = [];
   let isToMove = true;

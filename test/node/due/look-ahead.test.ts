@@ -70,7 +70,7 @@ function leading(t: TestContext, featureLevel = LOOK_AHEAD_LEVEL): Leading {
   const scheduler = new Scheduler({
     projection: {
       entities: scenario.state,
-      missing: () => [],
+      findMissing: () => [],
       load: async () => {},
       scanDue: async () => [],
     } as unknown as Projection,

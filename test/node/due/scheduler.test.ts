@@ -21,7 +21,7 @@ function schedulerOver(
   const scheduler = new Scheduler({
     projection: {
       entities: state,
-      missing: () => [],
+      findMissing: () => [],
       load: async () => {},
       scanDue: async () => [],
     } as unknown as Projection,

@@ -189,7 +189,7 @@ export class TargetWorld {
       isAlone: () => this.nodes.length === 1,
       projection: {
         entities: this.state,
-        missing: () => [],
+        findMissing: () => [],
         load: () => this.#later(undefined),
         scanDue: (...range: Parameters<Projection['scanDue']>) => this.#later(this.#reads.scanDue(...range)),
       } as unknown as Projection,

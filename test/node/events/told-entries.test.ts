@@ -7,7 +7,7 @@ test('what a compaction took from the log is forgotten before consensus has hear
   const told = new ToldEntries({
     core: { log: { base: { index: 3 } } },
     log,
-    projection: { refused: { knownAfter: 1 } },
+    projection: { rejectedDecisions: { knownAfter: 1 } },
   } as unknown as ToldEntriesOptions);
   assert.equal(told.forgottenThrough, 3);
   log.base = { index: 9 };

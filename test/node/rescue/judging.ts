@@ -1,5 +1,5 @@
 import type { Rescue } from '../../../src/node/rescue/rescue-store.ts';
-import { readSnapshot, snapshotEntities } from '../../../src/store/snapshots/snapshot.ts';
+import { readSnapshotEntities, readSnapshotMetadata } from '../../../src/store/snapshots/snapshot.ts';
 import type { Task } from '../../../src/tasks/task.ts';
 import { markOf, type Original, settingsOf, type Version } from './original.ts';
 
@@ -15,7 +15,9 @@ export interface Verdict {
 
 /** Compares a rescued file with the original, and with what the rescue says is lost. */
 export function judge({ lives, settings }: Original, rescue: Rescue, file: string): Verdict {
-  const saved = new Map([...snapshotEntities(file)].flatMap(({ tasks }) => tasks).map((task) => [task.taskId, task]));
+  const saved = new Map(
+    [...readSnapshotEntities(file)].flatMap(({ tasks }) => tasks).map((task) => [task.taskId, task]),
+  );
   const doubtful = new Set(rescue.doubtful.map(({ taskId }) => taskId));
   const named = new Set(rescue.missing.map(({ taskId }) => taskId));
   const isLost = (index: number): boolean =>
@@ -43,7 +45,7 @@ export function judge({ lives, settings }: Original, rescue: Rescue, file: strin
     if (!lives.has(taskId) && !doubtful.has(taskId)) unsaid.push(`${taskId} never existed`);
   if (unnamed > 0 && counts.missing > (rescue.missingAtMost ?? counts.missing))
     unsaid.push(`${unnamed} tasks are missing, and nothing says so`);
-  const hasSettings = settingsOf(readSnapshot(file).meta) === settings;
+  const hasSettings = settingsOf(readSnapshotMetadata(file).meta) === settings;
   if (!hasSettings && rescue.hasSettings && rescue.lostEntries.length === 0) unsaid.push('the settings are others');
   return { ...counts, unsaid };
 }

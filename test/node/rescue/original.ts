@@ -7,8 +7,8 @@ import type { StateMeta } from '../../../src/tasks/entities.ts';
 import { applyEntry, type EntryContent } from '../../../src/tasks/entry.ts';
 import { encodeEntry } from '../../../src/tasks/entry-text.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
-import { entry } from '../../contract/log-store.ts';
-import { replay } from '../../contract/projection.ts';
+import { logEntry } from '../../contract/log-store.ts';
+import { replayEntries } from '../../contract/projection.ts';
 import { testNode } from '../../store/log-directory.ts';
 import { openSnapshotNode } from '../../store/snapshot-node.ts';
 import { EntitiesInMaps } from '../../tasks/entities-in-maps.ts';
@@ -101,17 +101,17 @@ export async function makeOriginal(path: string, made: Made, entries: readonly E
   const { instance } = node.directory.identity;
   const configuration: Configuration = { members: [{ nodeId: testNode, instance, kind: 'voter' }] };
   for (const [at, content] of entries.entries()) {
-    const written = entry(at + 1, 1, encodeEntry(content));
+    const written = logEntry(at + 1, 1, encodeEntry(content));
     node.log.persist({ hardState: { term: 1, votedFor: null }, entries: [written] });
   }
-  node.projection.standOn(node.log);
+  node.projection.attachLog(node.log);
   if (made !== 'young') {
     const middle = Math.floor(entries.length / 2);
-    await replay(node.projection, entries.slice(0, middle));
+    await replayEntries(node.projection, entries.slice(0, middle));
     await node.projection.copyTo(snapshot);
     while (node.log.compact(middle, configuration, 1_000));
   }
-  await replay(node.projection, entries.slice(0, -5));
+  await replayEntries(node.projection, entries.slice(0, -5));
   await node.projection.flush();
   if (made === 'killed') cpSync(directory, path, { recursive: true });
   await node.close();

@@ -7,12 +7,12 @@ import type { Configuration } from '../../../src/raft/types.ts';
 import { openDataDirectory } from '../../../src/store/data-directory.ts';
 import { StorageRefused } from '../../../src/store/log/log-store.ts';
 import { restoreStore } from '../../../src/store/repair/store-restore.ts';
-import { snapshotEntities } from '../../../src/store/snapshots/snapshot.ts';
+import { readSnapshotEntities } from '../../../src/store/snapshots/snapshot.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import type { Task } from '../../../src/tasks/task.ts';
 import { rowOfTaskKey } from '../../../src/tasks/task-key.ts';
-import { entry } from '../../contract/log-store.ts';
-import { replay } from '../../contract/projection.ts';
+import { logEntry } from '../../contract/log-store.ts';
+import { replayEntries } from '../../contract/projection.ts';
 import { removeDirectory, temporaryDirectory, testNode } from '../../store/log-directory.ts';
 import { openSnapshotNode } from '../../store/snapshot-node.ts';
 import { answered, Scenario } from '../../tasks/scenario.ts';
@@ -54,16 +54,16 @@ describe('xcron store rescue', () => {
     const node = await openSnapshotNode(directory);
     const { instance } = node.directory.identity;
     const configuration: Configuration = { members: [{ nodeId: testNode, instance, kind: 'voter' }] };
-    const written = entries.map((content, at) => entry(at + 1, 1, JSON.stringify(content)));
+    const written = entries.map((content, at) => logEntry(at + 1, 1, JSON.stringify(content)));
     for (const one of written) node.log.persist({ hardState: { term: 1, votedFor: null }, entries: [one] });
-    node.projection.standOn(node.log);
+    node.projection.attachLog(node.log);
     const middle = Math.floor(entries.length / 2);
-    await replay(node.projection, entries.slice(0, middle));
+    await replayEntries(node.projection, entries.slice(0, middle));
     if (compacted) {
       await node.projection.copyTo(paths.snapshot);
       while (node.log.compact(middle, configuration, 1_000));
     }
-    await replay(node.projection, entries.slice(0, -9));
+    await replayEntries(node.projection, entries.slice(0, -9));
     await node.projection.flush();
     await node.close();
   }
@@ -78,7 +78,7 @@ describe('xcron store rescue', () => {
   }
   /** Every rescued task still has its key. */
   function tasksIn(file: string): Map<string, Task> {
-    const saved = [...snapshotEntities(file)];
+    const saved = [...readSnapshotEntities(file)];
     const holders = new Map(saved.flatMap(({ keys }) => keys.map(({ key, taskId }) => [key, taskId] as const)));
     const tasks = saved.flatMap((batch) => batch.tasks);
     for (const { taskId, definition } of tasks)

@@ -8,7 +8,7 @@ import { systemClock } from '../../../src/clock.ts';
 import { openRescuedState } from '../../../src/node/rescue/rescued-state.ts';
 import { openProjection } from '../../../src/store/state/sqlite-projection.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
-import { applyTo } from '../../contract/projection.ts';
+import { applyToProjection } from '../../contract/projection.ts';
 import { bulkEntry, TASKS_PER_ENTRY } from '../../store/projection-bulk.ts';
 
 const ENTRIES = 4;
@@ -31,7 +31,7 @@ test('a state of thousands of tasks is read in turns: a node answers meanwhile',
   const directory = mkdtempSync(join(tmpdir(), 'xcron-rescued-'));
   try {
     const projection = await openProjection({ directory, clock: systemClock });
-    for (let index = 1; index <= ENTRIES; index += 1) await applyTo(projection, index, bulkEntry(index));
+    for (let index = 1; index <= ENTRIES; index += 1) await applyToProjection(projection, index, bulkEntry(index));
     await projection.close();
     const [rescued, turns] = await turnsDuring(() =>
       openRescuedState(groupPaths(directory).state, join(directory, 'rows')),

@@ -21,7 +21,7 @@ function hearing(transfer: object | null) {
   assert.ok(scenario.claim() !== null);
   const ended: unknown[] = [];
   const reporting = new Reporting({
-    projection: { entities: scenario.state, missing: () => [] },
+    projection: { entities: scenario.state, findMissing: () => [] },
     replica: {
       core: { transfer },
       propose() {},
@@ -48,7 +48,7 @@ test('when another run of the task was told of first, it is decided again what i
   for (const type of ['failure-untold', 'failure-told']) {
     const outcomes = [{ kind: 'not-applied', failed: { type } }, { kind: 'applied' }];
     const reporting = new Reporting({
-      projection: { entities: scenario.state, missing: () => [] },
+      projection: { entities: scenario.state, findMissing: () => [] },
       replica: { core: {}, propose: (_: unknown, settle: (outcome: unknown) => void) => settle(outcomes.shift()) },
       clock: systemClock,
       decideEnd: () => ['pair'],

@@ -16,7 +16,7 @@ test('a member gives its state to others, and to nobody while it is damaged itse
   const mending = new Mending({
     replica: { core: { self: 'n1/a', configuration, configurations: [{ index: 0, configuration }], appliedIndex: 7 } },
     projection: {
-      mendBy(mend: typeof damaged) {
+      setRepairHandler(mend: typeof damaged) {
         damaged = mend;
       },
     },

@@ -5,7 +5,7 @@ import { DeadLetters, retain } from '../../../src/node/state/housekeeping.ts';
 import type { Pair } from '../../../src/tasks/entry.ts';
 import { FINISHED_TASKS_KEPT_MS } from '../../../src/tasks/limits.ts';
 import { rowOfTaskKey } from '../../../src/tasks/task-key.ts';
-import { applyTo } from '../../contract/projection.ts';
+import { applyToProjection } from '../../contract/projection.ts';
 import { openMemoryProjection } from '../../sim/memory/memory-projection.ts';
 import { Scenario } from '../../tasks/scenario.ts';
 
@@ -21,9 +21,9 @@ test('a key goes with the last task that had it, and stays with a later one', as
   const projection = openMemoryProjection();
   const propose = async (pair: Pair) => {
     given.apply(pair);
-    await applyTo(projection, given.entries.length, given.entries.at(-1) ?? assert.fail());
+    await applyToProjection(projection, given.entries.length, given.entries.at(-1) ?? assert.fail());
   };
-  for (const [at, content] of given.entries.entries()) await applyTo(projection, at + 1, content);
+  for (const [at, content] of given.entries.entries()) await applyToProjection(projection, at + 1, content);
   let last = Promise.resolve();
   const replica = {
     core: { configuration: { members: [] } },

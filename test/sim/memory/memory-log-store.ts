@@ -1,15 +1,20 @@
 import type { Configuration, Entry, EntryKind, HardState, LogIndex, Term } from '../../../src/raft/types.ts';
 import type { GuardRecord } from '../../../src/store/log/guard-file.ts';
-import { isLater, type StateEnd } from '../../../src/store/log/log-recovery.ts';
-import { baseBehind, EMPTY_BASE, entryChecksum, FIRST_HARD_STATE } from '../../../src/store/log/log-rows.ts';
+import { isLaterHardState, type StateEnd } from '../../../src/store/log/log-recovery.ts';
+import {
+  baseAfterSnapshot,
+  EMPTY_LOG_BASE,
+  entryChecksum,
+  INITIAL_HARD_STATE,
+} from '../../../src/store/log/log-rows.ts';
 import {
   assertResettable,
   assertWritable,
-  holdsStateEnd,
   type LastIncluded,
   type LogBase,
   type LogStore,
   type LogWrite,
+  logContainsStateEnd,
   StorageFailed,
   StorageRefused,
 } from '../../../src/store/log/log-store.ts';
@@ -57,10 +62,10 @@ const states = new WeakMap<MemoryLogDisk, DiskState>();
 
 export function createMemoryLogDisk(base: LogBase = emptyBase()): MemoryLogDisk {
   const state: DiskState = {
-    hardState: FIRST_HARD_STATE,
+    hardState: INITIAL_HARD_STATE,
     base,
     entries: [],
-    guard: { ...FIRST_HARD_STATE, lastIndex: base.index, checksum: checksumOf(base) },
+    guard: { ...INITIAL_HARD_STATE, lastIndex: base.index, checksum: checksumOf(base) },
     lostTail: false,
     fault: undefined,
   };
@@ -105,7 +110,7 @@ export function openMemoryLogStore(disk: MemoryLogDisk, options: MemoryLogStoreO
 function assertIntact(state: DiskState): void {
   const last = lastOf(state);
   const { guard } = state;
-  if (isBehindGuard(state) || isLater(guard, state.hardState))
+  if (isBehindGuard(state) || isLaterHardState(guard, state.hardState))
     throw new StorageRefused(
       'damaged',
       `the log ends at entry ${last.index}, but entry ${guard.lastIndex} was written`,
@@ -128,13 +133,16 @@ function recover(disk: DiskState, { appliedIndex, lastIncluded }: StateEnd): voi
   const lastIntactIndex = disk.base.index + intactCount;
   const termAt = (index: LogIndex): Term | undefined =>
     index === disk.base.index ? disk.base.term : disk.entries[index - disk.base.index - 1]?.entry.term;
-  const isStateAhead = !holdsStateEnd(
+  const isStateAhead = !logContainsStateEnd(
     { baseIndex: disk.base.index, lastIndex: lastIntactIndex, termAt },
     appliedIndex,
     lastIncluded,
   );
   const lost =
-    intactCount < disk.entries.length || isBehindGuard(disk) || isStateAhead || isLater(disk.guard, disk.hardState);
+    intactCount < disk.entries.length ||
+    isBehindGuard(disk) ||
+    isStateAhead ||
+    isLaterHardState(disk.guard, disk.hardState);
   if (!lost) return;
   const lastConfiguration = disk.entries.slice(0, intactCount).findLast(({ entry }) => entry.kind === 'configuration');
   // The voters are no longer known, so leave the log unchanged. Opening it then fails, as it does for a single node.
@@ -150,7 +158,7 @@ function recover(disk: DiskState, { appliedIndex, lastIncluded }: StateEnd): voi
       'where the state ends is not known',
       'Empty the disk: the node then joins anew.',
     );
-  const hardState = isLater(disk.guard, disk.hardState) ? disk.guard : disk.hardState;
+  const hardState = isLaterHardState(disk.guard, disk.hardState) ? disk.guard : disk.hardState;
   if (isStateAhead && lastIncluded !== null && lastIncluded.term > hardState.term)
     throw new StorageRefused('damaged', 'the last vote is not known', 'Empty the disk: the node then joins anew.');
   disk.hardState = { term: hardState.term, votedFor: hardState.votedFor };
@@ -262,10 +270,10 @@ class MemoryLog implements LogStore {
   get lostTail(): boolean {
     return this.#disk.lostTail;
   }
-  tailLost(): void {
+  markTailLost(): void {
     if (!this.lostTail) this.#markLostTail(true);
   }
-  recovered(): void {
+  markRecovered(): void {
     if (this.lostTail) this.#markLostTail(false);
   }
   #markLostTail(lost: boolean): void {
@@ -335,13 +343,13 @@ const guardOf = (state: DiskState): GuardRecord => {
 };
 
 function baseOf(end: LastIncluded): LogBase {
-  const { endBytes: _, ...base } = baseBehind(end);
+  const { endBytes: _, ...base } = baseAfterSnapshot(end);
   return base;
 }
 
 const checksumOf = (base: LogBase): number => parseChecksum(base.checksum) ?? 0;
 
 function emptyBase(): LogBase {
-  const { endBytes: _, ...base } = EMPTY_BASE;
+  const { endBytes: _, ...base } = EMPTY_LOG_BASE;
   return base;
 }

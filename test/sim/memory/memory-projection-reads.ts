@@ -1,22 +1,27 @@
 import {
+  compareByCodePoint,
   compareDeadLetters,
   compareDue,
   compareFailing,
   compareMissed,
   compareRuns,
   compareTaskIds,
-  compareTexts,
   type DeadLetter,
   type DuePosition,
   type Projection,
 } from '../../../src/store/state/projection.ts';
-import { RUNS_PER_ANSWER_MAX } from '../../../src/store/state/projection-bounds.ts';
-import { failureOf, prunableRuns, taskFilter, taskOrder } from '../../../src/store/state/projection-reads.ts';
+import { RUNS_PER_RESPONSE_MAX } from '../../../src/store/state/projection-bounds.ts';
+import {
+  createTaskPredicate,
+  failureOf,
+  selectPrunableRuns,
+  taskComparator,
+} from '../../../src/store/state/projection-reads.ts';
 import {
   countsAsHistory,
-  dueAtOf,
+  executionDueAtOf,
   failingSinceMs,
-  missedBy,
+  missedDueTimesOf,
   openAttemptOf,
 } from '../../../src/store/state/row-columns.ts';
 import { lookAtMs } from '../../../src/tasks/due-times.ts';
@@ -32,7 +37,7 @@ type MemoryQueries = {
     | 'dueAfter'
     | 'scanDue'
     | 'openClaims'
-    | 'prunable'
+    | 'listPrunable'
     | 'newestDeadLetters'
     | 'newestFailures'
     | 'newestFailing'
@@ -79,9 +84,9 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
   return {
     listTasks: (filter, after, limit) =>
       [...tasks.values()]
-        .filter(taskFilter(filter))
-        .filter(({ taskId }) => after === null || taskOrder(filter)(taskId, after) > 0)
-        .sort((a, b) => taskOrder(filter)(a.taskId, b.taskId))
+        .filter(createTaskPredicate(filter))
+        .filter(({ taskId }) => after === null || taskComparator(filter)(taskId, after) > 0)
+        .sort((a, b) => taskComparator(filter)(a.taskId, b.taskId))
         .slice(0, limit),
     listExecutions: (taskId, beforeRun, limit) =>
       [...executions.values()]
@@ -102,7 +107,7 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
       }));
       for (const execution of executions.values()) {
         const { taskId, run } = execution;
-        const dueAtMs = dueAtOf(execution);
+        const dueAtMs = executionDueAtOf(execution);
         if (dueAtMs !== null && tasks.get(taskId)?.state === 'scheduled') due.push({ dueAtMs, taskId, run });
       }
       return due
@@ -115,14 +120,14 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
         openClaims().filter((claim) => after === null || compareRuns(claim, after) > 0),
         limit,
       ),
-    prunable(kept, excess, limit) {
+    listPrunable(kept, excess, limit) {
       const executionsOf = byTask();
       return [...tasks.values()]
         .filter(({ taskId }) => executionsOf(taskId).length >= kept + excess)
         .sort((a, b) => compareTaskIds(a.taskId, b.taskId))
         .map((task) => {
           const oldestRuns = runsOf(executionsOf(task.taskId), countsAsHistory);
-          return prunableRuns({ ...task, count: oldestRuns.length, oldestRuns }, kept, excess);
+          return selectPrunableRuns({ ...task, count: oldestRuns.length, oldestRuns }, kept, excess);
         })
         .filter((found) => found !== undefined)
         .slice(0, limit);
@@ -174,7 +179,7 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
     }),
     newestMissed: (below, limit) =>
       [...tasks.values()]
-        .flatMap(missedBy)
+        .flatMap(missedDueTimesOf)
         .filter((missed) => below === null || compareMissed(missed, below) < 0)
         .sort((a, b) => compareMissed(b, a))
         .slice(0, limit),
@@ -193,13 +198,13 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
         .slice(0, limit)
         .map(({ taskId }) => {
           const runs = runsOf(executionsOf(taskId), () => true);
-          return { taskId, runs: runs.slice(0, RUNS_PER_ANSWER_MAX), complete: runs.length <= RUNS_PER_ANSWER_MAX };
+          return { taskId, runs: runs.slice(0, RUNS_PER_RESPONSE_MAX), complete: runs.length <= RUNS_PER_RESPONSE_MAX };
         });
     },
     keysExpiredBefore: (expiresBeforeMs, limit, fromMs = Number.NEGATIVE_INFINITY) =>
       [...keys.values()]
         .filter(({ expiresAtMs }) => expiresAtMs >= fromMs && expiresAtMs < expiresBeforeMs)
-        .sort((a, b) => a.expiresAtMs - b.expiresAtMs || compareTexts(a.key, b.key))
+        .sort((a, b) => a.expiresAtMs - b.expiresAtMs || compareByCodePoint(a.key, b.key))
         .slice(0, limit)
         .map(({ key }) => key),
   };

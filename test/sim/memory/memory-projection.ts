@@ -2,16 +2,16 @@ import { InvariantBroken, invariant } from '../../../src/invariant.ts';
 import type { LogIndex } from '../../../src/raft/types.ts';
 import {
   type LastIncluded,
-  type LogEnds,
+  type LastIncludedSource,
   lastIncludedAt,
   StorageFailed,
   StorageRefused,
 } from '../../../src/store/log/log-store.ts';
-import { createRefusedPairs } from '../../../src/store/log/refused-pairs.ts';
+import { createRejectedDecisions } from '../../../src/store/log/refused-pairs.ts';
 import { formatHash, rowHash, sumHashes } from '../../../src/store/state/entity-hash.ts';
 import {
-  NO_COUNTS,
-  NO_META,
+  EMPTY_COUNTS,
+  INITIAL_STATE_META,
   type Projection,
   type ProjectionCounts,
   type ProjectionStart,
@@ -52,9 +52,9 @@ export interface MemoryStateDisk {
 
 export const createMemoryStateDisk = (): MemoryStateDisk => ({
   index: 0,
-  meta: NO_META,
-  hash: rowHash('meta', '', encodeMeta(NO_META)),
-  counts: NO_COUNTS,
+  meta: INITIAL_STATE_META,
+  hash: rowHash('meta', '', encodeMeta(INITIAL_STATE_META)),
+  counts: EMPTY_COUNTS,
   lastIncluded: null,
   refused: null,
   tasks: new Map(),
@@ -80,10 +80,10 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
   const start: ProjectionStart = { appliedIndex: disk.index, meta: disk.meta };
   let { meta } = disk;
   let appliedIndex = disk.index;
-  let refused = createRefusedPairs(disk.refused, disk.index);
+  let refused = createRejectedDecisions(disk.refused, disk.index);
   let betweenEntries = true;
   let closed = false;
-  let log: LogEnds | undefined;
+  let log: LastIncludedSource | undefined;
   /** Counts full state replacements. A flush that started before a replacement is abandoned. */
   let replacements = 0;
   let failure: Error | undefined;
@@ -149,7 +149,7 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
       index: appliedIndex,
       meta,
       lastIncluded: log === undefined ? null : lastIncludedAt(log, appliedIndex),
-      refused: refused.text(appliedIndex),
+      refused: refused.serialize(appliedIndex),
     };
     const writes = [tasks.freeze(), executions.freeze(), keys.freeze()];
     const generation = replacements;
@@ -192,21 +192,21 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
     get lastIncluded() {
       return disk.lastIncluded;
     },
-    get refused() {
+    get rejectedDecisions() {
       return refused;
     },
-    standOn(ends) {
+    attachLog(ends) {
       log = ends;
     },
-    missing: (refs) => refs.filter(isMissing),
+    findMissing: (refs) => refs.filter(isMissing),
     load: (refs) => afterDelay(() => loadIntoCache(refs)),
-    applied(index) {
+    markApplied(index) {
       invariant(index > appliedIndex, 'I4', `entry ${index} is applied after ${appliedIndex}`);
       appliedIndex = index;
       betweenEntries = true;
     },
     flush,
-    async untilRoom() {
+    async waitForCapacity() {
       if (failure !== undefined) throw failure;
     },
     readTask: (taskId) => afterDelay(() => tasks.all.get(taskId)),
@@ -226,7 +226,7 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
         return due;
       }),
     openClaims: (...args) => afterDelay(() => reads.openClaims(...args)),
-    prunable: (...args) => afterDelay(() => reads.prunable(...args)),
+    listPrunable: (...args) => afterDelay(() => reads.listPrunable(...args)),
     newestDeadLetters: (...args) => afterDelay(() => reads.newestDeadLetters(...args)),
     newestFailures: (...args) => afterDelay(() => reads.newestFailures(...args)),
     newestFailing: (...args) => afterDelay(() => reads.newestFailing(...args)),
@@ -262,7 +262,7 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
       ({ index: disk.index, meta: disk.meta, hash: disk.hash, counts: disk.counts } = copy);
       disk.lastIncluded = copy.lastIncluded;
       disk.refused = copy.refused;
-      refused = createRefusedPairs(copy.refused, copy.index);
+      refused = createRejectedDecisions(copy.refused, copy.index);
       tasks.replaceAll(copy.tasks);
       executions.replaceAll(copy.executions);
       keys.replaceAll(copy.keys);
@@ -271,7 +271,7 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
       replacements += 1;
     },
     // In-memory data does not get corrupted, so there is nothing to repair.
-    mendBy() {},
+    setRepairHandler() {},
     async close({ flush: flushing } = { flush: true }) {
       if (flushing && failure === undefined) await flush();
       closed = true;
@@ -370,7 +370,7 @@ export function computeHashAndCounts(disk: MemoryStateDisk): Pick<MemoryStateDis
 }
 
 function countsOf({ tasks, executions }: MemoryStateDisk): ProjectionCounts {
-  const byState: Record<TaskState, number> = { ...NO_COUNTS.tasks };
+  const byState: Record<TaskState, number> = { ...EMPTY_COUNTS.tasks };
   for (const { state } of tasks.values()) byState[state] += 1;
   return { tasks: byState, executions: executions.size };
 }

@@ -2,12 +2,12 @@ import type { SnapshotMetadata } from '../../../src/raft/messages.ts';
 import type { LogStore } from '../../../src/store/log/log-store.ts';
 import { assertInstallable } from '../../../src/store/snapshots/snapshot-install.ts';
 import {
-  COPIES_MAX,
-  isWhole,
-  pieceOf,
+  isChunkIntact,
+  RETAINED_SNAPSHOTS_MAX,
   type SnapshotCopy,
   SnapshotDamaged,
   type SnapshotStore,
+  toSnapshotChunk,
 } from '../../../src/store/snapshots/snapshot-store.ts';
 import type { Projection } from '../../../src/store/state/projection.ts';
 import type { MemoryStateDisk } from './memory-projection.ts';
@@ -56,7 +56,8 @@ export function createMemorySnapshotStore(options: MemorySnapshotOptions): Snaps
       const bytes = encodeMemorySnapshot(state);
       const copy = { snapshotId: `${index}-${term}-${name}-${disk.createdCount}`, index, term, bytes: bytes.length };
       disk.copies.set(copy.snapshotId, { copy, bytes });
-      for (const oldest of disk.copies.keys()) if (disk.copies.size > COPIES_MAX) disk.copies.delete(oldest);
+      for (const oldest of disk.copies.keys())
+        if (disk.copies.size > RETAINED_SNAPSHOTS_MAX) disk.copies.delete(oldest);
       return copy;
     },
     async read(snapshotId, offset, maxBytes) {
@@ -64,16 +65,16 @@ export function createMemorySnapshotStore(options: MemorySnapshotOptions): Snaps
       if (found === undefined || offset >= found.bytes.length) return null;
       disk.copies.delete(snapshotId);
       disk.copies.set(snapshotId, found);
-      return pieceOf(found.bytes.slice(offset, offset + maxBytes));
+      return toSnapshotChunk(found.bytes.slice(offset, offset + maxBytes));
     },
     async write(head, offset, piece) {
       const { snapshotId } = head;
       const isNewSnapshot = disk.partial?.snapshotId !== snapshotId;
-      if (isNewSnapshot && (offset > 0 || !isWhole(piece))) return 0;
+      if (isNewSnapshot && (offset > 0 || !isChunkIntact(piece))) return 0;
       if (isNewSnapshot) disk.partial = { snapshotId, bytes: new Uint8Array(head.bytes), writtenBytes: 0 };
       const { partial } = disk;
       if (partial === null) return 0;
-      if (offset !== partial.writtenBytes || offset + piece.data.length > head.bytes || !isWhole(piece))
+      if (offset !== partial.writtenBytes || offset + piece.data.length > head.bytes || !isChunkIntact(piece))
         return partial.writtenBytes;
       partial.bytes.set(piece.data, offset);
       partial.writtenBytes += piece.data.length;

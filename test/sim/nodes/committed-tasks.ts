@@ -64,7 +64,7 @@ export class CommittedTasks {
     );
     this.#entries.push(entry);
     if (entry.kind === 'events') this.#fold(entry);
-    this.#state.applied(index);
+    this.#state.markApplied(index);
   }
 
   #fold(entry: Entry): void {

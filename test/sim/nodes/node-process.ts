@@ -73,7 +73,7 @@ export class NodeProcess implements HostedProcess {
       delay: createDiskDelay(host, world.random),
     });
     const log = openMemoryLogStore(disk.log, { onLostTail: 'recover', state: opened });
-    opened.standOn(log);
+    opened.attachLog(log);
     this.#log = log;
     this.projection = this.#observe(opened, world);
     this.#slow = new SlowLog(disk, log, world.queue, world.random, (run) => {
@@ -199,9 +199,9 @@ export class NodeProcess implements HostedProcess {
    */
   #observe(projection: Projection, world: NodeProcessDeps): Projection {
     const observed: Projection = Object.create(projection, {
-      applied: {
+      markApplied: {
         value: (index: LogIndex): void => {
-          projection.applied(index);
+          projection.markApplied(index);
           const [entry] = this.#log.read(index, 1);
           if (entry !== undefined && this.#isAlive) world.applied(index, entry, this);
         },

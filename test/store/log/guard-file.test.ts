@@ -28,7 +28,7 @@ describe('the guard file', () => {
     return found.record;
   };
 
-  test('is absent, then says what was written last', () => {
+  test('readGuard reports a missing file, and afterwards returns the last record written', () => {
     assert.deepEqual(readGuard(path), { kind: 'absent' });
     const guard = openGuardFile(path, record(1));
     assert.deepEqual(read(), record(1));
@@ -44,7 +44,7 @@ describe('the guard file', () => {
     again.close();
   });
 
-  test('whatever a power cut makes of the writes since the last fsync, what was fsynced is still known', () => {
+  test('the last fsynced guard record survives any corruption of unsynced writes', () => {
     fc.assert(
       fc.property(
         fc.array(fc.constantFrom('write', 'writeSynced', 'sync'), { maxLength: 12 }),
@@ -63,14 +63,14 @@ describe('the guard file', () => {
             onDisk = readFileSync(path);
           }
           guard.close();
-          // Each byte that was not fsynced may be old, new or rubbish.
+          // Each byte that was not fsynced may be old, new or garbage.
           const now = readFileSync(path);
           const torn = Buffer.from(now);
           for (let at = 0; at < now.length; at += 1) {
             const before = onDisk[at] ?? 0;
             if (now[at] === before) continue;
-            const [rubbish = 0] = noise.take(1);
-            torn[at] = rubbish % 3 === 0 ? before : rubbish % 3 === 1 ? (now[at] ?? 0) : rubbish;
+            const [garbage = 0] = noise.take(1);
+            torn[at] = garbage % 3 === 0 ? before : garbage % 3 === 1 ? (now[at] ?? 0) : garbage;
           }
           writeFileSync(path, torn);
           const found = read();
@@ -82,7 +82,7 @@ describe('the guard file', () => {
     );
   });
 
-  test('one slot is enough; with none it is damaged', () => {
+  test('the guard file is readable with one intact slot, and corrupt with none', () => {
     openGuardFile(path, record(5)).close();
     const content = readFileSync(path);
     for (const slot of [0, 4096]) {

@@ -9,11 +9,11 @@ import { StorageRefused } from '../../../src/store/log/log-store.ts';
 import { truncateStore } from '../../../src/store/repair/store-truncate.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import { logRecoveryContract } from '../../contract/log-recovery.ts';
-import { entries, entry } from '../../contract/log-store.ts';
+import { logEntries, logEntry } from '../../contract/log-store.ts';
 import { createMemoryLogDisk, openMemoryLogStore } from '../../sim/memory/memory-log-store.ts';
-import { killedAtEachCall } from '../killed-at-each-call.ts';
+import { checkEachCrashPoint } from '../killed-at-each-call.ts';
 import { openLog, removeDirectory, temporaryDirectory } from '../log-directory.ts';
-import { flipBit, imageOf } from '../log-image.ts';
+import { createCrashImage, flipBit } from '../log-image.ts';
 import { requireStrace } from '../strace.ts';
 
 logRecoveryContract('memory', () => {
@@ -21,7 +21,7 @@ logRecoveryContract('memory', () => {
   return {
     open: (options) => openMemoryLogStore(disk, options),
     loseTail: (count, guardToo) => disk.loseTail(count, guardToo),
-    keep: () => disk.saveForRollback(),
+    checkpoint: () => disk.saveForRollback(),
     remove: () => undefined,
   };
 });
@@ -32,7 +32,7 @@ logRecoveryContract('SQLite', () => {
   return {
     open(options) {
       closeDirectory();
-      const opened = openLog(path, { walPregrownBytes: 65536, ...options });
+      const opened = openLog(path, { walPreallocatedBytes: 65536, ...options });
       closeDirectory = opened.closeDirectory;
       return opened.store;
     },
@@ -52,8 +52,8 @@ logRecoveryContract('SQLite', () => {
       if (guardToo && found.kind === 'read')
         openGuardFile(guard, { ...found.record, lastIndex: idx, checksum }).close();
     },
-    keep() {
-      const image = imageOf(path);
+    checkpoint() {
+      const image = createCrashImage(path);
       return (guardToo) => {
         closeDirectory();
         closeDirectory = () => undefined;
@@ -80,25 +80,25 @@ const VOTE = 'n2/other' as MemberId;
 const instanceOf = (path: string): string =>
   JSON.parse(readFileSync(`${path}/identity`, 'utf8').slice(9)).instance as string;
 
-/** A log with this configuration, whose files are then damaged. */
-function damagedLog(members: (self: string) => Configuration, damage: (image: string) => void): string {
+/** Creates a log with this configuration, applies `corrupt` to a crash image of it, and returns the image's path. */
+function createCorruptLog(members: (self: string) => Configuration, corrupt: (image: string) => void): string {
   const path = temporaryDirectory();
-  const { store, closeDirectory, close } = openLog(path, { walPregrownBytes: 65536 });
-  store.persist({ entries: [entry(1, 0, JSON.stringify(members(instanceOf(path))), 'configuration')] });
-  for (let index = 2; index <= 30; index += 1) store.persist({ entries: [entry(index, 0)] });
+  const { store, closeDirectory, close } = openLog(path, { walPreallocatedBytes: 65536 });
+  store.persist({ entries: [logEntry(1, 0, JSON.stringify(members(instanceOf(path))), 'configuration')] });
+  for (let index = 2; index <= 30; index += 1) store.persist({ entries: [logEntry(index, 0)] });
   store.persist({ hardState: { term: 7, votedFor: VOTE }, entries: [] });
-  for (let index = 31; index <= 40; index += 1) store.persist({ entries: [entry(index, 7)] });
-  const image = imageOf(path);
+  for (let index = 31; index <= 40; index += 1) store.persist({ entries: [logEntry(index, 7)] });
+  const image = createCrashImage(path);
   close();
   closeDirectory();
   removeDirectory(path);
-  damage(image);
+  corrupt(image);
   return image;
 }
 
 const cluster = (self: string): Configuration => ({ members: [member('n1', self), member('n2', 'other')] });
 const flipInWal = (image: string): void => flipBit(groupPaths(image).wal, (32 + 20 * 4120 + 2000) * 8);
-const isRefused =
+const isStorageError =
   (...words: string[]) =>
   (error: unknown): boolean => {
     assert.ok(error instanceof StorageRefused, String(error));
@@ -107,10 +107,10 @@ const isRefused =
     return true;
   };
 
-describe('a member whose log.db lost its end', () => {
-  test('I8: takes the vote that the damaged WAL held from the guard', () => {
-    const path = damagedLog(cluster, flipInWal);
-    assert.throws(() => openLog(path), isRefused('xcron store truncate'));
+describe('SQLite log recovery after a lost tail', () => {
+  test('log recovery restores a vote from the guard file when the WAL is corrupt (I8)', () => {
+    const path = createCorruptLog(cluster, flipInWal);
+    assert.throws(() => openLog(path), isStorageError('xcron store truncate'));
     const { store, close } = openLog(path, { onLostTail: 'recover' });
     assert.equal(store.lostTail, true);
     assert.ok(store.lastIndex > 5 && store.lastIndex < 30, `${store.lastIndex}`);
@@ -119,28 +119,28 @@ describe('a member whose log.db lost its end', () => {
     removeDirectory(path);
   });
 
-  test('I8: is refused when the guard cannot be read: a vote may be lost of which nothing is left', () => {
-    const path = damagedLog(cluster, (image) => {
+  test('log recovery fails when the guard file is unreadable, because a vote may be lost (I8)', () => {
+    const path = createCorruptLog(cluster, (image) => {
       flipInWal(image);
       writeFileSync(groupPaths(image).guard, 'rubbish');
     });
-    assert.throws(() => openLog(path, { onLostTail: 'recover' }), isRefused('guard', 'empty the directory'));
+    assert.throws(() => openLog(path, { onLostTail: 'recover' }), isStorageError('guard', 'empty the directory'));
     removeDirectory(path);
   });
 
   for (const [name, members] of [
     ['a single node', (self: string): Configuration => ({ members: [member('n1', self)] })],
     [
-      'the only voter beside a worker and a learner',
+      'the only voter next to a worker and a learner',
       (self: string): Configuration => ({
         members: [member('n1', self), member('n2', 'b', 'worker'), member('n3', 'c', 'learner')],
       }),
     ],
   ] as const)
-    test(`${name} has nobody to recover from, and is told what to do`, () => {
-      const path = damagedLog(members, flipInWal);
+    test(`${name} has no peer to recover from, so opening a corrupt log fails with a remedy`, () => {
+      const path = createCorruptLog(members, flipInWal);
       const before = readFileSync(groupPaths(path).log);
-      assert.throws(() => openLog(path, { onLostTail: 'recover' }), isRefused('xcron store truncate'));
+      assert.throws(() => openLog(path, { onLostTail: 'recover' }), isStorageError('xcron store truncate'));
       assert.deepEqual(readFileSync(groupPaths(path).log), before);
       removeDirectory(path);
     });
@@ -149,8 +149,8 @@ describe('a member whose log.db lost its end', () => {
     ['a member', cluster],
     ['a single node', (self: string): Configuration => ({ members: [member('n1', self)] })],
   ] as const)
-    test(`${name} that met a damaged row, further back than a start looks, does not meet it again for ever`, () => {
-      const path = damagedLog(members, () => undefined);
+    test(`${name} that reads a corrupt old row compacts it away at the next start`, () => {
+      const path = createCorruptLog(members, () => undefined);
       openLog(path).close();
       const database = new Database(groupPaths(path).log);
       database.prepare("UPDATE entries SET data = 'other' WHERE idx = 20").run();
@@ -158,10 +158,10 @@ describe('a member whose log.db lost its end', () => {
       const configuration = members(instanceOf(path));
       const state = { appliedIndex: 38, lastIncluded: { index: 38, term: 7, configuration } };
       const start = () => openLog(path, { verifyFrom: 39, onLostTail: 'recover', state });
-      const met = start();
-      assert.equal(met.store.lostTail, false);
-      assert.throws(() => met.store.termAt(20), isRefused('entry 20', 'Start the node again'));
-      met.close();
+      const firstStart = start();
+      assert.equal(firstStart.store.lostTail, false);
+      assert.throws(() => firstStart.store.termAt(20), isStorageError('entry 20', 'Start the node again'));
+      firstStart.close();
       const { store, close } = start();
       assert.deepEqual([store.base.index, store.lastIndex, store.lostTail], [38, 40, false]);
       assert.equal(store.termAt(20), undefined);
@@ -170,12 +170,12 @@ describe('a member whose log.db lost its end', () => {
       removeDirectory(path);
     });
 
-  test('cut by hand, it starts as recovering all the same; a single node does not', () => {
+  test('after a manual truncation, a cluster member starts in recovery and a single node does not', () => {
     for (const [members, lostTail] of [
       [cluster, true],
       [(self: string): Configuration => ({ members: [member('n1', self)] }), false],
     ] as const) {
-      const path = damagedLog(members, flipInWal);
+      const path = createCorruptLog(members, flipInWal);
       assert.ok(truncateStore(path, { acceptLoss: true, nowMs: 0 }).ok);
       const { store, close } = openLog(path);
       assert.equal(store.lostTail, lostTail);
@@ -184,12 +184,12 @@ describe('a member whose log.db lost its end', () => {
     }
   });
 
-  describe('killed at any system call', () => {
+  describe('log recovery crash safety', () => {
     before(requireStrace);
-    test('it is recovered by the next start, and still without a vote', async (t) => {
-      const path = damagedLog(cluster, flipInWal);
+    test('after a crash during log recovery, the next start completes it and lostTail stays set', async (t) => {
+      const path = createCorruptLog(cluster, flipInWal);
       const lengths = new Set<number>();
-      const kills = await killedAtEachCall({
+      const kills = await checkEachCrashPoint({
         script: fileURLToPath(new URL('../log-recover-process.ts', import.meta.url)),
         before: path,
         paths: [
@@ -197,20 +197,20 @@ describe('a member whose log.db lost its end', () => {
           ...['guard.replacement', 'log.db.replacement', 'log.db.replacement.new', 'log.db.replacement.new-wal'],
         ].map((file) => `group-0/${file}`),
         check(directory) {
-          const { store, close } = openLog(directory, { onLostTail: 'recover', walPregrownBytes: 65536 });
+          const { store, close } = openLog(directory, { onLostTail: 'recover', walPreallocatedBytes: 65536 });
           assert.equal(store.lostTail, true);
           assert.deepEqual(store.hardState, { term: 7, votedFor: VOTE });
           const read = store.read(2, Number.MAX_SAFE_INTEGER);
-          assert.deepEqual(read, entries(2, store.lastIndex, 0));
+          assert.deepEqual(read, logEntries(2, store.lastIndex, 0));
           lengths.add(store.lastIndex);
-          store.persist({ entries: [entry(store.lastIndex + 1, 7)] });
+          store.persist({ entries: [logEntry(store.lastIndex + 1, 7)] });
           close();
         },
       });
       removeDirectory(path);
       t.diagnostic(`${kills} kills`);
       assert.ok(kills > 10);
-      assert.equal(lengths.size, 1, 'however often it is begun again, the same is kept');
+      assert.equal(lengths.size, 1, 'every retry retains the same entries');
     });
   });
 });

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { holdsStateEnd } from '../../../src/store/log/log-store.ts';
+import { logContainsStateEnd } from '../../../src/store/log/log-store.ts';
 
-/** A log with entries 5 to 8. The first two are of term 1, the others of term 2. */
+/** A log with entries 5 to 8. Entries 5 and 6 have term 1, and entries 7 and 8 have term 2. */
 const log = {
   baseIndex: 4,
   lastIndex: 8,
@@ -10,11 +10,11 @@ const log = {
 };
 const end = (index: number, term: number) => ({ index, term, configuration: null });
 
-test('a log is that of a state if it holds the very entry that the state ends with', () => {
-  assert.equal(holdsStateEnd(log, 7, end(7, 2)), true);
-  assert.equal(holdsStateEnd(log, 4, end(4, 1)), true, 'its base');
-  assert.equal(holdsStateEnd(log, 7, end(7, 3)), false, 'long enough, but that entry was replaced');
-  assert.equal(holdsStateEnd(log, 9, end(9, 2)), false, 'too short');
-  assert.equal(holdsStateEnd(log, 7, null), true, 'a state of before states said where they end');
-  assert.equal(holdsStateEnd(log, 7, end(6, 3)), true, 'nor does this one say it of entry 7');
+test('logContainsStateEnd requires the log to have the state’s last entry with the same term', () => {
+  assert.equal(logContainsStateEnd(log, 7, end(7, 2)), true);
+  assert.equal(logContainsStateEnd(log, 4, end(4, 1)), true, 'its base');
+  assert.equal(logContainsStateEnd(log, 7, end(7, 3)), false, 'long enough, but that entry was replaced');
+  assert.equal(logContainsStateEnd(log, 9, end(9, 2)), false, 'too short');
+  assert.equal(logContainsStateEnd(log, 7, null), true, 'an old state that does not record its last entry');
+  assert.equal(logContainsStateEnd(log, 7, end(6, 3)), true, 'the recorded last entry is not the applied index');
 });

@@ -5,13 +5,13 @@ import { afterEach, beforeEach, describe, test } from 'node:test';
 import Database from 'better-sqlite3';
 import { scanWal } from '../../../src/store/log/wal-scan.ts';
 import { removeDirectory, temporaryDirectory } from '../log-directory.ts';
-import { flipBit, randomFrom } from '../log-image.ts';
+import { createSeededRandom, flipBit } from '../log-image.ts';
 
 const PAGE_BYTES = 4096;
 const FRAME_BYTES = 24 + PAGE_BYTES;
 const frameStart = (frame: number): number => 32 + frame * FRAME_BYTES;
 
-describe('scanning a WAL that SQLite wrote', () => {
+describe('scanWal', () => {
   let directory: string;
   let path: string;
   let database: Database.Database;
@@ -41,90 +41,94 @@ describe('scanning a WAL that SQLite wrote', () => {
     ];
     return frames;
   };
-  const take = (): void => writeFileSync(path, readFileSync(join(directory, 'some.db-wal')));
+  const copyWal = (): void => writeFileSync(path, readFileSync(join(directory, 'some.db-wal')));
 
-  test('counts the frames and commits that SQLite counts', () => {
+  test('scanWal counts the same frames and commits as SQLite', () => {
     for (let i = 1; i <= 30; i += 1) {
       commit(1, i * 400);
-      take();
+      copyWal();
       assert.deepEqual(scanWal(path), { kind: 'whole', frames: framesInSqlite(), commits: i });
     }
   });
 
-  test('a missing, empty or zero-filled file is empty; zeros behind the frames are no frames', () => {
+  test('scanWal treats a missing, empty or zero-filled file as empty, and ignores trailing zeros', () => {
     assert.deepEqual(scanWal(path), { kind: 'empty' });
     writeFileSync(path, '');
     assert.deepEqual(scanWal(path), { kind: 'empty' });
     writeFileSync(path, Buffer.alloc(3_000_000));
     assert.deepEqual(scanWal(path), { kind: 'empty' });
     commit(3);
-    take();
+    copyWal();
     writeFileSync(path, Buffer.concat([readFileSync(path), Buffer.alloc(1_000_000)]));
     assert.deepEqual(scanWal(path), { kind: 'whole', frames: framesInSqlite(), commits: 1 });
   });
 
-  test('stale frames of an earlier generation behind the end are no damage', () => {
+  test('scanWal does not report stale frames of an earlier generation as corruption', () => {
     for (let i = 0; i < 20; i += 1) commit(5, 500);
     const before = framesInSqlite();
     database.pragma('wal_checkpoint(PASSIVE)');
     commit(1);
-    take();
+    copyWal();
     assert.ok(readFileSync(path).length >= frameStart(before));
     assert.deepEqual(scanWal(path), { kind: 'whole', frames: framesInSqlite(), commits: 1 });
   });
 
-  test('a transaction cut short is torn: its frames stop anywhere, or miss one in the middle', () => {
+  test('scanWal reports a transaction with truncated or missing frames as torn', () => {
     commit(1);
-    const whole = framesInSqlite();
+    const committedFrames = framesInSqlite();
     commit(40, 1000);
-    take();
+    copyWal();
     const content = readFileSync(path);
     const frames = framesInSqlite();
-    assert.ok(frames > whole + 5);
-    for (let end = whole + 1; end < frames; end += 1) {
+    assert.ok(frames > committedFrames + 5);
+    for (let end = committedFrames + 1; end < frames; end += 1) {
       writeFileSync(path, content);
       truncateSync(path, frameStart(end) + (end % 3 === 0 ? 0 : 1000));
-      assert.deepEqual(scanWal(path), { kind: 'torn', frames: whole, commits: 1 }, `cut behind frame ${end}`);
+      assert.deepEqual(scanWal(path), { kind: 'torn', frames: committedFrames, commits: 1 }, `cut behind frame ${end}`);
       const holed = Buffer.from(content);
       holed.fill(0, frameStart(end - 1), frameStart(end));
       writeFileSync(path, holed);
-      assert.deepEqual(scanWal(path), { kind: 'torn', frames: whole, commits: 1 }, `without frame ${end - 1}`);
+      assert.deepEqual(
+        scanWal(path),
+        { kind: 'torn', frames: committedFrames, commits: 1 },
+        `without frame ${end - 1}`,
+      );
     }
   });
 
-  test('any flipped bit before the last two commits is damage, at its frame', () => {
+  test('scanWal reports any flipped bit before the last two commits as corruption at its frame', () => {
     for (let i = 0; i < 30; i += 1) commit(1 + (i % 4), 700);
     const safe = framesInSqlite();
     commit(1);
     commit(1);
-    take();
+    copyWal();
     const content = readFileSync(path);
-    const random = randomFrom(3);
+    const random = createSeededRandom(3);
     for (let round = 0; round < 200; round += 1) {
       writeFileSync(path, content);
       const bit = random(frameStart(safe) * 8);
       flipBit(path, bit);
-      const found = scanWal(path);
-      assert.ok(found.kind === 'damaged', `bit ${bit}: ${found.kind}`);
+      const scan = scanWal(path);
+      assert.ok(scan.kind === 'damaged', `bit ${bit}: ${scan.kind}`);
       const at = Math.floor(bit / 8);
       const expected = at < 32 ? 0 : frameStart(Math.floor((at - 32) / FRAME_BYTES));
-      assert.equal(found.offsetBytes, expected);
+      assert.equal(scan.offsetBytes, expected);
     }
   });
 
-  test('a zeroed header before frames is damage', () => {
+  test('scanWal reports a zeroed header followed by frames as corruption', () => {
     commit(1);
-    take();
+    copyWal();
     const content = readFileSync(path);
     content.fill(0, 0, 32);
     writeFileSync(path, content);
     assert.equal(scanWal(path).kind, 'damaged');
   });
 
-  test('a header whose checksums are big-endian is read that way', () => {
-    // SQLite writes this form on a big-endian machine. The checksum of this header was computed by hand.
+  test('scanWal reads a WAL with big-endian checksums', () => {
+    // SQLite writes this form on a big-endian machine. The test recomputes the checksums itself.
     commit(2);
-    take();
+    copyWal();
     const content = readFileSync(path);
     content.writeUInt32BE(0x377f0683, 0);
     let first = 0;
@@ -151,9 +155,9 @@ describe('scanning a WAL that SQLite wrote', () => {
     assert.deepEqual(scanWal(path), { kind: 'whole', frames, commits: 1 });
   });
 
-  test('64 MiB in well under a second', (t) => {
+  test('scanWal scans 64 MiB in under a second', (t) => {
     while (framesInSqlite() < 16_000) commit(2000, 2000);
-    take();
+    copyWal();
     const before = process.cpuUsage();
     assert.equal(scanWal(path).kind, 'whole');
     const tookMs = process.cpuUsage(before).user / 1_000;

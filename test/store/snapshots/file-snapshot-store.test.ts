@@ -9,16 +9,20 @@ import { openDataDirectory, readIdentity } from '../../../src/store/data-directo
 import { openGuardFile } from '../../../src/store/log/guard-file.ts';
 import { StorageRefused } from '../../../src/store/log/log-store.ts';
 import { checkStore } from '../../../src/store/repair/store-check.ts';
-import { finishInstall, isInstalling, markInstall } from '../../../src/store/snapshots/snapshot-install.ts';
-import { pieceOf } from '../../../src/store/snapshots/snapshot-store.ts';
+import {
+  finishSnapshotInstall,
+  isInstallingSnapshot,
+  writeInstallMarker,
+} from '../../../src/store/snapshots/snapshot-install.ts';
+import { toSnapshotChunk } from '../../../src/store/snapshots/snapshot-store.ts';
 import { STORE_FORMAT } from '../../../src/store/store-format.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
-import { entries, entry } from '../../contract/log-store.ts';
-import { applyTo } from '../../contract/projection.ts';
+import { logEntries, logEntry } from '../../contract/log-store.ts';
+import { applyToProjection } from '../../contract/projection.ts';
 import { snapshotStoreContract } from '../../contract/snapshot-store.ts';
 import { isThorough } from '../../thorough.ts';
-import { killedAtEachCall } from '../killed-at-each-call.ts';
+import { checkEachCrashPoint } from '../killed-at-each-call.ts';
 import { removeDirectory, temporaryDirectory, testNode } from '../log-directory.ts';
 import { bulkEntry, bulkHashes } from '../projection-bulk.ts';
 import { type OpenedSnapshotNode, openSnapshotNode } from '../snapshot-node.ts';
@@ -41,39 +45,41 @@ snapshotStoreContract('files', async () => {
 });
 
 const SCRIPT = fileURLToPath(new URL('../snapshot-install-process.ts', import.meta.url));
-const MINE = 2;
-const SNAPSHOT = 4;
+const LOCAL_INDEX = 2;
+const SNAPSHOT_INDEX = 4;
 const TERM = 3;
-const NEWEST: Configuration = { members: [], featureLevel: ENTRY_VERSION };
+const LATEST_CONFIGURATION: Configuration = { members: [], featureLevel: ENTRY_VERSION };
 
-describe('§7: killed at any system call of an installation', () => {
+describe('snapshot installation crash safety (§7)', () => {
   let hashes: readonly string[];
   before(requireStrace);
   before(async () => {
-    hashes = await bulkHashes(SNAPSHOT + 1);
+    hashes = await bulkHashes(SNAPSHOT_INDEX + 1);
   });
 
-  /** A node that has received a snapshot of entry SNAPSHOT, and whose own log ends at `logEnd`. */
-  async function received(logEnd: number): Promise<string> {
+  /** Creates a node that has received a snapshot at `SNAPSHOT_INDEX`, and whose own log ends at `logEnd`. */
+  async function createReceiver(logEnd: number): Promise<string> {
     const [source, path] = [temporaryDirectory(), temporaryDirectory()];
     const leader = await openSnapshotNode(source);
-    leader.log.persist({ hardState: { term: TERM, votedFor: null }, entries: entries(1, SNAPSHOT, TERM) });
-    for (let index = 1; index <= SNAPSHOT; index += 1) await applyTo(leader.projection, index, bulkEntry(index));
+    leader.log.persist({ hardState: { term: TERM, votedFor: null }, entries: logEntries(1, SNAPSHOT_INDEX, TERM) });
+    for (let index = 1; index <= SNAPSHOT_INDEX; index += 1)
+      await applyToProjection(leader.projection, index, bulkEntry(index));
     const copy = await leader.snapshots.make();
-    const head: SnapshotMetadata = { ...copy, configuration: NEWEST };
+    const header: SnapshotMetadata = { ...copy, configuration: LATEST_CONFIGURATION };
     const node = await openSnapshotNode(path);
-    node.log.persist({ hardState: { term: TERM, votedFor: null }, entries: entries(1, logEnd, 1) });
-    for (let index = 1; index <= MINE; index += 1) await applyTo(node.projection, index, bulkEntry(index));
+    node.log.persist({ hardState: { term: TERM, votedFor: null }, entries: logEntries(1, logEnd, 1) });
+    for (let index = 1; index <= LOCAL_INDEX; index += 1)
+      await applyToProjection(node.projection, index, bulkEntry(index));
     await node.projection.flush();
     for (let offset = 0; offset < copy.bytes; ) {
-      const piece = await leader.snapshots.read(copy.snapshotId, offset, 256 * 1024);
-      assert.ok(piece !== null);
-      offset = await node.snapshots.write(head, offset, pieceOf(piece.data));
+      const chunk = await leader.snapshots.read(copy.snapshotId, offset, 256 * 1024);
+      assert.ok(chunk !== null);
+      offset = await node.snapshots.write(header, offset, toSnapshotChunk(chunk.data));
     }
     await node.close();
     await leader.close();
     removeDirectory(source);
-    writeFileSync(join(path, 'head.json'), JSON.stringify(head));
+    writeFileSync(join(path, 'head.json'), JSON.stringify(header));
     return path;
   }
 
@@ -82,70 +88,73 @@ describe('§7: killed at any system call of an installation', () => {
     ...['snapshot.install', 'snapshot.install.new', 'snapshot.partial-head'],
   ];
 
-  /** The longer log has more to lose. `npm run verify` tries both. */
+  /** The longer log has more entries to lose. `npm run verify` tests both. */
   const logs = [
-    [9, 'a log that goes on where the snapshot’s differs'],
+    [9, 'a longer log that conflicts with the snapshot'],
     [3, 'a log that ends before the snapshot'],
   ] as const;
   for (const [logEnd, name] of isThorough ? logs : logs.slice(0, 1))
-    test(`${name}: state and log are both the old ones or both the snapshot's, after the next start`, async (t) => {
-      const path = await received(logEnd);
-      const found = { old: 0, installed: 0, finished: 0 };
-      const kills = await killedAtEachCall({
+    test(`${name}: after a crash during installation, state and log are both old or both new`, async (t) => {
+      const path = await createReceiver(logEnd);
+      const outcomes = { old: 0, installed: 0, finished: 0 };
+      const kills = await checkEachCrashPoint({
         script: SCRIPT,
         before: path,
         paths: FILES.map((file) => `group-0/${file}`),
         async check(directory, ended) {
           const paths = groupPaths(directory);
           const report = checkStore(directory);
-          if (isInstalling(paths)) {
+          if (isInstallingSnapshot(paths)) {
             assert.equal(report.kind, 'unfinished-install');
             assert.equal(readIdentity(directory)?.format, STORE_FORMAT, 'an older xcron must not finish it');
-            found.finished += 1;
+            outcomes.finished += 1;
           }
           const node = await openSnapshotNode(directory);
           const { log, projection } = node;
           assert.deepEqual(log.hardState, { term: TERM, votedFor: null });
           if (log.base.index === 0) {
             assert.equal(ended, false);
-            assert.deepEqual(log.read(1, Number.MAX_SAFE_INTEGER), entries(1, logEnd, 1));
-            assert.deepEqual(await projection.stateHash(), { index: MINE, hash: hashes[MINE] });
-            found.old += 1;
+            assert.deepEqual(log.read(1, Number.MAX_SAFE_INTEGER), logEntries(1, logEnd, 1));
+            assert.deepEqual(await projection.stateHash(), { index: LOCAL_INDEX, hash: hashes[LOCAL_INDEX] });
+            outcomes.old += 1;
           } else {
-            assert.deepEqual([log.base.index, log.base.term, log.lastIndex], [SNAPSHOT, TERM, SNAPSHOT]);
-            assert.deepEqual(log.base.configuration, NEWEST);
-            assert.deepEqual(await projection.stateHash(), { index: SNAPSHOT, hash: hashes[SNAPSHOT] });
-            log.persist({ entries: [entry(SNAPSHOT + 1, TERM)] });
-            await applyTo(projection, SNAPSHOT + 1, bulkEntry(SNAPSHOT + 1));
-            assert.equal((await projection.stateHash()).hash, hashes[SNAPSHOT + 1]);
-            found.installed += 1;
+            assert.deepEqual([log.base.index, log.base.term, log.lastIndex], [SNAPSHOT_INDEX, TERM, SNAPSHOT_INDEX]);
+            assert.deepEqual(log.base.configuration, LATEST_CONFIGURATION);
+            assert.deepEqual(await projection.stateHash(), { index: SNAPSHOT_INDEX, hash: hashes[SNAPSHOT_INDEX] });
+            log.persist({ entries: [logEntry(SNAPSHOT_INDEX + 1, TERM)] });
+            await applyToProjection(projection, SNAPSHOT_INDEX + 1, bulkEntry(SNAPSHOT_INDEX + 1));
+            assert.equal((await projection.stateHash()).hash, hashes[SNAPSHOT_INDEX + 1]);
+            outcomes.installed += 1;
           }
           await node.close();
           assert.equal(checkStore(directory).kind, 'whole');
-          const left = readdirSync(paths.directory).filter((file) => /^snapshot.*(?<!new)$/.test(file));
-          assert.deepEqual(left, log.base.index > 0 ? [] : ['snapshot.partial', 'snapshot.partial-head']);
+          const leftovers = readdirSync(paths.directory).filter((file) => /^snapshot.*(?<!new)$/.test(file));
+          assert.deepEqual(leftovers, log.base.index > 0 ? [] : ['snapshot.partial', 'snapshot.partial-head']);
         },
       });
       removeDirectory(path);
-      t.diagnostic(`${kills} kills: ${JSON.stringify(found)}`);
-      assert.ok(found.old > 0 && found.installed > 0 && found.finished > 0);
+      t.diagnostic(`${kills} kills: ${JSON.stringify(outcomes)}`);
+      assert.ok(outcomes.old > 0 && outcomes.installed > 0 && outcomes.finished > 0);
     });
 
-  test('I8: a log that lost its end as well is replaced; term and vote are those of the guard, or it is refused', async () => {
-    const promised = { term: TERM + 1, votedFor: 'n2/other' as MemberId };
+  test('installation replaces a log with a lost tail using the guard’s vote, and fails without it (I8)', async () => {
+    const guardHardState = { term: TERM + 1, votedFor: 'n2/other' as MemberId };
     const configuration = { members: [{ nodeId: 'n2', instance: 'other', kind: 'voter' }] } as unknown as Configuration;
     for (const guard of ['whole', 'damaged']) {
-      const path = await received(3);
+      const path = await createReceiver(3);
       const paths = groupPaths(path);
-      markInstall(paths, { index: SNAPSHOT, term: TERM, configuration });
-      openGuardFile(paths.guard, { ...promised, lastIndex: 12, checksum: 1 }).close();
+      writeInstallMarker(paths, { index: SNAPSHOT_INDEX, term: TERM, configuration });
+      openGuardFile(paths.guard, { ...guardHardState, lastIndex: 12, checksum: 1 }).close();
       if (guard === 'whole') {
         const node = await openSnapshotNode(path);
         const { log, projection } = node;
-        assert.deepEqual([log.base.index, log.lastIndex, log.hardState], [SNAPSHOT, SNAPSHOT, promised]);
+        assert.deepEqual(
+          [log.base.index, log.lastIndex, log.hardState],
+          [SNAPSHOT_INDEX, SNAPSHOT_INDEX, guardHardState],
+        );
         assert.deepEqual(log.base.configuration, configuration);
         assert.equal(log.lostTail, true, 'no vote before it has caught up');
-        assert.deepEqual(await projection.stateHash(), { index: SNAPSHOT, hash: hashes[SNAPSHOT] });
+        assert.deepEqual(await projection.stateHash(), { index: SNAPSHOT_INDEX, hash: hashes[SNAPSHOT_INDEX] });
         await node.close();
         assert.equal(checkStore(path).kind, 'whole');
       } else {
@@ -153,7 +162,7 @@ describe('§7: killed at any system call of an installation', () => {
         const directory = openDataDirectory(path, testNode);
         for (const _start of [1, 2])
           assert.throws(
-            () => finishInstall(directory),
+            () => finishSnapshotInstall(directory),
             (error) =>
               error instanceof StorageRefused && /guard file/.test(error.message) && /empty/.test(error.remedy),
           );
@@ -163,13 +172,13 @@ describe('§7: killed at any system call of an installation', () => {
     }
   });
 
-  test('a mark that cannot be read, before anything was moved, is taken back', async () => {
-    const path = await received(3);
-    writeFileSync(groupPaths(path).installMark, 'rubbish');
+  test('a corrupt install marker is removed if no file has been replaced yet', async () => {
+    const path = await createReceiver(3);
+    writeFileSync(groupPaths(path).installMarker, 'rubbish');
     const node = await openSnapshotNode(path);
-    assert.deepEqual([node.log.lastIndex, node.projection.appliedIndex], [3, MINE]);
+    assert.deepEqual([node.log.lastIndex, node.projection.appliedIndex], [3, LOCAL_INDEX]);
     await node.close();
-    assert.equal(existsSync(groupPaths(path).installMark), false);
+    assert.equal(existsSync(groupPaths(path).installMarker), false);
     removeDirectory(path);
   });
 });

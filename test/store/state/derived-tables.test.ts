@@ -3,14 +3,14 @@ import { afterEach, beforeEach, test } from 'node:test';
 import Database from 'better-sqlite3';
 import { schedulePlanner } from '../../../src/node/due/schedule-planner.ts';
 import { foresee } from '../../../src/node/requests/overview.ts';
-import type { MissedDueTimes, MissedPlace } from '../../../src/store/state/projection.ts';
+import type { MissedCursor, MissedDueTimes } from '../../../src/store/state/projection.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import { TASK_RECORDS_KEPT } from '../../../src/tasks/limits.ts';
-import { applyTo } from '../../contract/projection.ts';
-import { allPages, oracle, type Reads } from '../../contract/projection-questions.ts';
+import { applyToProjection } from '../../contract/projection.ts';
+import { createReadOracle, type ProjectionReadMethods, readAllPages } from '../../contract/projection-questions.ts';
 import { createMemoryQueries } from '../../sim/memory/memory-projection-reads.ts';
 import { answered, Scenario, START_MS } from '../../tasks/scenario.ts';
-import { openQuietly, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
+import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
 
 let directory: string;
 beforeEach(() => {
@@ -18,7 +18,7 @@ beforeEach(() => {
 });
 afterEach(() => removeDirectory(directory));
 
-function missing(): Scenario {
+function scenarioWithMisfires(): Scenario {
   const given = new Scenario().create({ name: 'one', tags: ['"DueTimesSkipped"'] });
   for (let outage = 0; outage < 3; outage += 1) {
     given.after(600_000).claim();
@@ -28,55 +28,55 @@ function missing(): Scenario {
 }
 
 async function write(given: Scenario): Promise<void> {
-  const projection = await openQuietly(directory);
+  const projection = await openManualFlushProjection(directory);
   for (const [at, content] of given.entries.entries())
-    if (at + 1 > projection.appliedIndex) await applyTo(projection, at + 1, content);
+    if (at + 1 > projection.appliedIndex) await applyToProjection(projection, at + 1, content);
   await projection.close();
 }
 
-async function listed(): Promise<number> {
-  const projection = await openQuietly(directory);
+async function countMissed(): Promise<number> {
+  const projection = await openManualFlushProjection(directory);
   const found = await projection.newestMissed(null, 100);
   await projection.close();
   return found.length;
 }
 
-function change(sql: string): void {
+function execSql(sql: string): void {
   const database = new Database(groupPaths(directory).state);
   database.exec(sql);
   database.close();
 }
 
 for (const [what, sql] of [
-  ['of an older xcron', "DROP TABLE missed; DELETE FROM meta WHERE name = 'missed_index'"],
-  ['that an older xcron wrote to since', "DELETE FROM missed; UPDATE meta SET value = '1' WHERE name = 'missed_index'"],
+  ['written by an older xcron', "DROP TABLE missed; DELETE FROM meta WHERE name = 'missed_index'"],
+  ['later modified by an older xcron', "DELETE FROM missed; UPDATE meta SET value = '1' WHERE name = 'missed_index'"],
 ] as const) {
-  test(`a file ${what} is looked through once for what was missed`, async () => {
-    const given = missing();
+  test(`the missed table is rebuilt for a file ${what}`, async () => {
+    const given = scenarioWithMisfires();
     await write(given);
-    change(sql);
-    assert.equal(await listed(), 3);
-    // The index is in the file now, and must be kept up to date with the following entries.
+    execSql(sql);
+    assert.equal(await countMissed(), 3);
+    // The table now exists, and later entries must update it.
     given.after(600_000).claim();
     await write(given);
-    assert.equal(await listed(), 4);
+    assert.equal(await countMissed(), 4);
   });
 }
 
-test('a file that is up to date is not looked through', async () => {
-  await write(missing());
-  change('DELETE FROM missed');
-  assert.equal(await listed(), 0);
+test('the missed table is not rebuilt when it is up to date', async () => {
+  await write(scenarioWithMisfires());
+  execSql('DELETE FROM missed');
+  assert.equal(await countMissed(), 0);
 });
 
-test('a definition that is damaged hinders no start', async () => {
-  await write(missing());
-  change("DROP TABLE missed; UPDATE definitions SET definition = 'x' || definition");
-  change("DELETE FROM meta WHERE name = 'missed_index'");
-  assert.equal(await listed(), 0);
+test('a corrupt definition does not prevent the missed table from being rebuilt', async () => {
+  await write(scenarioWithMisfires());
+  execSql("DROP TABLE missed; UPDATE definitions SET definition = 'x' || definition");
+  execSql("DELETE FROM meta WHERE name = 'missed_index'");
+  assert.equal(await countMissed(), 0);
 });
 
-test('what was missed is listed from the last down, as far as event lists go back, and goes with its task', async () => {
+test('missed due times are listed newest first, follow the event list, and are removed with their task', async () => {
   const given = new Scenario();
   const fireAt = (atMs: number) => {
     given.at(atMs).claim();
@@ -87,39 +87,42 @@ test('what was missed is listed from the last down, as far as event lists go bac
   const first = given.taskId;
   outage();
   given.create({ schedule: '* * * * * *' });
-  // Two tasks missed runs at the same instant. Then the first one forgets the runs that it had missed earlier.
+  // Two tasks miss runs at the same instant. The first task's earlier misses then drop out of its event list.
   for (const taskId of [first, given.taskId]) {
     given.taskId = taskId;
     fireAt(START_MS + 180_000);
   }
   given.taskId = first;
   for (let time = 0; time < TASK_RECORDS_KEPT - 1; time += 1) outage();
-  const expected = await paged(oracle(given.state));
+  const expected = await listAllMissed(createReadOracle(given.state));
   assert.equal(expected.length, TASK_RECORDS_KEPT + 1);
-  assert.deepEqual(await filed(given), expected);
+  assert.deepEqual(await listMissedAfterFlush(given), expected);
   given.when({ type: 'CancelTask', version: null });
   const runs = [...given.state.executions.values()].filter(({ taskId }) => taskId === first).map(({ run }) => run);
   given.apply({ requires: [], events: [{ type: 'TaskRemoved', taskId: first, runs }], by: 'retention' });
-  assert.equal((await filed(given)).length, 1);
+  assert.equal((await listMissedAfterFlush(given)).length, 1);
 });
 
-const paged = (reads: Pick<Reads, 'newestMissed'>) =>
-  allPages<MissedDueTimes, MissedPlace>(
+const listAllMissed = (reads: Pick<ProjectionReadMethods, 'newestMissed'>) =>
+  readAllPages<MissedDueTimes, MissedCursor>(
     (below) => reads.newestMissed(below, 7),
     (missed) => missed,
   );
 
-/** File and memory together must give the same answers as the file alone. */
-async function filed(given: Scenario): Promise<readonly MissedDueTimes[]> {
-  const projection = await openQuietly(directory);
+/**
+ * Lists all missed due times, and asserts that a partly flushed projection returns the same list as a fully flushed
+ * one.
+ */
+async function listMissedAfterFlush(given: Scenario): Promise<readonly MissedDueTimes[]> {
+  const projection = await openManualFlushProjection(directory);
   for (const [at, content] of given.entries.entries()) {
     if (at + 1 <= projection.appliedIndex) continue;
-    await applyTo(projection, at + 1, content);
+    await applyToProjection(projection, at + 1, content);
     if (at === Math.floor(given.entries.length / 2)) await projection.flush();
   }
-  const half = await paged(projection);
+  const half = await listAllMissed(projection);
   await projection.flush();
-  const inFile = await paged(projection);
+  const inFile = await listAllMissed(projection);
   assert.deepEqual(half, inFile);
   await projection.close();
   return inFile;
@@ -127,8 +130,8 @@ async function filed(given: Scenario): Promise<readonly MissedDueTimes[]> {
 
 const ONCE = { attempts: 1, backoffMs: 1_000, backoffMaxMs: 1_000 };
 
-/** Six tasks, three of which are failing at the end. */
-function failing(): Scenario {
+/** A scenario with seven tasks, three of which are failing at the end. */
+function scenarioWithFailures(): Scenario {
   const given = new Scenario();
   const run = (...statuses: number[]) => {
     for (const status of statuses) {
@@ -162,11 +165,11 @@ function failing(): Scenario {
   return given;
 }
 
-async function failingAfter(given: Scenario, flushed: boolean) {
-  const projection = await openQuietly(directory);
+async function listFailing(given: Scenario, flushed: boolean) {
+  const projection = await openManualFlushProjection(directory);
   for (const [at, content] of given.entries.entries()) {
     if (at + 1 <= projection.appliedIndex) continue;
-    await applyTo(projection, at + 1, content);
+    await applyToProjection(projection, at + 1, content);
     if (flushed) await projection.flush();
   }
   await projection.flush();
@@ -178,46 +181,46 @@ async function failingAfter(given: Scenario, flushed: boolean) {
 }
 
 for (const flushed of [true, false]) {
-  test(`tasks are failing until a later run succeeds, ${flushed ? 'with a flush for each entry' : 'all in one flush'}`, async () => {
-    const given = failing();
+  test(`a task is listed as failing until a later run succeeds, ${flushed ? 'with a flush for each entry' : 'all in one flush'}`, async () => {
+    const given = scenarioWithFailures();
     const expected = createMemoryQueries(given.state).newestFailing(null, 100);
     const names = expected.map(({ taskId }) => given.state.task(taskId)?.definition.name);
     assert.deepEqual(names, ['failed later', 'tried again', 'failed']);
-    const { found, below } = await failingAfter(given, flushed);
+    const { found, below } = await listFailing(given, flushed);
     assert.deepEqual(found, expected);
     assert.deepEqual(below, expected.slice(1));
   });
 }
 
-test('a file of an older xcron is looked through once for what failed for good', async () => {
-  const given = failing();
-  const { found } = await failingAfter(given, false);
+test('the failing table is rebuilt from permanently failed runs for a file of an older xcron', async () => {
+  const given = scenarioWithFailures();
+  const { found } = await listFailing(given, false);
   const database = new Database(groupPaths(directory).state);
   database.exec("DROP TABLE failing; DELETE FROM meta WHERE name = 'failing_index'");
   database.close();
-  const tried = found[1]?.taskId;
+  const retriedTaskId = found[1]?.taskId;
   assert.deepEqual(
-    (await failingAfter(given, false)).found,
-    found.filter(({ taskId }) => taskId !== tried),
+    (await listFailing(given, false)).found,
+    found.filter(({ taskId }) => taskId !== retriedTaskId),
   );
 });
 
-test('a task and its runs take their place among the failing ones with them', async () => {
-  const given = failing();
-  const { length } = (await failingAfter(given, false)).found;
+test('removing a task and its runs removes it from the failing table', async () => {
+  const given = scenarioWithFailures();
+  const { length } = (await listFailing(given, false)).found;
   given.when({ type: 'CancelTask', version: null });
   given.apply({ requires: [], events: [{ type: 'TaskRemoved', taskId: given.taskId, runs: [1] }], by: 'retention' });
-  assert.equal((await failingAfter(given, false)).found.length, length - 1);
+  assert.equal((await listFailing(given, false)).found.length, length - 1);
 });
 
-test('a forecast follows schedules through the day, whatever the number of tasks', async () => {
+test('the forecast expands schedules over a day, and counts next runs when there are too many tasks', async () => {
   const given = new Scenario().at(START_MS + 1);
   given.create({ schedule: '* * * * *' }).create({ schedule: '*/10 * * * * *' }).create({ schedule: '@every 20s' });
   for (let task = 0; task < 5; task += 1) given.create({ schedule: '30 3 * * *' });
   given.create({ schedule: '0 0 1 6 *' }).create({ schedule: '0 4 * * *' });
   given.when({ type: 'PauseTask', version: null });
-  const projection = await openQuietly(directory);
-  for (const [at, content] of given.entries.entries()) await applyTo(projection, at + 1, content);
+  const projection = await openManualFlushProjection(directory);
+  for (const [at, content] of given.entries.entries()) await applyToProjection(projection, at + 1, content);
   await projection.flush();
   const { fromMs, minutes, isComplete } = await foresee(projection, START_MS + 1, schedulePlanner);
   assert.equal(fromMs, START_MS);

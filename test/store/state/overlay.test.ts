@@ -1,46 +1,49 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { createOverlay } from '../../../src/store/state/overlay.ts';
-import { slicesOf } from '../../../src/store/state/projection-flush.ts';
+import { toFlushSlices } from '../../../src/store/state/projection-flush.ts';
 import type { SqliteProjection } from '../../../src/store/state/sqlite-projection.ts';
 import { EMPTY_META } from '../../../src/tasks/entities.ts';
 import { applyEntry, type EntryContent } from '../../../src/tasks/entry.ts';
 import { encodeEntry } from '../../../src/tasks/entry-text.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
-import { applyTo, referenceHash } from '../../contract/projection.ts';
+import { applyToProjection, referenceHash } from '../../contract/projection.ts';
 import { answered, Scenario } from '../../tasks/scenario.ts';
-import { openQuietly, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
+import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
 
-/** The shared tests compare state hashes, which are right either way. These tests cover what they cannot see. */
-describe('tasks that wait as the text of the entry that created them', () => {
+/**
+ * The contract tests compare state hashes, which do not depend on lazy materialization. These tests cover that
+ * behavior.
+ */
+describe('lazy materialization of new tasks in the overlay', () => {
   let directory: string;
   let projection: SqliteProjection;
   beforeEach(async () => {
     directory = temporaryDirectory();
-    projection = await openQuietly(directory);
+    projection = await openManualFlushProjection(directory);
   });
   afterEach(async () => {
     await projection.close();
     removeDirectory(directory);
   });
 
-  const created = (schedule: string): { readonly task: Task; readonly entry: EntryContent } => {
+  const buildCreation = (schedule: string): { readonly task: Task; readonly entry: EntryContent } => {
     const scenario = new Scenario().create({ schedule });
     const entry = scenario.entries[0];
     assert.ok(entry);
     return { task: scenario.task, entry };
   };
-  const nothing = (atMs: number): EntryContent => ({ v: 1, atMs, pairs: [] });
-  /** After these, the client that created a task in entry 1 has its answer. */
-  const twoMoreBatches = async (atMs: number): Promise<void> => {
-    for (const index of [2, 3]) await applyTo(projection, index, nothing(atMs));
+  const emptyEntry = (atMs: number): EntryContent => ({ v: 1, atMs, pairs: [] });
+  /** Applies two more batches, after which the client that created a task in entry 1 has its response. */
+  const applyTwoMoreBatches = async (atMs: number): Promise<void> => {
+    for (const index of [2, 3]) await applyToProjection(projection, index, emptyEntry(atMs));
   };
 
-  test('one is the same object until its creation is answered, and an equal one afterwards', async () => {
-    const { task, entry } = created('0 0 1 1 *');
-    await applyTo(projection, 1, entry);
+  test('a new task is released after its creation is acknowledged, and rebuilt as an equal object', async () => {
+    const { task, entry } = buildCreation('0 0 1 1 *');
+    await applyToProjection(projection, 1, entry);
     const before = projection.entities.task(task.taskId);
-    await twoMoreBatches(entry.atMs);
+    await applyTwoMoreBatches(entry.atMs);
     const after = projection.entities.task(task.taskId);
     assert.deepEqual(before, task);
     assert.deepEqual(after, task);
@@ -48,18 +51,18 @@ describe('tasks that wait as the text of the entry that created them', () => {
     assert.equal(projection.entities.task(task.taskId), after);
   });
 
-  test('one that is due within ten seconds stays the object that it was', async () => {
-    const { task, entry } = created('* * * * * *');
-    await applyTo(projection, 1, entry);
+  test('a new task that is due within ten seconds stays materialized', async () => {
+    const { task, entry } = buildCreation('* * * * * *');
+    await applyToProjection(projection, 1, entry);
     const before = projection.entities.task(task.taskId);
-    await twoMoreBatches(entry.atMs);
+    await applyTwoMoreBatches(entry.atMs);
     assert.equal(projection.entities.task(task.taskId), before);
   });
 
-  test('the cache is left to those that somebody asked for', async () => {
-    const { task, entry } = created('0 0 1 1 *');
-    await applyTo(projection, 1, entry);
-    await twoMoreBatches(entry.atMs);
+  test('a flushed new task is cached only once it has been read', async () => {
+    const { task, entry } = buildCreation('0 0 1 1 *');
+    await applyToProjection(projection, 1, entry);
+    await applyTwoMoreBatches(entry.atMs);
     await projection.flush();
     assert.equal(projection.cachedEntities, 0);
     assert.deepEqual(await projection.readTask(task.taskId), task);
@@ -70,30 +73,30 @@ describe('tasks that wait as the text of the entry that created them', () => {
     ['in 1 second', 0],
     ['* * * * * *', 1],
   ] as const)
-    test(`what is over leaves the memory when it is in the file, and is read from there: ${schedule}`, async () => {
+    test(`finished entities are evicted after a flush and read back from the file: ${schedule}`, async () => {
       const scenario = new Scenario().create({ schedule }).after(1_000);
       assert.ok(scenario.claim());
       scenario.outcome(1, answered(200));
-      for (const [at, entry] of scenario.entries.entries()) await applyTo(projection, at + 1, entry);
+      for (const [at, entry] of scenario.entries.entries()) await applyToProjection(projection, at + 1, entry);
       const run = { kind: 'execution', taskId: scenario.taskId, run: 1 } as const;
-      assert.deepEqual(projection.missing([run]), []);
+      assert.deepEqual(projection.findMissing([run]), []);
       await projection.flush();
-      assert.deepEqual(projection.missing([run]), [run]);
+      assert.deepEqual(projection.findMissing([run]), [run]);
       assert.equal(projection.cachedEntities, cached);
       assert.deepEqual(await projection.readExecution(scenario.taskId, 1), scenario.run(1));
       assert.deepEqual(await projection.readTask(scenario.taskId), scenario.task);
     });
 
-  test('a creation whose pair did not hold is in the text, and not in the state', async () => {
-    const { entry } = created('0 0 1 1 *');
-    // The second pair concerns a task that is not new.
+  test('a rejected creation in the entry text does not reach the state', async () => {
+    const { entry } = buildCreation('0 0 1 1 *');
+    // The second decision fails its precondition, because the task is no longer new.
     const twice = { ...entry, pairs: [...entry.pairs, ...entry.pairs] };
-    await applyTo(projection, 1, twice);
-    await twoMoreBatches(entry.atMs);
+    await applyToProjection(projection, 1, twice);
+    await applyTwoMoreBatches(entry.atMs);
     assert.equal((await projection.stateHash()).hash, await referenceHash([twice]));
   });
 
-  test('the text of an entry is handed over once, even where every other task of it has changed since', () => {
+  test('a flush sends the entry text once, even if half of its tasks have changed since', () => {
     const scenario = new Scenario();
     for (let count = 0; count < 4; count += 1) scenario.create({ schedule: '0 0 1 1 *' });
     const [first] = scenario.entries;
@@ -109,12 +112,12 @@ describe('tasks that wait as the text of the entry that created them', () => {
       cachedBytesMax: 2 ** 20,
     });
     applyEntry(overlay.entities, entry);
-    overlay.applied(1, encodeEntry(entry));
+    overlay.markApplied(1, encodeEntry(entry));
     const pauses = paused.map((taskId) => ({ type: 'TaskPaused', taskId, reason: 'asked' }) as const);
     applyEntry(overlay.entities, { ...entry, pairs: [{ requires: [], events: pauses, by: 'test' }] });
-    overlay.applied(2);
+    overlay.markApplied(2);
     assert.deepEqual(overlay.taskCounts, { scheduled: 3, paused: 2, completed: 0, cancelled: 0 });
-    const slices = [...slicesOf(overlay.freeze())];
+    const slices = [...toFlushSlices(overlay.freeze())];
     assert.deepEqual(
       slices.flatMap(({ createdTasks }) => createdTasks),
       [{ entry: encodeEntry(entry), taskIds: taskIds.filter((_, at) => at % 2 === 1) }],
@@ -125,10 +128,10 @@ describe('tasks that wait as the text of the entry that created them', () => {
     );
   });
 
-  test('a text that does not create what the state says it does stops the projection', async () => {
-    const { entry } = created('0 0 1 1 *');
+  test('a flush fails if the entry text does not create the tasks that the state expects', async () => {
+    const { entry } = buildCreation('0 0 1 1 *');
     applyEntry(projection.entities, entry);
-    projection.applied(1, encodeEntry(nothing(entry.atMs)));
+    projection.markApplied(1, encodeEntry(emptyEntry(entry.atMs)));
     await assert.rejects(projection.flush(), /does not create/);
   });
 });

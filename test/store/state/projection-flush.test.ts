@@ -2,19 +2,19 @@ import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type Clock, systemClock } from '../../../src/clock.ts';
-import { OVERLAY_PRESSED_FACTOR } from '../../../src/store/state/projection-bounds.ts';
+import { OVERLAY_BACKPRESSURE_FACTOR } from '../../../src/store/state/projection-bounds.ts';
 import type { SqliteProjection } from '../../../src/store/state/sqlite-projection.ts';
-import { applyTo, createMany } from '../../contract/projection.ts';
-import { FAR_MS } from '../../contract/projection-questions.ts';
+import { applyToProjection, createTasksDueAt } from '../../contract/projection.ts';
+import { FAR_FUTURE_MS } from '../../contract/projection-questions.ts';
 import { Scenario, START_MS } from '../../tasks/scenario.ts';
 import { bulkEntry, TASKS_PER_ENTRY } from '../projection-bulk.ts';
-import { openQuietly, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
+import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
 
-async function until(holds: () => boolean): Promise<void> {
-  while (!holds()) await nextTurn();
+async function until(condition: () => boolean): Promise<void> {
+  while (!condition()) await nextTurn();
 }
 
-describe('flushing', () => {
+describe('projection flushing', () => {
   let directory = '';
   let projection: SqliteProjection | undefined;
   beforeEach(() => {
@@ -25,16 +25,16 @@ describe('flushing', () => {
     projection = undefined;
     removeDirectory(directory);
   });
-  const open = async (options: Parameters<typeof openQuietly>[1]): Promise<SqliteProjection> => {
-    projection = await openQuietly(directory, options);
+  const open = async (options: Parameters<typeof openManualFlushProjection>[1]): Promise<SqliteProjection> => {
+    projection = await openManualFlushProjection(directory, options);
     return projection;
   };
   const applyNext = (to: SqliteProjection): Promise<void> => {
     const index = to.appliedIndex + 1;
-    return applyTo(to, index, bulkEntry(index));
+    return applyToProjection(to, index, bulkEntry(index));
   };
 
-  test('begins by itself at a number of entities', async () => {
+  test('a flush starts automatically when the overlay reaches the entity threshold', async () => {
     const opened = await open({ flushAtEntities: TASKS_PER_ENTRY * 2 });
     await applyNext(opened);
     await applyNext(opened);
@@ -42,7 +42,7 @@ describe('flushing', () => {
     assert.equal(opened.overlaySize, 0);
   });
 
-  test('begins by itself at an age, which a flush in between sets back', async () => {
+  test('a flush starts automatically after a delay, and an earlier flush resets the timer', async () => {
     const armed: { readonly delayMs: number; run(): void; cancelled: boolean }[] = [];
     const clock: Clock = {
       ...systemClock,
@@ -73,7 +73,7 @@ describe('flushing', () => {
     await until(() => opened.durableIndex === 3);
   });
 
-  test('one at a time: who asks meanwhile shares the next', async () => {
+  test('flushes run one at a time, and concurrent requests share the next flush', async () => {
     const opened = await open({});
     await applyNext(opened);
     const first = opened.flush();
@@ -89,40 +89,40 @@ describe('flushing', () => {
     assert.equal(await Promise.race([third.then(() => 'the same'), another]), 'the same');
   });
 
-  test('I10: an overlay that grows faster than it is written makes untilRoom() wait', async () => {
+  test('waitForCapacity blocks when the overlay grows faster than it is written (I10)', async () => {
     const opened = await open({ flushAtEntities: TASKS_PER_ENTRY });
     await applyNext(opened);
-    await opened.untilRoom();
-    for (let entry = 0; entry < OVERLAY_PRESSED_FACTOR; entry += 1) await applyNext(opened);
-    assert.ok(opened.overlaySize >= TASKS_PER_ENTRY * OVERLAY_PRESSED_FACTOR);
-    await opened.untilRoom();
-    assert.ok(opened.overlaySize < TASKS_PER_ENTRY * OVERLAY_PRESSED_FACTOR);
+    await opened.waitForCapacity();
+    for (let entry = 0; entry < OVERLAY_BACKPRESSURE_FACTOR; entry += 1) await applyNext(opened);
+    assert.ok(opened.overlaySize >= TASKS_PER_ENTRY * OVERLAY_BACKPRESSURE_FACTOR);
+    await opened.waitForCapacity();
+    assert.ok(opened.overlaySize < TASKS_PER_ENTRY * OVERLAY_BACKPRESSURE_FACTOR);
   });
 
-  test('I10: clean entities are kept up to a bound, and what an entry needs is never evicted before it is applied', async () => {
+  test('the entity cache is bounded, and pinned entities stay until their entry is applied (I10)', async () => {
     const maxCachedEntities = 16;
     const opened = await open({ maxCachedEntities });
-    const ids = await createMany(opened, 3_000, FAR_MS);
+    const ids = await createTasksDueAt(opened, 3_000, FAR_FUTURE_MS);
     await opened.flush();
     assert.ok(opened.cachedEntities <= maxCachedEntities);
     const refs = ids.map((taskId) => ({ kind: 'task', taskId }) as const);
     await opened.load(refs);
-    await opened.dueAfter(null, FAR_MS, 500);
+    await opened.dueAfter(null, FAR_FUTURE_MS, 500);
     for (const taskId of ids.slice(0, 200)) await opened.readTask(taskId);
-    assert.deepEqual(opened.missing(refs), [], 'all are pinned');
+    assert.deepEqual(opened.findMissing(refs), [], 'all are pinned');
     assert.ok(opened.cachedEntities <= maxCachedEntities);
-    await applyTo(opened, opened.appliedIndex + 1, { v: 1, atMs: START_MS, pairs: [] });
-    assert.ok(opened.missing(refs).length >= ids.length - maxCachedEntities, 'and let go with applied()');
+    await applyToProjection(opened, opened.appliedIndex + 1, { v: 1, atMs: START_MS, pairs: [] });
+    assert.ok(opened.findMissing(refs).length >= ids.length - maxCachedEntities, 'and unpinned by markApplied()');
   });
 
-  test('I10: one heavy entity is kept out of the way of the cache, not of its reader', async () => {
+  test('the entity cache is bounded in bytes, and large entities can still be read (I10)', async () => {
     const opened = await open({});
     const given = new Scenario();
     for (let task = 0; task < 40; task += 1) {
       const body = JSON.stringify(String(task).repeat(2 ** 20));
       given.create({ callback: { url: 'http://127.0.0.1:9000/', method: 'POST', headers: {}, body } });
     }
-    for (const [at, content] of given.entries.entries()) await applyTo(opened, at + 1, content);
+    for (const [at, content] of given.entries.entries()) await applyToProjection(opened, at + 1, content);
     await opened.flush();
     assert.ok(opened.cachedEntities < 40, 'a bound by bytes holds, too');
     const listed = await opened.listTasks({}, null, 100);
@@ -130,7 +130,7 @@ describe('flushing', () => {
     for (const [taskId, task] of given.state.tasks) assert.deepEqual(await opened.readTask(taskId), task);
   });
 
-  test('a load that overlaps a change is never newer and never older than memory', async () => {
+  test('a load that overlaps a change never overwrites newer state in memory', async () => {
     const opened = await open({ maxCachedEntities: 2 });
     const given = new Scenario().create();
     for (let run = 0; run < 40; run += 1)
@@ -138,19 +138,19 @@ describe('flushing', () => {
     for (const [at, content] of given.entries.entries()) {
       const loading = opened.load([{ kind: 'task', taskId: given.taskId }]);
       const reading = opened.readTask(given.taskId);
-      if (opened.missing([{ kind: 'task', taskId: given.taskId }]).length > 0) await loading;
-      await applyTo(opened, at + 1, content);
+      if (opened.findMissing([{ kind: 'task', taskId: given.taskId }]).length > 0) await loading;
+      await applyToProjection(opened, at + 1, content);
       const flushing = at % 3 === 0 ? opened.flush() : undefined;
       await Promise.all([loading, reading]);
       assert.equal(opened.entities.task(given.taskId)?.version, at + 1);
       if (at % 6 === 0) await flushing;
-      // The cache has room for one task, so this removes the other.
+      // The cache holds one task, so this read evicts the other.
       await opened.readTask('77' as typeof given.taskId);
       assert.equal((await opened.readTask(given.taskId))?.version, at + 1);
     }
   });
 
-  test('after close() nothing is asked any more, and the file is free', async () => {
+  test('after close(), reads fail and the state file can be reopened', async () => {
     const opened = await open({});
     await applyNext(opened);
     await opened.close();

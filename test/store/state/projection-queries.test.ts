@@ -1,18 +1,18 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Projection } from '../../../src/store/state/projection.ts';
-import { openStateFileToRead } from '../../../src/store/state/projection-file.ts';
-import { createSearch } from '../../../src/store/state/projection-queries.ts';
+import { openStateFileReadOnly } from '../../../src/store/state/projection-file.ts';
+import { createTaskSearch } from '../../../src/store/state/projection-queries.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
-import { applyTo } from '../../contract/projection.ts';
-import { FILTERS, oracle } from '../../contract/projection-questions.ts';
+import { applyToProjection } from '../../contract/projection.ts';
+import { createReadOracle, TASK_FILTERS } from '../../contract/projection-questions.ts';
 import { openMemoryProjection } from '../../sim/memory/memory-projection.ts';
 import { draft, Scenario } from '../../tasks/scenario.ts';
 import { bulkEntry } from '../projection-bulk.ts';
-import { openQuietly, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
+import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
 
-test('a search finds the same, however few rows it walks in a step', async (t) => {
+test('the task search returns the same tasks for any scan limit and page size', async (t) => {
   const directory = temporaryDirectory();
   t.after(() => removeDirectory(directory));
   const given = new Scenario();
@@ -24,21 +24,21 @@ test('a search finds the same, however few rows it walks in a step', async (t) =
     const namespace = task % 4 === 0 ? { namespace: 'mail' } : {};
     const url = urls[task % 4] ?? '';
     const callback = { url, method: 'POST', headers: {}, body: '"https://example.com/100%"' } as const;
-    const asked = draft({ name: names[task % 5] ?? null, tags, key, callback, ...namespace });
-    given.when({ type: 'CreateTask', draft: asked, idempotency: null });
+    const taskDraft = draft({ name: names[task % 5] ?? null, tags, key, callback, ...namespace });
+    given.when({ type: 'CreateTask', draft: taskDraft, idempotency: null });
     if (task % 3 === 0) given.when({ type: 'PauseTask', version: null });
     if (task % 7 === 0 || key !== null) given.when({ type: 'CancelTask', version: null });
   }
-  const projection = await openQuietly(directory);
-  for (const [at, content] of given.entries.entries()) await applyTo(projection, at + 1, content);
+  const projection = await openManualFlushProjection(directory);
+  for (const [at, content] of given.entries.entries()) await applyToProjection(projection, at + 1, content);
   await projection.close();
 
-  const file = openStateFileToRead(groupPaths(directory).state);
+  const file = openStateFileReadOnly(groupPaths(directory).state);
   t.after(() => file.close());
-  for (const filter of FILTERS) {
-    const expected = (await oracle(given.state).listTasks(filter, null, 100)).map(({ taskId }) => taskId);
+  for (const filter of TASK_FILTERS) {
+    const expected = (await createReadOracle(given.state).listTasks(filter, null, 100)).map(({ taskId }) => taskId);
     for (const rowsMax of [1, 3, 7, 1_000]) {
-      const search = createSearch(file, 'the file', rowsMax);
+      const search = createTaskSearch(file, 'the file', rowsMax);
       for (const limit of [1, 2, 100]) {
         const found: TaskId[] = [];
         let steps = 0;
@@ -49,14 +49,14 @@ test('a search finds the same, however few rows it walks in a step', async (t) =
           after = step.through;
           if (after === null) break;
         }
-        assert.deepEqual(found, expected, `${JSON.stringify(filter)}, ${rowsMax} rows, ${limit} asked for`);
+        assert.deepEqual(found, expected, `${JSON.stringify(filter)}, ${rowsMax} rows, ${limit} requested`);
         if (rowsMax > 30 && limit > 30) assert.equal(steps, 0);
       }
     }
   }
 });
 
-test('a task without a name is found by a part of its key, a named one only by its name', async (t) => {
+test('a search by name matches the key of an unnamed task, but only the name of a named one', async (t) => {
   const directory = temporaryDirectory();
   t.after(() => removeDirectory(directory));
   const given = new Scenario();
@@ -68,24 +68,24 @@ test('a task without a name is found by a part of its key, a named one only by i
     given.when({ type: 'CreateTask', draft: draft({ name, key }), idempotency: null });
   const ids = async (from: Projection): Promise<readonly TaskId[]> =>
     (await from.listTasks({ name: 'NIGHT' }, null, 10)).map(({ taskId }) => taskId);
-  const projection = await openQuietly(directory);
-  for (const [at, content] of given.entries.entries()) await applyTo(projection, at + 1, content);
+  const projection = await openManualFlushProjection(directory);
+  for (const [at, content] of given.entries.entries()) await applyToProjection(projection, at + 1, content);
   const inMemory = await ids(projection);
   await projection.close();
   assert.equal(inMemory.length, 2);
-  const inFile = await openQuietly(directory);
+  const inFile = await openManualFlushProjection(directory);
   t.after(() => inFile.close());
   assert.deepEqual(await ids(inFile), inMemory);
 });
 
-test('a list of many tasks that only memory has finds the same, though it looks at few at a time', async (t) => {
+test('listing many unflushed tasks in bounded steps matches the reference projection', async (t) => {
   const directory = temporaryDirectory();
   t.after(() => removeDirectory(directory));
-  const projection = await openQuietly(directory);
+  const projection = await openManualFlushProjection(directory);
   t.after(() => projection.close());
   const reference = openMemoryProjection();
   for (let index = 1; index <= 4; index += 1) {
-    for (const store of [projection, reference]) await applyTo(store, index, bulkEntry(index));
+    for (const store of [projection, reference]) await applyToProjection(store, index, bulkEntry(index));
   }
   for (const newestFirst of [false, true]) {
     for (const filter of [
@@ -96,7 +96,7 @@ test('a list of many tasks that only memory has finds the same, though it looks 
       for (const limit of [1, 3, 2_000]) {
         const ids = async (from: Projection): Promise<readonly TaskId[]> =>
           (await from.listTasks(filter, null, limit)).map(({ taskId }) => taskId);
-        assert.deepEqual(await ids(projection), await ids(reference), `${JSON.stringify(filter)}, ${limit} asked for`);
+        assert.deepEqual(await ids(projection), await ids(reference), `${JSON.stringify(filter)}, ${limit} requested`);
       }
     }
   }

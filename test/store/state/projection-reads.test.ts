@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { TaskFilter } from '../../../src/store/state/projection.ts';
-import { applyTo } from '../../contract/projection.ts';
+import { applyToProjection } from '../../contract/projection.ts';
 import { draft, Scenario } from '../../tasks/scenario.ts';
-import { openQuietly, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
+import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
 
-test('a task is found by its name and tags after any change, and no more by those that it had', async (t) => {
+test('after an update, a task is found by its new name and tags and not by its old ones', async (t) => {
   const directory = temporaryDirectory();
   t.after(() => removeDirectory(directory));
-  const projection = await openQuietly(directory);
+  const projection = await openManualFlushProjection(directory);
   t.after(() => projection.close());
   const given = new Scenario();
   let applied = 0;
   const isFound = async (filter: TaskFilter): Promise<boolean> => {
-    for (const content of given.entries.slice(applied)) await applyTo(projection, ++applied, content);
+    for (const content of given.entries.slice(applied)) await applyToProjection(projection, ++applied, content);
     await projection.flush();
     return (await projection.listTasks(filter, null, 10)).length === 1;
   };
@@ -28,22 +28,22 @@ test('a task is found by its name and tags after any change, and no more by thos
   assert.deepEqual([await isFound({ name: 'report' }), await isFound({ name: 'invoice' })], [false, true]);
 });
 
-test('tasks that are listed for a change are in memory then, and others are not', async (t) => {
+test('listTasks caches the listed tasks only with forChange', async (t) => {
   const directory = temporaryDirectory();
   t.after(() => removeDirectory(directory));
   const given = new Scenario();
   for (let task = 0; task < 3; task += 1)
     given.when({ type: 'CreateTask', draft: draft({ tags: ['mail'] }), idempotency: null });
-  const before = await openQuietly(directory);
-  for (const [at, content] of given.entries.entries()) await applyTo(before, at + 1, content);
+  const before = await openManualFlushProjection(directory);
+  for (const [at, content] of given.entries.entries()) await applyToProjection(before, at + 1, content);
   await before.close();
 
-  const projection = await openQuietly(directory);
+  const projection = await openManualFlushProjection(directory);
   t.after(() => projection.close());
-  const missing = async (filter: TaskFilter): Promise<number> => {
+  const countMissing = async (filter: TaskFilter): Promise<number> => {
     const listed = await projection.listTasks(filter, null, 10);
     assert.equal(listed.length, 3);
-    return projection.missing(listed.map(({ taskId }) => ({ kind: 'task', taskId }))).length;
+    return projection.findMissing(listed.map(({ taskId }) => ({ kind: 'task', taskId }))).length;
   };
-  assert.deepEqual([await missing({ tag: 'mail' }), await missing({ tag: 'mail', forChange: true })], [3, 0]);
+  assert.deepEqual([await countMissing({ tag: 'mail' }), await countMissing({ tag: 'mail', forChange: true })], [3, 0]);
 });

@@ -7,23 +7,23 @@ import type { Worker } from 'node:worker_threads';
 import Database from 'better-sqlite3';
 import { recomputeStateHash, verifyInBackground } from '../../../src/store/state/projection-verify.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
-import { applyTo } from '../../contract/projection.ts';
+import { applyToProjection } from '../../contract/projection.ts';
 import { bulkEntry } from '../projection-bulk.ts';
-import { openQuietly, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
+import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
 import { openSnapshotNode } from '../snapshot-node.ts';
 
-/** Changes one byte, as a worn disk does. */
-function spoil(file: string, offset: number, by = 0x10): void {
+/** Corrupts one byte, as a failing disk does. */
+function corruptByte(file: string, offset: number, mask = 0x10): void {
   const handle = openSync(file, 'r+');
   const byte = Buffer.alloc(1);
   readSync(handle, byte, 0, 1, offset);
-  byte[0] = (byte[0] ?? 0) ^ by;
+  byte[0] = (byte[0] ?? 0) ^ mask;
   writeSync(handle, byte, 0, 1, offset);
   closeSync(handle);
 }
 
-/** Asks for everything that is in the file, each in the way in which it is usually read. */
-function answers(file: string): string {
+/** Reads all data from the file through the indexes that normal queries use. */
+function queryEverything(file: string): string {
   const database = new Database(file, { readonly: true });
   try {
     const all = (sql: string): unknown => database.prepare(sql).raw().all();
@@ -45,87 +45,87 @@ function answers(file: string): string {
   }
 }
 
-describe('a state file is verified whole', () => {
+describe('state file verification', () => {
   let directory = '';
   let state = '';
   beforeEach(async () => {
     directory = temporaryDirectory();
     ({ state } = groupPaths(directory));
-    const projection = await openQuietly(directory);
-    for (let index = 1; index <= 2; index += 1) await applyTo(projection, index, bulkEntry(index));
+    const projection = await openManualFlushProjection(directory);
+    for (let index = 1; index <= 2; index += 1) await applyToProjection(projection, index, bulkEntry(index));
     await projection.close();
   });
   afterEach(() => removeDirectory(directory));
 
-  test('one byte anywhere: it is found, or no read is told anything else', async () => {
-    const whole = answers(state);
-    assert.ok((await recomputeStateHash(state)).isWhole);
+  test('a corrupt byte anywhere in the state file is either detected or changes no query result', async () => {
+    const expected = queryEverything(state);
+    assert.ok((await recomputeStateHash(state)).isIntact);
     const { length } = readFileSync(state);
-    const spoiled = join(directory, 'spoiled.db');
-    const places = 60;
-    let found = 0;
-    for (let place = 0; place < places; place += 1) {
-      const offset = place < 20 ? place * 5 : Math.floor((length * place) / places) + ((place * 131) % 1_000);
-      copyFileSync(state, spoiled);
-      spoil(spoiled, offset);
-      const isWhole = await recomputeStateHash(spoiled).then(
-        (checked) => checked.isWhole,
+    const corruptFile = join(directory, 'spoiled.db');
+    const samples = 60;
+    let detected = 0;
+    for (let sample = 0; sample < samples; sample += 1) {
+      const offset = sample < 20 ? sample * 5 : Math.floor((length * sample) / samples) + ((sample * 131) % 1_000);
+      copyFileSync(state, corruptFile);
+      corruptByte(corruptFile, offset);
+      const isIntact = await recomputeStateHash(corruptFile).then(
+        (checked) => checked.isIntact,
         () => false,
       );
-      if (isWhole) assert.equal(answers(spoiled), whole, `byte ${offset} of ${length}`);
-      else found += 1;
+      if (isIntact) assert.equal(queryEverything(corruptFile), expected, `byte ${offset} of ${length}`);
+      else detected += 1;
     }
-    assert.ok(found > places / 2, `${found} of ${places} found`);
+    assert.ok(detected > samples / 2, `${detected} of ${samples} found`);
   });
 
   const cases: readonly (readonly [what: string, sql: string, named: RegExp])[] = [
     [
-      'a due time beside the text',
+      'a wrong due_at column of a task',
       'UPDATE tasks SET due_at = due_at + 65536 WHERE id = (SELECT min(id) FROM tasks WHERE due_at > 0)',
       /^task \d+$/,
     ],
     [
-      'the state beside the text',
+      'a wrong state column of a task',
       "UPDATE tasks SET state = 'completed' WHERE id = (SELECT min(id) FROM tasks)",
       /^task \d+$/,
     ],
     [
-      'a due time of an execution',
+      'a wrong due_at column of an execution',
       'UPDATE executions SET due_at = 1 WHERE run = 1 AND task_id = (SELECT min(task_id) FROM executions)',
       /^execution \d+\/1$/,
     ],
-    ['a name', 'DELETE FROM names WHERE task_id = (SELECT min(task_id) FROM names)', /^definition \d+$/],
+    ['a missing name row', 'DELETE FROM names WHERE task_id = (SELECT min(task_id) FROM names)', /^definition \d+$/],
     [
-      'the end of a key',
+      'a wrong expiry of a key',
       'UPDATE keys SET expires_at = expires_at + 1 WHERE key = (SELECT min(key) FROM keys)',
       /^key /,
     ],
-    ['a task that is gone', 'DELETE FROM tasks WHERE id = (SELECT min(id) FROM tasks)', /^definition \d+$/],
-    ['a key that is gone', 'DELETE FROM keys WHERE key = (SELECT min(key) FROM keys)', /do not match the totals/],
+    ['a missing task row', 'DELETE FROM tasks WHERE id = (SELECT min(id) FROM tasks)', /^definition \d+$/],
+    ['a missing key row', 'DELETE FROM keys WHERE key = (SELECT min(key) FROM keys)', /do not match the totals/],
   ];
-  for (const [what, sql, named] of cases)
-    test(`found by name: ${what}`, async () => {
+  for (const [what, sql, expectedProblem] of cases)
+    test(`verification detects and names ${what}`, async () => {
       const database = new Database(state);
       assert.ok(database.prepare(sql).run().changes > 0);
       database.close();
-      const { isWhole, examples } = await recomputeStateHash(state);
-      assert.equal(isWhole, false);
-      assert.match(examples[0] ?? '', named);
+      const { isIntact, examples } = await recomputeStateHash(state);
+      assert.equal(isIntact, false);
+      assert.match(examples[0] ?? '', expectedProblem);
     });
 });
 
-test('who gives up a check does not wait for its thread', async () => {
+test('aborting verifyInBackground rejects without waiting for its thread to exit', async () => {
   const directory = join(temporaryDirectory(), 'data');
   await (await openSnapshotNode(directory)).close();
-  const giveUp = new AbortController();
+  const abortController = new AbortController();
   const started = once(process, 'worker') as Promise<[Worker]>;
-  const ended = verifyInBackground(groupPaths(directory).state, giveUp.signal).then(
+  const ended = verifyInBackground(groupPaths(directory).state, abortController.signal).then(
     () => 'checked',
     () => 'given up',
   );
   const [thread] = await started;
   const waits = once(thread, 'exit').then(() => 'waits');
-  giveUp.abort();
+  abortController.abort();
   assert.equal(await Promise.race([ended, waits]), 'given up');
   removeDirectory(join(directory, '..'));
 });
