@@ -1,6 +1,6 @@
 import { Cron } from 'croner';
-import { checkLine, splitWords } from '../../src/schedule/cron-line.ts';
-import { computeNextMs, openZonedLine } from '../../src/schedule/next-fire.ts';
+import { normalizeCron, tokenize } from '../../src/schedule/cron-line.ts';
+import { compileZonedCron, computeNextMs } from '../../src/schedule/next-fire.ts';
 
 const LINES = ['*/5 * * * *', '30 2 * * *', '0 9 * * 1-5', '0 0 1 * *'];
 const TIMES = 2_000;
@@ -9,9 +9,9 @@ const HOUR_MS = 3_600_000;
 const START_MS = Date.parse('2027-01-01T00:00:00Z');
 
 function own(line: string, timezone: string, afterMs: number): number | null {
-  const checked = checkLine(splitWords(line), line.length, 'seed');
+  const checked = normalizeCron(tokenize(line), line.length, 'seed');
   if (!checked.ok) throw new Error(`"${line}" was refused`);
-  const opened = openZonedLine({ kind: 'cron', format: line, fields: checked.value.fields, timezone, dst: 'once' });
+  const opened = compileZonedCron({ kind: 'cron', format: line, fields: checked.value.fields, timezone, dst: 'once' });
   return opened === null ? null : computeNextMs(opened.line, opened.zone, afterMs);
 }
 

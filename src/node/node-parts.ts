@@ -16,7 +16,7 @@ import type {
   MemberId,
   NodeId,
 } from '../raft/types.ts';
-import type { Misread } from '../schedule/misread.ts';
+import type { ReinterpretedSchedule } from '../schedule/misread.ts';
 import type { LogStore } from '../store/log/log-store.ts';
 import type { SnapshotStore } from '../store/snapshots/snapshot-store.ts';
 import type { Projection } from '../store/state/projection.ts';
@@ -134,7 +134,7 @@ export interface Replanned {
   /** So many tasks have schedules that an earlier version understood in another way. They keep their due times. */
   readonly misread: number;
   /** At most MISREAD_TOLD_MAX of them. */
-  readonly misreadFirst: readonly (Misread & { readonly taskId: TaskId })[];
+  readonly misreadFirst: readonly (ReinterpretedSchedule & { readonly taskId: TaskId })[];
 }
 
 export interface NodeEvents {

@@ -1,14 +1,14 @@
 /**
- * A map with a limited size that forgets the entries that were used longest ago. Use it only as a cache, where a
- * forgotten entry costs time but never changes a result.
+ * An LRU cache: a map with a maximum size that evicts the least recently used entries. Use it only where an evicted
+ * entry costs time but never changes a result.
  */
-interface BoundedMap<K, V> {
+interface LruMap<K, V> {
   get(key: K): V | undefined;
   set(key: K, value: V): void;
   readonly size: number;
 }
 
-export function boundedMap<K, V extends object | number | string>(entriesMax: number): BoundedMap<K, V> {
+export function createLruMap<K, V extends object | number | string>(entriesMax: number): LruMap<K, V> {
   const entries = new Map<K, V>();
   return {
     get(key) {

@@ -1,50 +1,61 @@
-/** All limits of this folder, so that their relations can be read and checked in one place (I10). */
+/** All limits of the schedule module, in one file so that their relations can be reviewed and tested (I10). */
 
-/** No line that people write comes near it. It bounds the work that any line can cause. */
+/**
+ * The maximum length of a schedule. Real expressions are far shorter; the limit bounds the work that any input can
+ * cause.
+ */
 export const SCHEDULE_CHARS_MAX = 512;
 /** How many characters of the input an error message repeats. */
 export const QUOTED_CHARS_MAX = 24;
 
-export const EVERY_MIN_MS = 1_000;
-/** 366 days. For longer intervals a crontab line is clearer. */
-export const EVERY_MAX_MS = 366 * 24 * 3_600_000;
+export const INTERVAL_MIN_MS = 1_000;
+/** 366 days. For longer intervals, a cron expression is clearer. */
+export const INTERVAL_MAX_MS = 366 * 24 * 3_600_000;
 
-/** Fires are computed only between these years. There Intl, Date and the Gregorian calendar agree. */
+/** Fires are only computed between these years, where Intl, Date and the Gregorian calendar agree. */
 export const FIRES_FROM_MS = Date.UTC(1900, 0, 1);
 export const FIRES_THROUGH_MS = Date.UTC(9999, 11, 31, 23, 59, 59);
 
 /**
- * Limits the cache of compiled lines, which tasks with the same line share. Each line also keeps its last few results.
+ * The size of the cache of compiled cron expressions, which tasks with the same expression share. Each expression also
+ * caches its last few results.
  */
-export const COMPILED_LINES_MAX = 4_096;
-export const ANSWERS_PER_LINE_MAX = 4;
+export const COMPILED_CRONS_MAX = 4_096;
+export const CACHED_FIRES_PER_CRON_MAX = 4;
 
-/** Limits the cache of what `*\/5`, `1-5` and other items of fields stand for. Few lines have an item of their own. */
+/**
+ * The size of the cache of expanded field items such as `1-5` or a star with a step. Few expressions have unique items.
+ */
 export const EXPANDED_ITEMS_MAX = 1_024;
 
 /**
- * Limits the cache of time zones. Each zone has an Intl formatter, which takes about 80 µs to build, and samples of its
- * offsets. The tz database has some 600 names, but a cluster uses few of them.
+ * The size of the time zone cache. Each zone has an Intl formatter, which takes about 80 µs to build, and samples of
+ * its offsets. The tz database has some 600 names, but a cluster uses few of them.
  */
 export const ZONES_MAX = 128;
 export const ZONE_SAMPLES_MAX = 2_048;
-export const ZONE_NAMES_REFUSED_MAX = 1_024;
+export const UNKNOWN_ZONE_NAMES_MAX = 1_024;
 export const ZONE_NAME_CHARS_MAX = 64;
 
-/** With the policy `skip`, a line counts as never firing if the clock jumps over more than this many fires in a row. */
-export const GAPS_IN_A_ROW_MAX = 50;
-/** How many days, or ranges of days, a schedule may leave out. */
+/**
+ * With the DST policy `skip`, an expression counts as never firing if more than this many consecutive fires fall into
+ * DST gaps.
+ */
+export const CONSECUTIVE_DST_GAPS_MAX = 50;
+/** The maximum number of days or day ranges that a schedule may exclude. */
 export const EXCEPT_MAX = 100;
-/** How many days a run may move to another one. Beyond that, no plan would expect it. */
+/** The maximum number of days by which a run may move to a workday. No user would expect a run beyond that. */
 export const MOVED_DAYS_MAX = 366;
-/** Limits how many months of a line with moved days are kept. */
+/** The number of months that are cached for an expression with moved days. */
 export const MOVED_MONTHS_MAX = 64;
-/** Limits the cache of days that tasks have by calendars and of their own. Most tasks name one calendar. */
-export const CALENDARS_JOINED_MAX = 1_024;
+/**
+ * The size of the cache of merged days off (a task's calendars plus its own days). Most tasks reference one calendar.
+ */
+export const MERGED_CALENDARS_MAX = 1_024;
 export const JITTER_MAX_MS = 24 * 3_600_000;
 /**
- * Limits how many clock changes the search for the next fire passes. There are two a year. So if clock changes have
- * skipped every fire of a line for sixteen years, the line counts as never firing.
+ * The maximum number of clock changes that the search for the next fire crosses. There are two per year, so an
+ * expression counts as never firing if clock changes have skipped all of its fires for sixteen years.
  */
 export const REAL_TIME_WINDOWS_MAX = 32;
 

@@ -1,59 +1,62 @@
-import { boundedMap } from './bounded-map.ts';
-import { CALENDARS_JOINED_MAX } from './bounds.ts';
-import { joinDays } from './days-off.ts';
+import { createLruMap } from './bounded-map.ts';
+import { MERGED_CALENDARS_MAX } from './bounds.ts';
+import { mergeDaySpans } from './days-off.ts';
 import type { Calendars, DaySpan, DaysOff, Schedule } from './types.ts';
 
 const DAY_MS = 86_400_000;
 const NONE: Calendars = {};
 
-export const dateOf = (day: number): string => new Date(day * DAY_MS).toISOString().slice(0, 10);
-const dayOf = (date: string): number => Date.parse(`${date}T00:00:00Z`) / DAY_MS;
+export const formatEpochDay = (day: number): string => new Date(day * DAY_MS).toISOString().slice(0, 10);
+const parseEpochDay = (date: string): number => Date.parse(`${date}T00:00:00Z`) / DAY_MS;
 
-/** A day, or a range with both ends. */
-export const spanInText = ({ fromDay, throughDay }: DaySpan): string =>
-  fromDay === throughDay ? dateOf(fromDay) : `${dateOf(fromDay)}/${dateOf(throughDay)}`;
+/** Formats a single day, or an inclusive range of days. */
+export const formatDaySpan = ({ fromDay, throughDay }: DaySpan): string =>
+  fromDay === throughDay ? formatEpochDay(fromDay) : `${formatEpochDay(fromDay)}/${formatEpochDay(throughDay)}`;
 
-/** The days of a calendar as it is kept. */
-export const daysInText = (days: readonly DaySpan[]): string => days.map(spanInText).join(',');
+/** Serializes the days of a calendar to their stored form. */
+export const serializeCalendarDays = (days: readonly DaySpan[]): string => days.map(formatDaySpan).join(',');
 
-export const spansOf = (days: string): readonly DaySpan[] =>
+export const parseCalendarDays = (days: string): readonly DaySpan[] =>
   days.split(',').map((span) => {
     const [from = '', through = from] = span.split('/');
-    return { fromDay: dayOf(from), throughDay: dayOf(through) };
+    return { fromDay: parseEpochDay(from), throughDay: parseEpochDay(through) };
   });
 
-export const withNamespace = (namespace: string | undefined, name: string): string =>
+export const qualifyCalendarName = (namespace: string | undefined, name: string): string =>
   namespace === undefined ? name : `${namespace}/${name}`;
 
-/** The name without its namespace. */
-export const plainName = (name: string): string => name.slice(name.indexOf('/') + 1);
+/** Returns a calendar's name without its namespace. */
+export const stripCalendarNamespace = (name: string): string => name.slice(name.indexOf('/') + 1);
 
-/** A task finds a calendar in its namespace, or else among those outside of all. Undefined if there is none. */
-export const calendarNamed = (name: string, calendars: Calendars = NONE): string | undefined =>
-  [name, plainName(name)].flatMap((one) => (Object.hasOwn(calendars, one) ? [calendars[one]] : []))[0];
+/**
+ * Looks up a calendar in the task's namespace, and then among the calendars without a namespace. Returns undefined if
+ * there is none.
+ */
+export const findCalendar = (name: string, calendars: Calendars = NONE): string | undefined =>
+  [name, stripCalendarNamespace(name)].flatMap((one) => (Object.hasOwn(calendars, one) ? [calendars[one]] : []))[0];
 
-/** Tasks that are read from the state again and again have the same days, so these are joined once. */
-const joined = new WeakMap<Calendars, ReturnType<typeof boundedMap<string, readonly DaySpan[]>>>();
+/** Tasks are repeatedly reloaded from the state with the same days off, so the merged result is cached. */
+const mergedDaysCache = new WeakMap<Calendars, ReturnType<typeof createLruMap<string, readonly DaySpan[]>>>();
 
-function joinedDays({ days, calendars: names = [] }: DaysOff, calendars: Calendars): readonly DaySpan[] {
-  const joinedHere = joined.get(calendars) ?? boundedMap<string, readonly DaySpan[]>(CALENDARS_JOINED_MAX);
-  joined.set(calendars, joinedHere);
+function mergeDaysOff({ days, calendars: names = [] }: DaysOff, calendars: Calendars): readonly DaySpan[] {
+  const cache = mergedDaysCache.get(calendars) ?? createLruMap<string, readonly DaySpan[]>(MERGED_CALENDARS_MAX);
+  mergedDaysCache.set(calendars, cache);
   const key = `${names.join()} ${JSON.stringify(days)}`;
-  const known = joinedHere.get(key);
-  if (known !== undefined) return known;
+  const cached = cache.get(key);
+  if (cached !== undefined) return cached;
   const named = names.flatMap((name) => {
-    const text = calendarNamed(name, calendars);
-    return text === undefined ? [] : spansOf(text);
+    const text = findCalendar(name, calendars);
+    return text === undefined ? [] : parseCalendarDays(text);
   });
-  const all = joinDays([...days, ...named]);
-  joinedHere.set(key, all);
+  const all = mergeDaySpans([...days, ...named]);
+  cache.set(key, all);
   return all;
 }
 
-/** The schedule with the days of its calendars in place of their names. Only such a schedule can be computed with. */
-export function withCalendars(schedule: Schedule, calendars: Calendars = NONE): Schedule {
+/** Replaces the calendar names in a schedule with their days. Fire times can only be computed from such a schedule. */
+export function inlineCalendars(schedule: Schedule, calendars: Calendars = NONE): Schedule {
   const except = schedule.kind === 'once' ? undefined : schedule.within?.except;
   if (schedule.kind === 'once' || except?.calendars === undefined) return schedule;
   const { timezone } = except;
-  return { ...schedule, within: { ...schedule.within, except: { timezone, days: joinedDays(except, calendars) } } };
+  return { ...schedule, within: { ...schedule.within, except: { timezone, days: mergeDaysOff(except, calendars) } } };
 }

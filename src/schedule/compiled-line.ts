@@ -1,13 +1,13 @@
-import { FIELD_RULES, type LineValue, valuesOf } from './cron-fields.ts';
-import { daysInLongest } from './gregorian.ts';
+import { CRON_FIELD_RULES, type CronValue, expandCronField } from './cron-fields.ts';
+import { maxDaysInMonth } from './gregorian.ts';
 
 /**
- * A crontab line as sets that are quick to search. cron-parser expands the fields. Special days, the clock changes and
- * the search are our own code: cron-parser 5.10 knows no workdays and only one weekday with a number, treats a star
- * with a step as a restriction, and shifts fires by the length of a gap.
+ * A cron expression compiled into sets that are fast to search. cron-parser expands the fields. Special days, DST
+ * handling and the search are implemented here, because cron-parser 5.10 has no workdays, supports only one numbered
+ * weekday, treats a star with a step as a restriction, and shifts fires by the length of a DST gap.
  */
-export interface CompiledLine {
-  /** In ascending order. */
+export interface CompiledCron {
+  /** The allowed seconds in ascending order, like the minutes and hours below. */
   readonly seconds: readonly number[];
   readonly minutes: readonly number[];
   readonly hours: readonly number[];
@@ -16,22 +16,22 @@ export interface CompiledLine {
   readonly monthNumbers: readonly number[];
   readonly days: DaySets;
   /**
-   * True if the line has a wildcard or an open step in its time fields, false if it names
-   * fixed times. See `followsRealTime`.
+   * True if the time fields contain a wildcard or an open step, false if they name fixed times. See
+   * `isWildcardSchedule`.
    */
-  readonly realTime: boolean;
+  readonly isWildcard: boolean;
   /**
-   * The allowed days of a month that begins on `firstWeekday` (0 is Sunday) and has `dayCount` days.
-   * Bit d is set if day d is allowed. `firstDay` is its first day, counted from 1970.
+   * Returns the allowed days of a month that starts on `firstWeekday` (0 is Sunday) and has `dayCount` days. Bit d is
+   * set if day d is allowed. `firstDay` is the month's first day, counted from 1970.
    */
   daysOf(firstWeekday: number, dayCount: number, firstDay: number): number;
 }
 
-/** Null for fields that `parseSchedule` of this version never produces. */
-export function compileLine(fields: string): CompiledLine | null {
+/** Compiles six normalized cron fields. Returns null for fields that this version's `parseSchedule` never produces. */
+export function compileCron(fields: string): CompiledCron | null {
   const texts = fields.split(' ');
   const [second = '', minute = '', hour = '', dayOfMonth = '', , dayOfWeek = ''] = texts;
-  const values = expanded(texts);
+  const values = expandFields(texts);
   if (values === null) return null;
   const [seconds = [], minutes = [], hours = [], dates = [], months = [], weekdays = []] = values;
   const monthNumbers = numbersOf(months);
@@ -50,11 +50,11 @@ export function compileLine(fields: string): CompiledLine | null {
     months: monthNumbers.reduce((bits, month) => bits | (1 << month), 0),
     monthNumbers,
     days,
-    realTime: followsRealTime(second, minute, hour),
+    isWildcard: isWildcardSchedule(second, minute, hour),
     daysOf(firstWeekday, dayCount) {
       const shape = firstWeekday * 32 + dayCount;
-      const known = daysByMonthShape.get(shape);
-      if (known !== undefined) return known;
+      const cached = daysByMonthShape.get(shape);
+      if (cached !== undefined) return cached;
       const bits = daysOfMonth(days, firstWeekday, dayCount);
       daysByMonthShape.set(shape, bits);
       return bits;
@@ -62,9 +62,9 @@ export function compileLine(fields: string): CompiledLine | null {
   };
 }
 
-function expanded(fields: readonly string[]): readonly (readonly LineValue[])[] | null {
+function expandFields(fields: readonly string[]): readonly (readonly CronValue[])[] | null {
   try {
-    return FIELD_RULES.map((rule, at) => valuesOf(rule, fields[at] ?? ''));
+    return CRON_FIELD_RULES.map((rule, at) => expandCronField(rule, fields[at] ?? ''));
   } catch {
     return null;
   }
@@ -76,12 +76,12 @@ function isStar(field: string): boolean {
 }
 
 /**
- * Whether a line follows the clock on the wall. As in cronie, that is so if the hour or minute has a star: times
- * that the clock skips do not fire, and times that it shows twice fire twice. We apply the same rule to the second
- * field, and treat an open step (`0/15`, `H/15`) like a star with a step. All other lines name fixed times, and
- * each of those fires exactly once.
+ * Whether the expression is a wildcard schedule, which follows the wall clock through DST changes. As in cronie, that
+ * is the case if the hour or minute has a star: times that the clock skips do not fire, and repeated times fire twice.
+ * The same rule applies to the seconds field, and an open step (`0/15`, `H/15`) counts as a star with a step. All other
+ * expressions name fixed times, each of which fires exactly once.
  */
-function followsRealTime(...timeFields: readonly string[]): boolean {
+function isWildcardSchedule(...timeFields: readonly string[]): boolean {
   return timeFields.some((field) => isStar(field) || /^\d+\//.test(field));
 }
 
@@ -97,16 +97,16 @@ export interface DaySets {
   readonly bothMustMatch: boolean;
 }
 
-/** A day of the month that depends on the month. */
+/** A day of the month whose date depends on the month, such as `L-3` or `15W`. */
 export interface SpecialDate {
-  /** Counted from the first day, which is 1, or, from 0 on, back from the last one. */
+  /** The day number from 1, or with `isFromEnd` the number of days before the last day, from 0. */
   readonly day: number;
   readonly isFromEnd: boolean;
-  /** The nearest day from Monday to Friday in the same month is meant. */
+  /** Selects the nearest day from Monday to Friday in the same month. */
   readonly isWorkday: boolean;
 }
 
-/** The first to fifth of these weekdays in the month, or the last one. */
+/** The first to fifth, or the last, occurrence of a weekday in the month. */
 export interface SpecialWeekday {
   readonly weekday: number;
   readonly which: number | 'last';
@@ -145,18 +145,18 @@ function daysOfMonth(days: DaySets, firstWeekday: number, dayCount: number): num
   return bits;
 }
 
-/** Saturdays go back to Friday and Sundays on to Monday, unless that is another month. */
+/** Moves a Saturday back to Friday and a Sunday forward to Monday, unless that would leave the month. */
 function nearestWorkday(date: number, weekday: number, dayCount: number): number {
   if (weekday === 6) return date === 1 ? 3 : date - 1;
   if (weekday === 0) return date === dayCount ? date - 2 : date + 1;
   return date;
 }
 
-/** Whether this line matches any day at all. Over the years, every month begins on every weekday. */
-export function hasAnyDay(line: CompiledLine): boolean {
+/** Whether the expression matches any day at all. Over the years, every month starts on every weekday. */
+export function hasAnyDay(line: CompiledCron): boolean {
   for (let month = 1; month <= 12; month += 1) {
     if ((line.months & (1 << month)) === 0) continue;
-    const dayCount = daysInLongest(month);
+    const dayCount = maxDaysInMonth(month);
     for (let weekday = 0; weekday < 7; weekday += 1) {
       // A workday near the end of February may exist only in years without a 29th.
       if (month === 2 && line.daysOf(weekday, dayCount - 1, 0) !== 0) return true;
@@ -166,6 +166,6 @@ export function hasAnyDay(line: CompiledLine): boolean {
   return false;
 }
 
-function numbersOf(values: readonly LineValue[]): readonly number[] {
+function numbersOf(values: readonly CronValue[]): readonly number[] {
   return values.filter((value) => typeof value === 'number').sort((one, other) => one - other);
 }

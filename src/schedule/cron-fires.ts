@@ -1,79 +1,79 @@
-import { FIRES_THROUGH_MS, GAPS_IN_A_ROW_MAX, REAL_TIME_WINDOWS_MAX } from './bounds.ts';
-import type { CompiledLine } from './compiled-line.ts';
+import { CONSECUTIVE_DST_GAPS_MAX, FIRES_THROUGH_MS, REAL_TIME_WINDOWS_MAX } from './bounds.ts';
+import type { CompiledCron } from './compiled-line.ts';
 import { daysInMonth } from './gregorian.ts';
 import { DAY_SEC, type Zone } from './time-zone.ts';
 import type { DstPolicy } from './types.ts';
 
 /**
- * Finds the next fire of a line in a time zone. The fires are a fixed set of instants that depends on nothing else,
- * and the next one is the earliest after the given instant. So it does not matter whether the search starts from the
- * last fire or from any other time.
+ * Finds the next fire of a cron expression in a time zone. The fires are a fixed set of instants, and the next fire is
+ * the earliest one after the given instant. The result is therefore the same whether the search starts from the last
+ * fire or from any other time.
  *
- * - A line with fixed times fires at the first instant when the clock on the wall has reached the given time. Usually
- *   that is the time itself. If the clock skips it, the line fires right after the gap. If the clock shows it twice, the
- *   line fires the first time. This is the policy `once`; `DST_POLICIES` describes the others.
- * - A line that follows real time fires at every instant whose local time it matches.
+ * - An expression with fixed times fires at the first instant at which the wall clock has reached the given time.
+ *   Usually that is the time itself. If DST skips it, the expression fires right after the gap. If DST repeats it, the
+ *   expression fires the first time. This is the policy `once`; `DST_POLICIES` describes the others.
+ * - A wildcard expression fires at every instant whose local time it matches.
  */
 
 /** Zones have offsets between -12:00 and +14:00. Two hours are added for old local mean times. */
 const OFFSET_MAX_SEC = 16 * 3_600;
 /** The largest step back of any clock was 23 hours (Kwajalein 1969). */
-const SET_BACK_MAX_SEC = DAY_SEC;
+const BACKWARD_SHIFT_MAX_SEC = DAY_SEC;
 const WINDOW_SEC = 2 * DAY_SEC;
 
-export function nextFireSec(line: CompiledLine, zone: Zone, afterSec: number, dst: DstPolicy): number | null {
-  if (line.realTime) return nextInRealTimeSec(line, zone, afterSec);
+export function nextFireSec(line: CompiledCron, zone: Zone, afterSec: number, dst: DstPolicy): number | null {
+  if (line.isWildcard) return nextWallClockMatchSec(line, zone, afterSec);
   switch (dst) {
     case 'once':
       return nextFixedSec(line, zone, afterSec);
     case 'skip':
-      return nextShownSec(line, zone, afterSec);
+      return nextExistingFixedSec(line, zone, afterSec);
     case 'both': {
       const fixedSec = nextFixedSec(line, zone, afterSec);
-      const shownSec = nextInRealTimeSec(line, zone, afterSec);
-      return fixedSec === null || shownSec === null ? (fixedSec ?? shownSec) : Math.min(fixedSec, shownSec);
+      const wallClockSec = nextWallClockMatchSec(line, zone, afterSec);
+      return fixedSec === null || wallClockSec === null ? (fixedSec ?? wallClockSec) : Math.min(fixedSec, wallClockSec);
     }
   }
 }
 
-/** The next fixed time that the clock on the wall really shows. Times within a gap are left out. */
-function nextShownSec(line: CompiledLine, zone: Zone, afterSec: number): number | null {
+/** Returns the next fixed time that exists on the wall clock. Times inside a DST gap are skipped. */
+function nextExistingFixedSec(line: CompiledCron, zone: Zone, afterSec: number): number | null {
   let fireSec = nextFixedSec(line, zone, afterSec);
-  for (let gaps = 0; fireSec !== null && gaps < GAPS_IN_A_ROW_MAX; gaps += 1) {
-    if (isNamed(line, fireSec + zone.offsetSecAt(fireSec))) return fireSec;
+  for (let gaps = 0; fireSec !== null && gaps < CONSECUTIVE_DST_GAPS_MAX; gaps += 1) {
+    if (matchesLocalTime(line, fireSec + zone.offsetSecAt(fireSec))) return fireSec;
     fireSec = nextFixedSec(line, zone, fireSec);
   }
   return null;
 }
 
-function nextFixedSec(line: CompiledLine, zone: Zone, afterSec: number): number | null {
+function nextFixedSec(line: CompiledCron, zone: Zone, afterSec: number): number | null {
   const localSec = nextLocalSec(line, reachedLocalSec(zone, afterSec) + 1);
-  return localSec === null ? null : firstReachedSec(zone, localSec);
+  return localSec === null ? null : localToInstantSec(zone, localSec);
 }
 
 /**
- * The latest local time that the clock has shown up to this instant. While an hour repeats, this is
- * later than the current local time.
+ * Returns the latest local time that the wall clock has shown up to this instant. During a repeated hour, this is later
+ * than the current local time.
  */
 function reachedLocalSec(zone: Zone, instantSec: number): number {
-  const stretches = zone.stretches(instantSec - SET_BACK_MAX_SEC, instantSec);
-  return Math.max(...stretches.map((stretch) => stretch.endSec - 1 + stretch.offsetSec));
+  const periods = zone.offsetPeriods(instantSec - BACKWARD_SHIFT_MAX_SEC, instantSec);
+  return Math.max(...periods.map((period) => period.endSec - 1 + period.offsetSec));
 }
 
-/** The first instant at which the clock on the wall shows this time or a later one. */
-export function firstReachedSec(zone: Zone, localSec: number): number {
+/** Returns the first instant at which the wall clock shows this local time or a later one. */
+export function localToInstantSec(zone: Zone, localSec: number): number {
   const throughSec = localSec + OFFSET_MAX_SEC;
-  for (const { startSec, endSec, offsetSec } of zone.stretches(localSec - OFFSET_MAX_SEC, throughSec)) {
+  for (const { startSec, endSec, offsetSec } of zone.offsetPeriods(localSec - OFFSET_MAX_SEC, throughSec)) {
     if (endSec + offsetSec > localSec) return Math.max(startSec, localSec - offsetSec);
   }
   return throughSec;
 }
 
-function nextInRealTimeSec(line: CompiledLine, zone: Zone, afterSec: number): number | null {
+function nextWallClockMatchSec(line: CompiledCron, zone: Zone, afterSec: number): number | null {
   let fromSec = afterSec + 1;
   for (let windows = 0; windows < REAL_TIME_WINDOWS_MAX; windows += 1) {
     const throughSec = fromSec + WINDOW_SEC;
-    for (const { startSec, endSec, offsetSec } of zone.stretches(fromSec, throughSec)) {
+    for (const { startSec, endSec, offsetSec } of zone.offsetPeriods(fromSec, throughSec)) {
       const localSec = nextLocalSec(line, startSec + offsetSec);
       if (localSec !== null && localSec - offsetSec < endSec) return localSec - offsetSec;
     }
@@ -86,14 +86,17 @@ function nextInRealTimeSec(line: CompiledLine, zone: Zone, afterSec: number): nu
 }
 
 /**
- * Computes with local times. A local time is stored as seconds, as if it were UTC (`localSec`). So it can be compared
- * and added to without knowing the time zone.
+ * Local time arithmetic. A local time is stored in seconds as if it were UTC (`localSec`), so it can be compared and
+ * added without knowing the time zone.
  */
 
 const LAST_LOCAL_YEAR = new Date(FIRES_THROUGH_MS).getUTCFullYear();
 
-/** The first local time at or after `fromLocalSec` that the line matches. Null if it is after the year 9999. */
-export function nextLocalSec(line: CompiledLine, fromLocalSec: number): number | null {
+/**
+ * Returns the first local time at or after `fromLocalSec` that the expression matches, or null if that is after the
+ * year 9999.
+ */
+export function nextLocalSec(line: CompiledCron, fromLocalSec: number): number | null {
   const fromDay = Math.floor(fromLocalSec / DAY_SEC);
   const date = new Date(fromDay * DAY_SEC * 1_000);
   let year = date.getUTCFullYear();
@@ -101,7 +104,7 @@ export function nextLocalSec(line: CompiledLine, fromLocalSec: number): number |
   const dayOfMonth = date.getUTCDate();
   let firstDay = fromDay - dayOfMonth + 1;
 
-  let days = daysIn(line, year, month, firstDay);
+  let days = allowedDaysOf(line, year, month, firstDay);
   if (((days >>> dayOfMonth) & 1) === 1) {
     const secondOfDay = nextSecondOfDay(line, fromLocalSec - fromDay * DAY_SEC);
     if (secondOfDay !== null) return fromDay * DAY_SEC + secondOfDay;
@@ -117,27 +120,27 @@ export function nextLocalSec(line: CompiledLine, fromLocalSec: number): number |
       year += 1;
       if (year > LAST_LOCAL_YEAR) return null;
     }
-    days = daysIn(line, year, month, firstDay);
+    days = allowedDaysOf(line, year, month, firstDay);
   }
   const day = firstDay + lowestBit(days) - 1;
   return day * DAY_SEC + firstSecondOfDay(line);
 }
 
-/** Whether the line matches exactly this local time. */
-export function isNamed(line: CompiledLine, localSec: number): boolean {
+/** Whether the expression matches exactly this local time. */
+export function matchesLocalTime(line: CompiledCron, localSec: number): boolean {
   return nextLocalSec(line, localSec) === localSec;
 }
 
-function daysIn(line: CompiledLine, year: number, month: number, firstDay: number): number {
+function allowedDaysOf(line: CompiledCron, year: number, month: number, firstDay: number): number {
   if ((line.months & (1 << month)) === 0) return 0;
   return line.daysOf(weekdayOf(firstDay), daysInMonth(year, month), firstDay);
 }
 
-/** Whether the line fires on this day, counted from 1970. */
-export const isDayOf = (line: CompiledLine, day: number): boolean =>
+/** Whether the expression fires on this day, counted from 1970. */
+export const firesOnDay = (line: CompiledCron, day: number): boolean =>
   (nextLocalSec(line, day * DAY_SEC) ?? Number.POSITIVE_INFINITY) < (day + 1) * DAY_SEC;
 
-/** 0 is Sunday. 1970-01-01 was a Thursday. */
+/** Returns the weekday of a day counted from 1970, where 0 is Sunday. 1970-01-01 was a Thursday. */
 export function weekdayOf(day: number): number {
   return (((day + 4) % 7) + 7) % 7;
 }
@@ -146,11 +149,11 @@ function lowestBit(bits: number): number {
   return 31 - Math.clz32(bits & -bits);
 }
 
-function firstSecondOfDay(line: CompiledLine): number {
+function firstSecondOfDay(line: CompiledCron): number {
   return timeOfDay(line.hours[0], line.minutes[0], line.seconds[0]);
 }
 
-function nextSecondOfDay(line: CompiledLine, fromSec: number): number | null {
+function nextSecondOfDay(line: CompiledCron, fromSec: number): number | null {
   const hour = Math.floor(fromSec / 3_600);
   const minute = Math.floor(fromSec / 60) % 60;
   if (line.hours.includes(hour)) {

@@ -1,24 +1,27 @@
-import type { CompiledLine } from './compiled-line.ts';
-import type { Word } from './cron-line.ts';
+import type { CompiledCron } from './compiled-line.ts';
+import type { ScheduleToken } from './cron-line.ts';
 import { DAY_SEC, type Zone } from './time-zone.ts';
-import type { EverySchedule, Schedule } from './types.ts';
+import type { IntervalSchedule, Schedule } from './types.ts';
 
 const DAY_MS = DAY_SEC * 1_000;
 const MONTHS = Array.from({ length: 12 }, (_, month) => month + 1);
 const EVERY_DAY = { dates: [], specialDates: [], weekdays: [], specialWeekdays: [], bothMustMatch: true } as const;
 
-/** An interval of whole days in a time zone. It keeps its local time, as a crontab line does. */
-export type DayInterval = EverySchedule & { readonly timezone: string };
+/** An interval of whole days in a time zone. Like a cron expression, it keeps its local time across DST changes. */
+export type DayInterval = IntervalSchedule & { readonly timezone: string };
 
 export const isDayInterval = (schedule: Schedule): schedule is DayInterval =>
   schedule.kind === 'every' && schedule.timezone !== undefined;
 
-/** Whether somebody wrote a duration in days or weeks. 24 hours are what they are, whatever the clocks do. */
-export const isInDays = (words: readonly Word[], ms: number): boolean =>
+/** Whether the duration was written in days or weeks. A duration of 24 hours is always exact, regardless of DST. */
+export const isWrittenInDays = (words: readonly ScheduleToken[], ms: number): boolean =>
   ms % DAY_MS === 0 && words.some(({ text }) => /^[0-9]*(?:d|days?|w|weeks?)$/i.test(text));
 
-/** The interval as a line with one time on each of its days. If it has a start, that is its first time. */
-export function lineOfInterval({ everyMs, anchorMs, within }: DayInterval, zone: Zone): CompiledLine {
+/**
+ * Compiles the interval to a cron schedule with one time on each of its days. If the interval has a start, that is its
+ * first fire.
+ */
+export function compileDayInterval({ everyMs, anchorMs, within }: DayInterval, zone: Zone): CompiledCron {
   const anchorSec = Math.floor((within?.startsAtMs ?? anchorMs) / 1_000);
   const localSec = anchorSec + zone.offsetSecAt(anchorSec);
   const anchorDay = Math.floor(localSec / DAY_SEC);
@@ -32,7 +35,7 @@ export function lineOfInterval({ everyMs, anchorMs, within }: DayInterval, zone:
     months: MONTHS.reduce((bits, month) => bits | (1 << month), 0),
     monthNumbers: MONTHS,
     days: EVERY_DAY,
-    realTime: false,
+    isWildcard: false,
     daysOf(_, dayCount, firstDay) {
       let bits = 0;
       const passed = Math.max(first, Math.ceil((firstDay - anchorDay) / everyDays));

@@ -1,27 +1,27 @@
-import { boundedMap } from './bounded-map.ts';
+import { createLruMap } from './bounded-map.ts';
 import { MOVED_DAYS_MAX, MOVED_MONTHS_MAX } from './bounds.ts';
-import type { CompiledLine } from './compiled-line.ts';
-import { firstReachedSec, isDayOf, weekdayOf } from './cron-fires.ts';
-import { DAY_SEC, type Zone, zoneNamed } from './time-zone.ts';
-import type { DaySpan, Within } from './types.ts';
+import type { CompiledCron } from './compiled-line.ts';
+import { firesOnDay, localToInstantSec, weekdayOf } from './cron-fires.ts';
+import { DAY_SEC, findZone, type Zone } from './time-zone.ts';
+import type { DaySpan, ScheduleRestrictions } from './types.ts';
 
-/** The days on which a schedule does not fire. They are counted from 1970-01-01, in local time. */
+/** Days off: the days on which a schedule does not fire. Days are counted from 1970-01-01, in local time. */
 
 const MONDAY_TO_FRIDAY: readonly number[] = [1, 2, 3, 4, 5];
 
-/** Sorts the days and joins neighbouring ranges. So the same days always look the same, however they were written. */
-export function joinDays(spans: readonly DaySpan[]): readonly DaySpan[] {
-  const joined: DaySpan[] = [];
+/** Sorts the day ranges and merges adjacent ones, so that the same days always have the same form. */
+export function mergeDaySpans(spans: readonly DaySpan[]): readonly DaySpan[] {
+  const merged: DaySpan[] = [];
   for (const span of spans.toSorted((one, other) => one.fromDay - other.fromDay)) {
-    const last = joined.at(-1);
-    if (last === undefined || span.fromDay > last.throughDay + 1) joined.push(span);
-    else joined[joined.length - 1] = { ...last, throughDay: Math.max(last.throughDay, span.throughDay) };
+    const last = merged.at(-1);
+    if (last === undefined || span.fromDay > last.throughDay + 1) merged.push(span);
+    else merged[merged.length - 1] = { ...last, throughDay: Math.max(last.throughDay, span.throughDay) };
   }
-  return joined;
+  return merged;
 }
 
-/** The first range that ends on this day or later. A calendar can have a thousand of them. */
-function spanFrom(days: readonly DaySpan[], day: number): DaySpan | undefined {
+/** Binary search for the first range that ends on or after this day. A calendar can have a thousand ranges. */
+function findSpanFrom(days: readonly DaySpan[], day: number): DaySpan | undefined {
   let [low, high] = [0, days.length];
   while (low < high) {
     const middle = (low + high) >>> 1;
@@ -31,100 +31,100 @@ function spanFrom(days: readonly DaySpan[], day: number): DaySpan | undefined {
   return days[low];
 }
 
-const isWorkday = ({ otherwise, workdays = MONDAY_TO_FRIDAY }: Within, day: number): boolean =>
+const isWorkday = ({ otherwise, workdays = MONDAY_TO_FRIDAY }: ScheduleRestrictions, day: number): boolean =>
   otherwise === undefined || workdays.includes(weekdayOf(day));
 
-export const isOff = (within: Within, day: number): boolean =>
-  !isWorkday(within, day) || (spanFrom(within.except?.days ?? [], day)?.fromDay ?? day + 1) <= day;
+export const isDayOff = (within: ScheduleRestrictions, day: number): boolean =>
+  !isWorkday(within, day) || (findSpanFrom(within.except?.days ?? [], day)?.fromDay ?? day + 1) <= day;
 
-/** The first day from this one on that is not off. */
-function workdayFrom(within: Within, from: number): number {
+/** Returns the first day at or after `from` that is not a day off. */
+function firstWorkdayFrom(within: ScheduleRestrictions, from: number): number {
   for (let day = from; ; ) {
-    const span = spanFrom(within.except?.days ?? [], day);
+    const span = findSpanFrom(within.except?.days ?? [], day);
     if (span !== undefined && span.fromDay <= day) day = span.throughDay + 1;
     else if (isWorkday(within, day)) return day;
     else day += 1;
   }
 }
 
-/** The day in local time. */
-export function dayAt(zone: Zone, atMs: number): number {
+/** Returns the local day of an instant, counted from 1970. */
+export function localDayAt(zone: Zone, atMs: number): number {
   const atSec = Math.floor(atMs / 1_000);
   return Math.floor((atSec + zone.offsetSecAt(atSec)) / DAY_SEC);
 }
 
-const startOf = (zone: Zone, day: number): number => firstReachedSec(zone, day * DAY_SEC) * 1_000;
+const startOfDayMs = (zone: Zone, day: number): number => localToInstantSec(zone, day * DAY_SEC) * 1_000;
 
 /**
  * Returns when the days off around this instant end. Null if the day is not off, or if the tz data of this process does
  * not know the zone.
  */
-export function endOfDaysOffMs(within: Within, atMs: number): number | null {
-  const zone = within.except === undefined ? null : zoneNamed(within.except.timezone);
+export function endOfDaysOffMs(within: ScheduleRestrictions, atMs: number): number | null {
+  const zone = within.except === undefined ? null : findZone(within.except.timezone);
   if (zone === null) return null;
-  const day = dayAt(zone, atMs);
-  const next = workdayFrom(within, day);
-  return next === day ? null : startOf(zone, next);
+  const day = localDayAt(zone, atMs);
+  const next = firstWorkdayFrom(within, day);
+  return next === day ? null : startOfDayMs(zone, next);
 }
 
-/** When the next day off begins. */
-export function nextDayOffMs(within: Within, atMs: number): number | null {
-  const zone = within.except === undefined ? null : zoneNamed(within.except.timezone);
+/** Returns when the next day off begins, or null if there is none. */
+export function nextDayOffMs(within: ScheduleRestrictions, atMs: number): number | null {
+  const zone = within.except === undefined ? null : findZone(within.except.timezone);
   if (zone === null) return null;
-  const day = dayAt(zone, atMs);
-  const span = spanFrom(within.except?.days ?? [], day + 1);
+  const day = localDayAt(zone, atMs);
+  const span = findSpanFrom(within.except?.days ?? [], day + 1);
   const week = [1, 2, 3, 4, 5, 6, 7].map((later) => day + later);
   const next = Math.min(
     span === undefined ? Number.POSITIVE_INFINITY : Math.max(span.fromDay, day + 1),
     week.find((later) => !isWorkday(within, later)) ?? Number.POSITIVE_INFINITY,
   );
-  return next === Number.POSITIVE_INFINITY ? null : startOf(zone, next);
+  return next === Number.POSITIVE_INFINITY ? null : startOfDayMs(zone, next);
 }
 
-/** The day to which the runs of a day off go. Null if the next workday is too far away. */
-export function movedDay(within: Within, dayOff: number): number | null {
+/** Returns the workday to which the runs of a day off move, or null if that workday is too far away. */
+export function replacementWorkdayOf(within: ScheduleRestrictions, dayOff: number): number | null {
   const step = within.otherwise === 'previous_workday' ? -1 : 1;
   for (let moved = 1; moved <= MOVED_DAYS_MAX; moved += 1)
-    if (!isOff(within, dayOff + step * moved)) return dayOff + step * moved;
+    if (!isDayOff(within, dayOff + step * moved)) return dayOff + step * moved;
   return null;
 }
 
-/** The days off of a line whose runs go to this day. */
-export function movedHere(line: CompiledLine, within: Within, day: number): readonly number[] {
+/** Returns the days off whose runs move to this day. */
+export function daysMovedTo(line: CompiledCron, within: ScheduleRestrictions, day: number): readonly number[] {
   const from: number[] = [];
   const step = within.otherwise === 'previous_workday' ? 1 : -1;
-  for (let moved = 1; moved <= MOVED_DAYS_MAX && isOff(within, day + step * moved); moved += 1)
-    if (isDayOf(line, day + step * moved)) from.push(day + step * moved);
+  for (let moved = 1; moved <= MOVED_DAYS_MAX && isDayOff(within, day + step * moved); moved += 1)
+    if (firesOnDay(line, day + step * moved)) from.push(day + step * moved);
   return from.sort((one, other) => one - other);
 }
 
-/** The day of the line for which a run on this day stands. */
-export function sourceDay(line: CompiledLine, within: Within, day: number): number | null {
-  if (within.otherwise === undefined || isDayOf(line, day)) return day;
+/** Returns the originally scheduled day of a run that fires on this day. */
+export function originalDayOf(line: CompiledCron, within: ScheduleRestrictions, day: number): number | null {
+  if (within.otherwise === undefined || firesOnDay(line, day)) return day;
   const step = within.otherwise === 'previous_workday' ? 1 : -1;
   for (let moved = 1; moved <= MOVED_DAYS_MAX; moved += 1)
-    if (isDayOf(line, day + step * moved)) return day + step * moved;
+    if (firesOnDay(line, day + step * moved)) return day + step * moved;
   return null;
 }
 
 /**
- * The line with the days on which it fires in place of those that it names. Its times stay the same, and so does what a
- * clock change does to them. A day that has runs of its own gets no others.
+ * Returns the expression with runs on days off moved to workdays. Its times and DST behaviour stay the same. A day that
+ * has its own runs receives no additional ones.
  */
-export function movedLine(line: CompiledLine, within: Within): CompiledLine {
-  const months = boundedMap<number, number>(MOVED_MONTHS_MAX);
-  const isNamed = (day: number): boolean => isDayOf(line, day) || movedHere(line, within, day).length > 0;
+export function applyWorkdayMoves(line: CompiledCron, within: ScheduleRestrictions): CompiledCron {
+  const months = createLruMap<number, number>(MOVED_MONTHS_MAX);
+  const hasRuns = (day: number): boolean => firesOnDay(line, day) || daysMovedTo(line, within, day).length > 0;
   return {
     ...line,
     months: ALL_MONTHS,
     daysOf(_, dayCount, firstDay) {
-      const known = months.get(firstDay);
-      if (known !== undefined) return known;
+      const cached = months.get(firstDay);
+      if (cached !== undefined) return cached;
       let bits = 0;
-      const span = spanFrom(within.except?.days ?? [], firstDay);
+      const span = findSpanFrom(within.except?.days ?? [], firstDay);
       const isAllOff = span !== undefined && span.fromDay <= firstDay && firstDay + dayCount - 1 <= span.throughDay;
       for (let day = isAllOff ? dayCount + 1 : 1; day <= dayCount; day += 1)
-        if (!isOff(within, firstDay + day - 1) && isNamed(firstDay + day - 1)) bits |= 1 << day;
+        if (!isDayOff(within, firstDay + day - 1) && hasRuns(firstDay + day - 1)) bits |= 1 << day;
       months.set(firstDay, bits);
       return bits;
     },

@@ -1,13 +1,13 @@
-import { nextFireMs, zonedLine } from './next-fire.ts';
+import { getZonedCron, nextFireMs } from './next-fire.ts';
 import type { Schedule } from './types.ts';
 
 const MINUTE_MS = 60_000;
 
 /**
- * Counts how often a schedule fires in each minute, from one of its fires until `untilMs`. It needs only one step for a
- * minute, also for a schedule that fires every second. Returns the number of steps.
+ * Counts a schedule's fires in each minute, from the fire at `firstMs` until `untilMs`. It takes one step per minute,
+ * even for a schedule that fires every second. Returns the number of steps.
  */
-export function firesByMinute(
+export function countFiresByMinute(
   schedule: Schedule,
   firstMs: number,
   untilMs: number,
@@ -17,15 +17,15 @@ export function firesByMinute(
   for (let atMs: number | null = firstMs; atMs !== null && atMs < untilMs; ) {
     const minuteMs = Math.floor(atMs / MINUTE_MS) * MINUTE_MS;
     const lastMs = minuteMs + MINUTE_MS - 1;
-    count(minuteMs, firesThrough(schedule, atMs, lastMs));
+    count(minuteMs, countFiresThrough(schedule, atMs, lastMs));
     steps += 1;
     atMs = nextFireMs(schedule, lastMs);
   }
   return steps;
 }
 
-/** How often it fires from this fire to the end of its minute. */
-function firesThrough(schedule: Schedule, fireMs: number, lastMs: number): number {
+/** Counts the fires from `fireMs` to the end of its minute. */
+function countFiresThrough(schedule: Schedule, fireMs: number, lastMs: number): number {
   switch (schedule.kind) {
     case 'once':
       return 1;
@@ -33,7 +33,7 @@ function firesThrough(schedule: Schedule, fireMs: number, lastMs: number): numbe
       return Math.floor((lastMs - fireMs) / schedule.everyMs) + 1;
     case 'cron': {
       const second = Math.floor(fireMs / 1_000) % 60;
-      const seconds = zonedLine(schedule)?.line.seconds ?? [];
+      const seconds = getZonedCron(schedule)?.line.seconds ?? [];
       return Math.max(1, seconds.filter((one) => one >= second).length);
     }
   }

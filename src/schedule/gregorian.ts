@@ -8,7 +8,7 @@ function isLeapYear(year: number): boolean {
 }
 
 /** The number of days that this month has in a leap year. */
-export function daysInLongest(month: number): number {
+export function maxDaysInMonth(month: number): number {
   const leapYear = 2000;
   return daysInMonth(leapYear, month);
 }

@@ -1,7 +1,7 @@
 /**
- * The value that `H` stands for. It is always the same for one task, and spread evenly over different tasks. It is an
- * FNV-1a hash of the seed and the field name, followed by the finaliser of MurmurHash3, because with FNV alone the low
- * bits of similar ids are too similar.
+ * Returns the value of `H`, which is stable for one task and evenly distributed across tasks. It is an FNV-1a hash of
+ * the seed and the field name, followed by the MurmurHash3 finaliser, because with FNV alone the low bits of similar
+ * ids are too similar.
  */
 export function hashSlot(seed: string, fieldName: string, count: number): number {
   const text = `${fieldName}\n${seed}`;

@@ -1,47 +1,49 @@
 import { ok } from '../result.ts';
-import type { Word } from './cron-line.ts';
-import { usualInstant, withOffset } from './instant-forms.ts';
-import { quoted, refuseSchedule, type Understood } from './refusal.ts';
-import type { Replacement } from './types.ts';
+import type { ScheduleToken } from './cron-line.ts';
+import { addZoneOffset, normalizeInstant } from './instant-forms.ts';
+import { quoteInput, refuseSchedule, type ScheduleParseResult } from './refusal.ts';
+import type { TextReplacement } from './types.ts';
 
 const EXAMPLE = 'write it as 2027-03-14T07:00:00Z, or as 2027-03-14T09:00:00+02:00';
 
-/** Whether the first word can only be an instant. A crontab line has more than one word and never begins like this. */
-export function looksLikeInstant(word: Word, wordCount: number): boolean {
+/**
+ * Whether the first token can only be an instant. A cron expression has more than one token and never starts like this.
+ */
+export function looksLikeInstant(word: ScheduleToken, wordCount: number): boolean {
   if (/^[0-9]{4}-[0-9]{2}-/.test(word.text)) return true;
   // A time of day, such as 9:30.
   if (/^[0-9]{1,2}:/.test(word.text)) return false;
   return wordCount === 1 && /^[+-]?[0-9][0-9.:TZ+-]*$/i.test(word.text);
 }
 
-const PLAIN = /^[0-9]{4}-[0-9]{2}-([0-9]{2})T[0-9]{2}:[0-9]{2}:[0-9]{2}(?:\.[0-9]{3})?Z$/;
+const ISO_UTC = /^[0-9]{4}-[0-9]{2}-([0-9]{2})T[0-9]{2}:[0-9]{2}:[0-9]{2}(?:\.[0-9]{3})?Z$/;
 
 /**
- * A valid instant in the form that programs write, or null. Imported tasks have hardly any other, and reading the parts
- * one by one takes ten times as long.
+ * Fast path for an ISO 8601 instant in UTC; returns null for anything else. Nearly all imported tasks use this format,
+ * and parsing the parts one by one takes ten times as long.
  */
-export function plainInstant(text: string): number | null {
-  const day = PLAIN.exec(text)?.[1];
+export function parseIsoUtcFast(text: string): number | null {
+  const day = ISO_UTC.exec(text)?.[1];
   if (day === undefined) return null;
   const atMs = Date.parse(text);
-  // Date.parse takes 30 February for 2 March, and 24:00 for the next day.
+  // Date.parse accepts 30 February as 2 March, and 24:00 as the next day.
   return new Date(atMs).getUTCDate() === Number(day) ? atMs : null;
 }
 
-/** Without an offset, the refusal suggests the one that `timezone` has then. */
-export function parseInstant(words: readonly Word[], timezone: string): Understood<number> {
+/** Parses an instant. If it has no offset, the error suggests the offset that `timezone` has at that time. */
+export function parseInstant(words: readonly ScheduleToken[], timezone: string): ScheduleParseResult<number> {
   const [word = { text: '', start: 0 }, extra] = words;
   const { text, start } = word;
   if (/^[0-9]{10}$/.test(text) && extra === undefined) return ok(Number(text) * 1_000);
   if (/^[0-9]{13}$/.test(text) && extra === undefined) return ok(Number(text));
-  const whole = words.map((each) => each.text).join('T');
+  const joined = words.map((each) => each.text).join('T');
   const end = (words.at(-1)?.start ?? 0) + (words.at(-1)?.text.length ?? 0);
-  const usual = usualInstant(words.map((each) => each.text).join(' '), timezone);
-  const written = withOffset(whole, timezone) ?? usual ?? (extra === undefined ? null : whole);
+  const normalized = normalizeInstant(words.map((each) => each.text).join(' '), timezone);
+  const written = addZoneOffset(joined, timezone) ?? normalized ?? (extra === undefined ? null : joined);
   const fixes = written === null || written === text ? [] : [{ start, end, text: written }];
   if (extra !== undefined) {
-    const what = 'An instant is one word';
-    return refuse(extra.start, fixes.length > 0 ? what : `${what}: ${EXAMPLE}`, ...fixes);
+    const problem = 'An instant is one word';
+    return refuse(extra.start, fixes.length > 0 ? problem : `${problem}: ${EXAMPLE}`, ...fixes);
   }
   if (/^[0-9]+$/.test(text)) {
     const message = `A number of ${text.length} digits is not an instant: seconds since 1970 have 10, and milliseconds 13`;
@@ -64,17 +66,17 @@ const ISO_PARTS: readonly { readonly name: string; readonly one: string; readonl
 ];
 
 /** Decimals after the milliseconds are dropped, because fires are only accurate to the millisecond. */
-function parseIso(text: string, start: number, fixes: readonly Replacement[]): Understood<number> {
+function parseIso(text: string, start: number, fixes: readonly TextReplacement[]): ScheduleParseResult<number> {
   const found: string[] = [];
   let at = 0;
   for (const part of ISO_PARTS) {
     const match = part.pattern.exec(text.slice(at));
     if (match === null) {
       const rest = text.slice(at);
-      // Of `-13-01T09:00`, only the 13 is no month.
+      // In `-13-01T09:00`, only the 13 is reported as an invalid month.
       const wrong = (part.name === 'offset' ? null : /^[-Tt:]?([0-9]+)/.exec(rest)?.[1]) ?? rest;
-      const what = rest === '' ? `The ${part.name} is missing` : `${quoted(wrong)} is not ${part.one}`;
-      return refuse(start + at, fixes.length > 0 ? what : `${what}: ${EXAMPLE}`, ...fixes);
+      const problem = rest === '' ? `The ${part.name} is missing` : `${quoteInput(wrong)} is not ${part.one}`;
+      return refuse(start + at, fixes.length > 0 ? problem : `${problem}: ${EXAMPLE}`, ...fixes);
     }
     found.push(match[0]);
     at += match[0].length;
@@ -99,7 +101,7 @@ function parseIso(text: string, start: number, fixes: readonly Replacement[]): U
   const utcYear = new Date(atMs).getUTCFullYear();
   // RFC 3339 allows only four digits for the year, and instants are always shown in UTC.
   if (utcYear >= 0 && utcYear <= 9_999) return ok(atMs);
-  return refuse(start, `${quoted(text)} is in the year ${utcYear} by UTC, and years go from 0000 to 9999`);
+  return refuse(start, `${quoteInput(text)} is in the year ${utcYear} by UTC, and years go from 0000 to 9999`);
 }
 
 function offsetMs(offset: string): number {
@@ -108,5 +110,5 @@ function offsetMs(offset: string): number {
   return (offset.startsWith('-') ? -1 : 1) * minutes * 60_000;
 }
 
-const refuse = (position: number, what: string, ...fixes: readonly Replacement[]): Understood<never> =>
-  refuseSchedule('schedule_instant', position, `${what}.`, ...fixes);
+const refuse = (position: number, problem: string, ...fixes: readonly TextReplacement[]): ScheduleParseResult<never> =>
+  refuseSchedule('schedule_instant', position, `${problem}.`, ...fixes);

@@ -1,8 +1,8 @@
 import { ok } from '../result.ts';
-import { EVERY_MAX_MS, EVERY_MIN_MS } from './bounds.ts';
-import type { Word } from './cron-line.ts';
-import { quoted, refuseSchedule, type Understood } from './refusal.ts';
-import type { Replacement } from './types.ts';
+import { INTERVAL_MAX_MS, INTERVAL_MIN_MS } from './bounds.ts';
+import type { ScheduleToken } from './cron-line.ts';
+import { quoteInput, refuseSchedule, type ScheduleParseResult } from './refusal.ts';
+import type { TextReplacement } from './types.ts';
 
 const UNITS: readonly (readonly [RegExp, number])[] = [
   [/^(?:ms|milliseconds?)$/i, 1],
@@ -15,11 +15,11 @@ const UNITS: readonly (readonly [RegExp, number])[] = [
 const EXAMPLE = 'write it as 90s, 5m, 2h or 1h30m';
 
 /**
- * Parses a duration such as `90s`, `1h30m`, `1.5h` (as in Go, and so in Kubernetes) or `5 minutes` (as in EventBridge).
- * `end` is where it would begin if there is none.
+ * Parses a duration such as `90s`, `1h30m`, `1.5h` (as in Go and Kubernetes) or `5 minutes` (as in EventBridge). `end`
+ * is the error position if the duration is missing.
  */
-export function parseDuration(words: readonly Word[], end: number): Understood<number> {
-  // The blanks are kept, because `1 30s` is not 130 seconds.
+export function parseDuration(words: readonly ScheduleToken[], end: number): ScheduleParseResult<number> {
+  // Spaces are preserved, because `1 30s` is not 130 seconds.
   const text = words.map((word) => word.text).join(' ');
   const start = words[0]?.start ?? end;
   if (text === '') return refuse(start, `The duration is missing: ${EXAMPLE}`);
@@ -30,22 +30,24 @@ export function parseDuration(words: readonly Word[], end: number): Understood<n
     if (unitMs === undefined) {
       const position = positionOf(words, at);
       if (number === undefined || unit !== '') {
-        return refuse(position, `${quoted(text.slice(at))} is not a duration: ${EXAMPLE}`);
+        return refuse(position, `${quoteInput(text.slice(at))} is not a duration: ${EXAMPLE}`);
       }
       const after = position + number.length;
       const fixes = ['s', 'm'].map((letter) => ({ start: after, end: after, text: letter }));
-      return refuse(position, `${quoted(number)} has no unit, such as s for seconds or m for minutes`, ...fixes);
+      return refuse(position, `${quoteInput(number)} has no unit, such as s for seconds or m for minutes`, ...fixes);
     }
     totalMs += Number(number) * unitMs;
     at += whole.length;
   }
-  if (totalMs < EVERY_MIN_MS) return refuse(start, `${quoted(text)} is too short: an interval has at least one second`);
-  if (totalMs > EVERY_MAX_MS) return refuse(start, `${quoted(text)} is too long: an interval has at most 366 days`);
+  if (totalMs < INTERVAL_MIN_MS)
+    return refuse(start, `${quoteInput(text)} is too short: an interval has at least one second`);
+  if (totalMs > INTERVAL_MAX_MS)
+    return refuse(start, `${quoteInput(text)} is too long: an interval has at most 366 days`);
   return ok(Math.round(totalMs));
 }
 
-/** Where the character stands in the schedule that is number `at` of all words with one blank between them. */
-function positionOf(words: readonly Word[], at: number): number {
+/** Maps an index in the space-joined tokens to its position in the original schedule text. */
+function positionOf(words: readonly ScheduleToken[], at: number): number {
   let before = 0;
   for (const { text, start } of words) {
     if (at < before + text.length) return start + at - before;
@@ -54,5 +56,5 @@ function positionOf(words: readonly Word[], at: number): number {
   return 0;
 }
 
-const refuse = (position: number, what: string, ...fixes: readonly Replacement[]): Understood<never> =>
+const refuse = (position: number, what: string, ...fixes: readonly TextReplacement[]): ScheduleParseResult<never> =>
   refuseSchedule('schedule_every', position, `${what}.`, ...fixes);

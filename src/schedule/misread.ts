@@ -3,27 +3,31 @@ import { parseSchedule } from './parse.ts';
 import type { Schedule } from './types.ts';
 
 /**
- * A schedule that would be read differently today than when its task was created. The task keeps its old
- * times until somebody updates it.
+ * A schedule that this version would parse differently than the version that created its task. The task keeps its old
+ * times until a client updates it.
  */
-export interface Misread {
+export interface ReinterpretedSchedule {
   readonly schedule: string;
-  /** How the task still fires, in words. */
+  /** A description of when the task still fires. */
   readonly firesAs: string;
-  /** The meaning of the same text today, in words, or the reason why it is refused now. */
+  /** A description of what the same text means now, or the reason why it is now rejected. */
   readonly isNow: string;
 }
 
 /**
- * Finds lines with a `?`, which come from Quartz and EventBridge. Earlier versions read them
- * as crontab lines with seconds.
+ * Detects expressions with a `?`, which come from Quartz and EventBridge. Earlier versions parsed them as crontab
+ * expressions with seconds.
  */
-export function misreadBefore(schedule: Schedule, seed: string, nowMs: number): Misread | null {
+export function detectReinterpretedSchedule(
+  schedule: Schedule,
+  seed: string,
+  nowMs: number,
+): ReinterpretedSchedule | null {
   if (schedule.kind !== 'cron' || !schedule.format.includes('?')) return null;
   const parsed = parseSchedule(schedule.format, { timezone: schedule.timezone, dst: schedule.dst, nowMs, seed });
   const firesAs = describeSchedule(schedule);
   if (!parsed.ok) {
-    // If it is refused only because it will never fire again, that says nothing about how it was read.
+    // A rejection only because the schedule never fires again does not indicate that it was parsed differently.
     return parsed.error.instead === undefined
       ? null
       : { schedule: schedule.format, firesAs, isNow: parsed.error.message };

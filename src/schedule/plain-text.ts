@@ -1,29 +1,29 @@
 /**
- * Replaces special characters in a schedule by those of a keyboard. Lines are often copied from web pages, chats,
- * spreadsheets and manuals, which use other spaces, dashes, stars and quotation marks. The length of the text stays the
- * same, so that positions in error messages are right for the original text.
+ * Replaces typographic characters in a schedule with their ASCII equivalents. Expressions are often pasted from web
+ * pages, chats, spreadsheets and manuals, which use other spaces, dashes, stars and quotation marks. The length stays
+ * the same, so that error positions match the original text.
  */
-export function plainText(format: string): string {
-  const typed = /^[\t\n\r -~]*$/.test(format)
+export function normalizeScheduleText(format: string): string {
+  const ascii = /^[\t\n\r -~]*$/.test(format)
     ? format
-    : format.replace(NOT_PLAIN, plainCharacter).replace(UNSEEN, blanks);
-  return withoutQuotes(typed.replace(ESCAPED_STAR, blankInFront).replace(COMMENT_LINE, blanks));
+    : format.replace(NON_ASCII, toAscii).replace(INVISIBLE, toSpaces);
+  return stripQuotes(ascii.replace(ESCAPED_STAR, toSpace).replace(COMMENT_LINE, toSpaces));
 }
 
-const NOT_PLAIN = /[^\t\n\r -~]/g;
+const NON_ASCII = /[^\t\n\r -~]/g;
 /**
- * Invisible characters (a zero-width space, a direction mark) become spaces, but only next to a space or at an end of
- * the text. Elsewhere they are left, because they separate nothing.
+ * Invisible characters (zero-width spaces, direction marks) become spaces, but only next to whitespace or at either end
+ * of the text. Elsewhere they are kept, because they separate nothing.
  */
-const UNSEEN =
+const INVISIBLE =
   /(?<=^|\s)[\xad\u200b-\u200f\u202a-\u202e\u2060-\u2069]+|[\xad\u200b-\u200f\u202a-\u202e\u2060-\u2069]+(?=\s|$)/g;
 /** Markdown writes a star as `\*`. */
 const ESCAPED_STAR = /(?<=^|\s)\\(?=\*)/g;
 
-/** Jenkins allows them above a line. */
+/** Jenkins allows comment lines above an expression. */
 const COMMENT_LINE = /^[ \t]*#.*$/gm;
 
-const SIGNS = new Map<string, string>(
+const ASCII_BY_LOOKALIKE = new Map<string, string>(
   [
     ['-', '\u2010\u2011\u2012\u2013\u2014\u2015\u2212\ufe58\ufe63'],
     ['*', '\u2217\u204e\u2731\u066d\ufe61'],
@@ -33,19 +33,22 @@ const SIGNS = new Map<string, string>(
   ].flatMap(([plain = '', others = '']) => [...others].map((other): [string, string] => [other, plain])),
 );
 
-function plainCharacter(character: string): string {
+function toAscii(character: string): string {
   if (/\s/.test(character)) return ' ';
   const code = character.charCodeAt(0);
   // The full-width characters of Chinese, Japanese and Korean keyboards, from U+FF01 for "!" to "~".
   if (code >= 0xff01 && code <= 0xff5e) return String.fromCharCode(code - 0xfee0);
-  return SIGNS.get(character) ?? character;
+  return ASCII_BY_LOOKALIKE.get(character) ?? character;
 }
 
-const blanks = (text: string): string => ' '.repeat(text.length);
-const blankInFront = (): string => ' ';
+const toSpaces = (text: string): string => ' '.repeat(text.length);
+const toSpace = (): string => ' ';
 
-/** Removes the quotation marks around a line such as `"0 9 * * *"`, which was copied from a program or a YAML file. */
-function withoutQuotes(text: string): string {
+/**
+ * Removes the quotation marks around an expression such as `"0 9 * * *"`, which was pasted from source code or a YAML
+ * file.
+ */
+function stripQuotes(text: string): string {
   const first = text.search(/\S/);
   const last = text.trimEnd().length - 1;
   const quote = text[first] ?? '';

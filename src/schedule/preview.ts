@@ -1,18 +1,25 @@
 import { PREVIEW_COUNT_MAX } from './bounds.ts';
-import { plainName, spanInText } from './calendars.ts';
-import { firstReachedSec, isDayOf, isNamed, nextLocalSec } from './cron-fires.ts';
+import { formatDaySpan, stripCalendarNamespace } from './calendars.ts';
+import { firesOnDay, localToInstantSec, matchesLocalTime, nextLocalSec } from './cron-fires.ts';
 import { isDayInterval } from './day-interval.ts';
-import { dayAt, isOff, movedDay, movedHere } from './days-off.ts';
+import { daysMovedTo, isDayOff, localDayAt, replacementWorkdayOf } from './days-off.ts';
 import { lastFireMs } from './last-fire.ts';
-import { nextFireMs, nextOwnMs, nextPlannedMs, plannedLine, type ZonedLine, zonedLine } from './next-fire.ts';
-import { DAY_SEC, type Stretch, type Zone, zoneNamed } from './time-zone.ts';
-import type { CronSchedule, EverySchedule, Fire, Schedule, Within } from './types.ts';
-import { delayMaxMs, undelayedMs } from './within.ts';
-import { listInWords, rangesInWords, twoDigits, WEEKDAYS } from './words.ts';
+import {
+  compileWithMoves,
+  getZonedCron,
+  nextFireMs,
+  nextPlannedMs,
+  nextUnrestrictedMs,
+  type ZonedCron,
+} from './next-fire.ts';
+import { DAY_SEC, findZone, type OffsetPeriod, type Zone } from './time-zone.ts';
+import type { CronSchedule, IntervalSchedule, PreviewFire, Schedule, ScheduleRestrictions } from './types.ts';
+import { jitterMaxMs, removeJitterMs } from './within.ts';
+import { formatList, formatRanges, padTwoDigits, WEEKDAY_NAMES } from './words.ts';
 
 /**
- * When the clock skips a fire, the next one gets a note about it, but only if it comes within this time. Nobody
- * would look for the note later.
+ * When DST skips a fire, the next fire gets a note about it, but only if it follows within this time. A later note
+ * would be confusing.
  */
 const SKIPPED_NOTE_SEC = 8 * DAY_SEC;
 const NOTED_DAYS_MAX = 400;
@@ -21,8 +28,13 @@ const NOTED_DAYS_MAX = 400;
  * The next fires after `fromMs`, at most `PREVIEW_COUNT_MAX`. Intervals and instants have no time zone of their own, so
  * their local time is shown in `displayTimezone`.
  */
-export function previewFires(schedule: Schedule, fromMs: number, count: number, displayTimezone = 'UTC'): Fire[] {
-  const fires: Fire[] = [];
+export function previewFires(
+  schedule: Schedule,
+  fromMs: number,
+  count: number,
+  displayTimezone = 'UTC',
+): PreviewFire[] {
+  const fires: PreviewFire[] = [];
   let beforeMs = fromMs;
   while (fires.length < Math.min(count, PREVIEW_COUNT_MAX)) {
     const atMs = nextFireMs(schedule, beforeMs);
@@ -33,53 +45,53 @@ export function previewFires(schedule: Schedule, fromMs: number, count: number, 
   return fires;
 }
 
-/** A fire in local time, with a note on what clock changes and restrictions have done to it. */
-export function describeFire(schedule: Schedule, beforeMs: number, atMs: number, displayTimezone: string): Fire {
-  const opened = schedule.kind === 'once' ? null : plannedLine(schedule);
-  const zone = opened?.zone ?? zoneNamed(displayTimezone);
-  const local = localTime(atMs, zone?.offsetSecAt(Math.floor(atMs / 1_000)) ?? 0);
+/** Describes a fire in local time, with a note on how clock changes and restrictions affected it. */
+export function describeFire(schedule: Schedule, beforeMs: number, atMs: number, displayTimezone: string): PreviewFire {
+  const compiled = schedule.kind === 'once' ? null : compileWithMoves(schedule);
+  const zone = compiled?.zone ?? findZone(displayTimezone);
+  const local = formatLocalTime(atMs, zone?.offsetSecAt(Math.floor(atMs / 1_000)) ?? 0);
   const clock =
-    opened === null ? null : clockChangeNote(opened, Math.floor(beforeMs / 1_000), Math.floor(atMs / 1_000));
+    compiled === null ? null : clockChangeNote(compiled, Math.floor(beforeMs / 1_000), Math.floor(atMs / 1_000));
   const notes = [...(clock === null ? [] : [clock]), ...policyNotes(schedule, beforeMs, atMs)];
   return notes.length === 0 ? { atMs, local } : { atMs, local, note: notes.join('; ') };
 }
 
 /** Returns a text such as `2027-03-14T03:00:00-04:00`. */
-export function localTime(atMs: number, offsetSec: number): string {
+export function formatLocalTime(atMs: number, offsetSec: number): string {
   const local = new Date(atMs + offsetSec * 1_000).toISOString().replace(/(?:\.000)?Z$/, '');
-  return `${local}${offsetText(offsetSec)}`;
+  return `${local}${formatOffset(offsetSec)}`;
 }
 
-function offsetText(offsetSec: number): string {
+function formatOffset(offsetSec: number): string {
   const size = Math.abs(offsetSec);
   const parts = [Math.floor(size / 3_600), Math.floor(size / 60) % 60];
   // Seconds appear only in old local mean times, from before a zone had a standard time.
   if (size % 60 !== 0) parts.push(size % 60);
-  return (offsetSec < 0 ? '-' : '+') + parts.map(twoDigits).join(':');
+  return (offsetSec < 0 ? '-' : '+') + parts.map(padTwoDigits).join(':');
 }
 
-function clockChangeNote({ line, zone, dst }: ZonedLine, previousSec: number, fireSec: number): string | null {
+function clockChangeNote({ line, zone, dst }: ZonedCron, previousSec: number, fireSec: number): string | null {
   const localSec = fireSec + zone.offsetSecAt(fireSec);
-  const repeated = repeatedNote(zone, fireSec, localSec, line.realTime || dst === 'both');
+  const repeated = repeatedNote(zone, fireSec, localSec, line.isWildcard || dst === 'both');
   if (repeated !== null) return repeated;
   const fromSec = Math.max(previousSec, fireSec - SKIPPED_NOTE_SEC);
-  for (const gap of gapsIn(zone.stretches(fromSec, fireSec))) {
+  for (const gap of gapsIn(zone.offsetPeriods(fromSec, fireSec))) {
     const named = nextLocalSec(line, gap.fromLocalSec);
     if (named === null || named >= gap.toLocalSec) continue;
-    const jump = `the clock jumps from ${clockText(gap.fromLocalSec)} to ${clockText(gap.toLocalSec)}`;
-    if (line.realTime || dst === 'skip') return `${jump} before this one: the times in between do not occur`;
-    if (!isNamed(line, localSec)) return `${jump}: a time in between fires right after the gap`;
+    const jump = `the clock jumps from ${formatWallClock(gap.fromLocalSec)} to ${formatWallClock(gap.toLocalSec)}`;
+    if (line.isWildcard || dst === 'skip') return `${jump} before this one: the times in between do not occur`;
+    if (!matchesLocalTime(line, localSec)) return `${jump}: a time in between fires right after the gap`;
   }
   return null;
 }
 
 function repeatedNote(zone: Zone, fireSec: number, localSec: number, firesTwice: boolean): string | null {
   const passes = zone
-    .stretches(fireSec - DAY_SEC, fireSec + DAY_SEC)
+    .offsetPeriods(fireSec - DAY_SEC, fireSec + DAY_SEC)
     .map(({ startSec, endSec, offsetSec }) => ({ startSec, endSec, atSec: localSec - offsetSec }))
     .filter(({ startSec, endSec, atSec }) => startSec <= atSec && atSec < endSec);
   if (passes.length < 2) return null;
-  const shown = clockText(localSec);
+  const shown = formatWallClock(localSec);
   if (!firesTwice) return `the clock shows ${shown} twice: it fires at the first`;
   return `the clock shows ${shown} twice: this is the ${passes[0]?.atSec === fireSec ? 'first' : 'second'}`;
 }
@@ -89,28 +101,28 @@ interface Gap {
   readonly toLocalSec: number;
 }
 
-function gapsIn(stretches: readonly Stretch[]): readonly Gap[] {
-  return stretches.flatMap((stretch, index) => {
-    const next = stretches[index + 1];
-    if (next === undefined || next.offsetSec <= stretch.offsetSec) return [];
-    return [{ fromLocalSec: stretch.endSec + stretch.offsetSec, toLocalSec: next.startSec + next.offsetSec }];
+function gapsIn(periods: readonly OffsetPeriod[]): readonly Gap[] {
+  return periods.flatMap((period, index) => {
+    const next = periods[index + 1];
+    if (next === undefined || next.offsetSec <= period.offsetSec) return [];
+    return [{ fromLocalSec: period.endSec + period.offsetSec, toLocalSec: next.startSec + next.offsetSec }];
   });
 }
 
-function clockText(localSec: number): string {
+function formatWallClock(localSec: number): string {
   return new Date(localSec * 1_000).toISOString().slice(11, localSec % 60 === 0 ? 16 : 19);
 }
 
 /**
- * Notes on what the restrictions of a schedule have changed at a fire: which times before it were left out or moved, and
- * how long it is delayed. `beforeMs` is the fire before it, or the beginning of the preview.
+ * Returns notes on how a schedule's restrictions affected a fire: which earlier times were skipped or moved, and how
+ * long the fire is delayed. `beforeMs` is the previous fire, or the start of the preview.
  */
 function policyNotes(schedule: Schedule, beforeMs: number, fireMs: number): readonly string[] {
   if (schedule.kind === 'once' || schedule.within === undefined) return [];
   const { within } = schedule;
   const nextMs = (afterMs: number): number | null => nextPlannedMs(schedule, afterMs);
   const undelayed = (ms: number): number =>
-    within.jitter === undefined ? ms : (undelayedMs(within, ms, nextMs) ?? ms);
+    within.jitter === undefined ? ms : (removeJitterMs(within, ms, nextMs) ?? ms);
   const atMs = undelayed(fireMs);
   const notes: string[] = [];
   const sinceMs = Math.min(undelayed(beforeMs), atMs - 1);
@@ -118,100 +130,102 @@ function policyNotes(schedule: Schedule, beforeMs: number, fireMs: number): read
   if ((nextMs(sinceMs) ?? atMs) < Math.min(startsAtMs, atMs)) notes.push('starts_at: earlier times are left out');
   if (within.otherwise !== undefined) notes.push(...movedNotes(schedule, within, sinceMs, atMs));
   else {
-    const days = daysLeftOut(schedule, within, Math.max(sinceMs, startsAtMs - 1), atMs);
-    if (days.length > 0) notes.push(`except: not on ${rangeOf(days)}`);
+    const days = findExcludedDays(schedule, within, Math.max(sinceMs, startsAtMs - 1), atMs);
+    if (days.length > 0) notes.push(`except: not on ${formatDayRange(days)}`);
   }
   if (fireMs > atMs) notes.push(`jitter: ${(fireMs - atMs) / 1_000} s later`);
   return notes;
 }
 
-const rangeOf = (days: readonly number[]): string => {
+const formatDayRange = (days: readonly number[]): string => {
   const [first = 0, last = first] = [days[0], days.at(-1)];
-  return spanInText({ fromDay: first, throughDay: last }).replace('/', ' to ');
+  return formatDaySpan({ fromDay: first, throughDay: last }).replace('/', ' to ');
 };
 
-/** Days off between two fires: for which of them this one stands, and which have no run at all. */
+/** Returns notes on the days off between two fires: which of them this fire replaces, and which have no run at all. */
 function movedNotes(
-  schedule: CronSchedule | EverySchedule,
-  within: Within,
+  schedule: CronSchedule | IntervalSchedule,
+  within: ScheduleRestrictions,
   sinceMs: number,
   atMs: number,
 ): readonly string[] {
-  const opened = schedule.kind === 'every' && !isDayInterval(schedule) ? null : zonedLine(schedule);
-  if (opened === null) return [];
-  const { line, zone } = opened;
-  const [since, day] = [dayAt(zone, sinceMs), dayAt(zone, atMs)];
+  const compiled = schedule.kind === 'every' && !isDayInterval(schedule) ? null : getZonedCron(schedule);
+  if (compiled === null) return [];
+  const { line, zone } = compiled;
+  const [since, day] = [localDayAt(zone, sinceMs), localDayAt(zone, atMs)];
   const notes: string[] = [];
-  const here = isDayOf(line, day) ? [] : movedHere(line, within, day);
-  if (here.length > 0 && day !== since) notes.push(`otherwise: in place of ${rangeOf(here)}`);
-  const [over, none]: [number[], number[]] = [[], []];
-  // More than these would only repeat themselves.
-  for (let off = since + 1; off < day && over.length + none.length < NOTED_DAYS_MAX; off += 1) {
-    if (!isOff(within, off) || !isDayOf(line, off) || here.includes(off)) continue;
-    const to = movedDay(within, off);
-    const hasRun = to === null || isDayOf(line, to);
-    if (hasRun) none.push(off);
-    // If the fire before was not that of this day, the day began too late for it.
-    else if (to < since || (to === since && nextPlannedMs(schedule, sinceMs - 1) !== sinceMs)) over.push(off);
+  const movedFrom = firesOnDay(line, day) ? [] : daysMovedTo(line, within, day);
+  if (movedFrom.length > 0 && day !== since) notes.push(`otherwise: in place of ${formatDayRange(movedFrom)}`);
+  const [passed, withoutRun]: [number[], number[]] = [[], []];
+  // Further days would only produce the same notes.
+  for (let off = since + 1; off < day && passed.length + withoutRun.length < NOTED_DAYS_MAX; off += 1) {
+    if (!isDayOff(within, off) || !firesOnDay(line, off) || movedFrom.includes(off)) continue;
+    const to = replacementWorkdayOf(within, off);
+    const hasRun = to === null || firesOnDay(line, to);
+    if (hasRun) withoutRun.push(off);
+    // If the previous fire was not on the replacement day, the preview started too late for that run.
+    else if (to < since || (to === since && nextPlannedMs(schedule, sinceMs - 1) !== sinceMs)) passed.push(off);
   }
-  if (none.length > 0) notes.push(`except: not on ${rangeOf(none)}`);
-  if (over.length > 0) notes.push(`otherwise: the time in place of ${rangeOf(over)} is over`);
+  if (withoutRun.length > 0) notes.push(`except: not on ${formatDayRange(withoutRun)}`);
+  if (passed.length > 0) notes.push(`otherwise: the time in place of ${formatDayRange(passed)} is over`);
   return notes;
 }
 
-/** How much jitter may delay this fire, if the id of the task is not known yet. Null if it does not. */
+/**
+ * Describes the maximum jitter of this fire, for a task whose id is not known yet. Returns null if there is no jitter.
+ */
 export function jitterNote(schedule: Schedule, fireMs: number): string | null {
   if (schedule.kind === 'once' || schedule.within?.jitter === undefined) return null;
-  const maxMs = delayMaxMs(schedule.within, fireMs, (afterMs) => nextPlannedMs(schedule, afterMs));
+  const maxMs = jitterMaxMs(schedule.within, fireMs, (afterMs) => nextPlannedMs(schedule, afterMs));
   return maxMs === 0 ? null : `jitter: up to ${maxMs / 1_000} s later`;
 }
 
 /**
- * Days with times that `except` has left out, the first and the last of each range. Other times may be missing, too,
- * such as those that somebody skipped.
+ * Returns the first and last day of each range in which `except` skipped a fire. Fires may also be missing for other
+ * reasons, such as a manual skip.
  */
-function daysLeftOut(
-  schedule: CronSchedule | EverySchedule,
-  { except }: Within,
+function findExcludedDays(
+  schedule: CronSchedule | IntervalSchedule,
+  { except }: ScheduleRestrictions,
   afterMs: number,
   beforeMs: number,
 ): readonly number[] {
-  const zone = except === undefined ? null : zoneNamed(except.timezone);
+  const zone = except === undefined ? null : findZone(except.timezone);
   if (except === undefined || zone === null) return [];
-  const ownMs = (ms: number): number | null => nextOwnMs(schedule, ms);
-  const [firstDay, lastDay] = [dayAt(zone, afterMs), dayAt(zone, beforeMs)];
+  const nextBaseMs = (ms: number): number | null => nextUnrestrictedMs(schedule, ms);
+  const [firstDay, lastDay] = [localDayAt(zone, afterMs), localDayAt(zone, beforeMs)];
   return except.days.flatMap(({ fromDay, throughDay }) => {
     if (throughDay < firstDay || fromDay > lastDay) return [];
-    const beginsMs = firstReachedSec(zone, fromDay * DAY_SEC) * 1_000;
-    const untilMs = Math.min(beforeMs, firstReachedSec(zone, (throughDay + 1) * DAY_SEC) * 1_000);
-    const firstMs = ownMs(Math.max(afterMs, beginsMs - 1));
+    const beginsMs = localToInstantSec(zone, fromDay * DAY_SEC) * 1_000;
+    const untilMs = Math.min(beforeMs, localToInstantSec(zone, (throughDay + 1) * DAY_SEC) * 1_000);
+    const firstMs = nextBaseMs(Math.max(afterMs, beginsMs - 1));
     if (firstMs === null || firstMs >= untilMs) return [];
-    return [firstMs, lastFireMs(firstMs, untilMs - 1, ownMs)].map((ms) => dayAt(zone, ms));
+    return [firstMs, lastFireMs(firstMs, untilMs - 1, nextBaseMs)].map((ms) => localDayAt(zone, ms));
   });
 }
 
-const among = (workdays: readonly number[] | undefined): string =>
-  workdays === undefined ? '' : ` (${rangesInWords(workdays, (day) => WEEKDAYS[day] ?? '')})`;
+const formatWorkdays = (workdays: readonly number[] | undefined): string =>
+  workdays === undefined ? '' : ` (${formatRanges(workdays, (day) => WEEKDAY_NAMES[day] ?? '')})`;
 
-/** The restrictions in words, to go on after the description of the schedule. */
-export function restrictionsInWords(schedule: Schedule): string {
+/** Describes the restrictions, as a continuation of the schedule's description. */
+export function describeRestrictions(schedule: Schedule): string {
   if (schedule.kind === 'once' || schedule.within === undefined) return '';
   const { startsAtMs, endsAtMs, except, otherwise, workdays, jitter } = schedule.within;
   const instant = (ms: number): string => new Date(ms).toISOString().replace('.000Z', 'Z');
   const [first, ...more] = except?.days ?? [];
-  const range = first === undefined ? [] : [rangeOf([first.fromDay, first.throughDay])];
-  const off = [...(except?.calendars ?? []).map((name) => `the days of ${plainName(name)}`), ...range];
+  const range = first === undefined ? [] : [formatDayRange([first.fromDay, first.throughDay])];
+  const off = [...(except?.calendars ?? []).map((name) => `the days of ${stripCalendarNamespace(name)}`), ...range];
   return [
     ...(startsAtMs === undefined ? [] : [`from ${instant(startsAtMs)}`]),
     ...(endsAtMs === undefined ? [] : [`until ${instant(endsAtMs)}`]),
-    ...(off.length === 0 ? [] : [`not on ${listInWords(off)}${more.length === 0 ? '' : ` and ${more.length} more`}`]),
-    ...(otherwise === undefined ? [] : [`otherwise on the ${otherwise.replace('_', ' ')}${among(workdays)}`]),
+    ...(off.length === 0 ? [] : [`not on ${formatList(off)}${more.length === 0 ? '' : ` and ${more.length} more`}`]),
+    ...(otherwise === undefined ? [] : [`otherwise on the ${otherwise.replace('_', ' ')}${formatWorkdays(workdays)}`]),
     ...(jitter === undefined ? [] : [`delayed by up to ${jitter.ms / 1_000} s`]),
   ]
     .map((part) => `, ${part}`)
     .join('');
 }
 
-/** Whether the times depend on the id of the task: with `H` or `~` in the line. */
-export const dependsOnTask = (schedule: Schedule): boolean =>
+/** Whether the fire times depend on the task id, because the expression contains `H` or `~`. */
+export const dependsOnTaskId = (schedule: Schedule): boolean =>
   schedule.kind === 'cron' && /(?<![A-Za-z])H(?![A-Za-z])|~/i.test(schedule.format.replace(/^\s*(CRON_)?TZ=\S+/, ''));

@@ -1,39 +1,46 @@
 import { ok, refused } from '../result.ts';
 import { EXCEPT_MAX, JITTER_MAX_MS } from './bounds.ts';
-import { calendarNamed, plainName, withCalendars } from './calendars.ts';
+import { findCalendar, inlineCalendars, stripCalendarNamespace } from './calendars.ts';
 import { isDayInterval } from './day-interval.ts';
-import { joinDays } from './days-off.ts';
+import { mergeDaySpans } from './days-off.ts';
 import { nextFireMs } from './next-fire.ts';
-import type { Understood } from './refusal.ts';
-import type { AskedWithin, DaysOff, Schedule, ScheduleContext, ScheduleRefusal, Within } from './types.ts';
-import { readZone } from './zone-reading.ts';
+import type { ScheduleParseResult } from './refusal.ts';
+import type {
+  DaysOff,
+  RequestedRestrictions,
+  Schedule,
+  ScheduleContext,
+  ScheduleRefusal,
+  ScheduleRestrictions,
+} from './types.ts';
+import { parseZoneName } from './zone-reading.ts';
 
 /** Adds a start, an end, days off or jitter to a parsed schedule. The result must still fire at least once. */
-export function restrict(schedule: Schedule, context: ScheduleContext): Understood<Schedule> {
-  const asked = context.within;
-  const given = asked === undefined ? [] : PARTS.filter(([name]) => asked[name] !== undefined);
+export function applyRestrictions(schedule: Schedule, context: ScheduleContext): ScheduleParseResult<Schedule> {
+  const requested = context.within;
+  const given = requested === undefined ? [] : RESTRICTION_PARTS.filter(([name]) => requested[name] !== undefined);
   const [first] = given;
-  if (asked === undefined || first === undefined) return ok(schedule);
+  if (requested === undefined || first === undefined) return ok(schedule);
   if (schedule.kind === 'once')
     return refuse(first[1], `${first[1]} does not go with an instant, which fires once and at that time.`);
-  const refusal = refusalOf(asked, schedule, context);
+  const refusal = validateRestrictions(requested, schedule, context);
   if (refusal !== null) return refusal;
-  const timezone = schedule.timezone ?? readZone(context.timezone)?.name ?? context.timezone;
-  const within = withinOf(asked, timezone, context.seed);
+  const timezone = schedule.timezone ?? parseZoneName(context.timezone)?.name ?? context.timezone;
+  const within = normalizeRestrictions(requested, timezone, context.seed);
   const restricted =
-    schedule.kind === 'every' && asked.startsAtMs !== undefined
+    schedule.kind === 'every' && requested.startsAtMs !== undefined
       ? // The first interval ends when it starts.
-        { ...schedule, anchorMs: asked.startsAtMs - schedule.everyMs, within }
+        { ...schedule, anchorMs: requested.startsAtMs - schedule.everyMs, within }
       : { ...schedule, within };
-  if (nextFireMs(withCalendars(restricted, context.calendars), context.nowMs) !== null) return ok(restricted);
-  // Jitter delays each fire and prevents none.
+  if (nextFireMs(inlineCalendars(restricted, context.calendars), context.nowMs) !== null) return ok(restricted);
+  // Jitter delays fires but never prevents one.
   const parts = given.flatMap(([, part]) => (part === 'jitter' ? [] : [part])).join(' and ');
   return refuse(first[1], `The schedule never fires with this ${parts}.`);
 }
 
 type Part = ScheduleRefusal['part'];
 
-const PARTS: readonly (readonly [keyof AskedWithin, Part])[] = [
+const RESTRICTION_PARTS: readonly (readonly [keyof RequestedRestrictions, Part])[] = [
   ['endsAtMs', 'ends_at'],
   ['startsAtMs', 'starts_at'],
   ['except', 'except'],
@@ -42,8 +49,8 @@ const PARTS: readonly (readonly [keyof AskedWithin, Part])[] = [
   ['jitterMs', 'jitter'],
 ];
 
-function refusalOf(
-  { startsAtMs, endsAtMs, except = [], otherwise, workdays, jitterMs = 0 }: AskedWithin,
+function validateRestrictions(
+  { startsAtMs, endsAtMs, except = [], otherwise, workdays, jitterMs = 0 }: RequestedRestrictions,
   schedule: Schedule,
   { calendars }: ScheduleContext,
 ) {
@@ -51,15 +58,18 @@ function refusalOf(
     return refuse('ends_at', 'ends_at lies before starts_at.');
   if (except.length > EXCEPT_MAX)
     return refuse('except', `except has at most ${EXCEPT_MAX} days, stretches of days and calendars.`);
-  // A command line does not know which calendars there are. The node looks.
+  // The command line does not know which calendars exist, so only the node checks the names.
   const isUnknown = (one: unknown): one is string =>
-    typeof one === 'string' && calendars !== undefined && calendarNamed(one, calendars) === undefined;
+    typeof one === 'string' && calendars !== undefined && findCalendar(one, calendars) === undefined;
   const unknown = except.find(isUnknown);
   if (unknown !== undefined) {
-    const name = plainName(unknown);
-    const meant = Object.keys(calendars ?? {}).find((known) => known.toLowerCase() === unknown.toLowerCase());
-    if (meant !== undefined)
-      return refuse('except', `There is no calendar "${name}", but "${plainName(meant)}": write it like that.`);
+    const name = stripCalendarNamespace(unknown);
+    const suggestion = Object.keys(calendars ?? {}).find((known) => known.toLowerCase() === unknown.toLowerCase());
+    if (suggestion !== undefined)
+      return refuse(
+        'except',
+        `There is no calendar "${name}", but "${stripCalendarNamespace(suggestion)}": write it like that.`,
+      );
     return refuse('except', `There is no calendar "${name}": make it first ("xcron calendar set ${name} FILE").`);
   }
   if (otherwise !== undefined && schedule.kind === 'every' && !isDayInterval(schedule)) {
@@ -78,12 +88,12 @@ const refuse = (part: Part, message: string) =>
   refused<ScheduleRefusal>({ code: 'schedule_within', message, position: null, part });
 
 /**
- * Leaves out everything that restricts nothing, and keeps a fixed order. So equal restrictions always look the same.
+ * Omits restrictions that have no effect and fixes the property order, so that equal restrictions have the same form.
  */
-function withinOf(asked: AskedWithin, timezone: string, seed: string): Within {
-  const { startsAtMs, endsAtMs, except = [], otherwise, workdays, jitterMs = 0 } = asked;
+function normalizeRestrictions(requested: RequestedRestrictions, timezone: string, seed: string): ScheduleRestrictions {
+  const { startsAtMs, endsAtMs, except = [], otherwise, workdays, jitterMs = 0 } = requested;
   const calendars = [...new Set(except.filter((one) => typeof one === 'string'))].sort();
-  const days = joinDays(except.filter((one) => typeof one !== 'string'));
+  const days = mergeDaySpans(except.filter((one) => typeof one !== 'string'));
   const off: DaysOff = { timezone, days, ...(calendars.length === 0 ? {} : { calendars }) };
   return {
     ...(startsAtMs === undefined ? {} : { startsAtMs }),

@@ -1,20 +1,20 @@
-import { boundedMap } from './bounded-map.ts';
-import { ZONE_NAME_CHARS_MAX, ZONE_NAMES_REFUSED_MAX, ZONE_SAMPLES_MAX, ZONES_MAX } from './bounds.ts';
+import { createLruMap } from './bounded-map.ts';
+import { UNKNOWN_ZONE_NAMES_MAX, ZONE_NAME_CHARS_MAX, ZONE_SAMPLES_MAX, ZONES_MAX } from './bounds.ts';
 import type { OffsetSecAt } from './zone-file.ts';
 
 /**
- * Time zones, as Intl knows them, or as newer data says. Nodes may have different versions of it. So the leader
- * computes each fire once and stores it in the event (I3).
+ * Time zone rules that are newer than those of Intl. Nodes may have different versions, so the leader computes each
+ * fire once and stores it in the event (I3).
  */
 export interface ZoneData {
-  /** Such as `2027a`. */
+  /** The tz database version, such as `2027a`. */
   readonly version: string;
-  /** Null if the data has no such zone. */
+  /** Returns the zone's offset function, or null if the data has no such zone. */
   readonly zone: (name: string) => OffsetSecAt | null;
 }
 
 /** A period during which a zone has one offset from UTC. `local = instant + offset`, all in whole seconds. */
-export interface Stretch {
+export interface OffsetPeriod {
   readonly startSec: number;
   /** The first second after the period. */
   readonly endSec: number;
@@ -25,13 +25,13 @@ export interface Zone {
   readonly name: string;
   offsetSecAt(instantSec: number): number;
   /** The periods that cover everything from `fromSec` to `throughSec`, in order. */
-  stretches(fromSec: number, throughSec: number): readonly Stretch[];
+  offsetPeriods(fromSec: number, throughSec: number): readonly OffsetPeriod[];
 }
 
 export const DAY_SEC = 86_400;
 /**
- * Nearly all clock changes since 1970 happened on a quarter of an hour. Searching for those first takes 9
- * readings of the clock instead of 17.
+ * Nearly all clock changes since 1970 happened on a quarter of an hour. Searching those first takes 9 offset lookups
+ * instead of 17.
  */
 const QUARTER_HOUR_SEC = 900;
 
@@ -42,34 +42,37 @@ const NOT_IANA = new Set(
 /** Area/Location, or an old single name. Intl would also accept offsets such as +05:30, which are not allowed here. */
 const ZONE_NAME = /^[A-Za-z][A-Za-z0-9_+-]*(?:\/[A-Za-z0-9_+-]+)*$/;
 
-let zones = boundedMap<string, Zone>(ZONES_MAX);
-let unknownNames = boundedMap<string, 1>(ZONE_NAMES_REFUSED_MAX);
+let zones = createLruMap<string, Zone>(ZONES_MAX);
+let unknownNames = createLruMap<string, 1>(UNKNOWN_ZONE_NAMES_MAX);
 let data: ZoneData | null = null;
 
-/** Null stands for the data of Intl. Whoever keeps something that was computed from a zone has to compute it again. */
+/**
+ * Switches to newer zone data, or to Intl's data if null. Callers must recompute anything that they derived from a
+ * zone.
+ */
 export function useZoneData(newer: ZoneData | null): void {
   data = newer;
-  zones = boundedMap(ZONES_MAX);
-  unknownNames = boundedMap(ZONE_NAMES_REFUSED_MAX);
+  zones = createLruMap(ZONES_MAX);
+  unknownNames = createLruMap(UNKNOWN_ZONE_NAMES_MAX);
 }
 
-export const zoneDataInUse = (): ZoneData | null => data;
+export const getZoneData = (): ZoneData | null => data;
 
 /** Returns null if the tz data of this process does not know the zone. */
-export function zoneNamed(name: string): Zone | null {
-  const known = zones.get(name);
-  if (known !== undefined) return known;
+export function findZone(name: string): Zone | null {
+  const cached = zones.get(name);
+  if (cached !== undefined) return cached;
   if (name.length > ZONE_NAME_CHARS_MAX || unknownNames.get(name) !== undefined) return null;
-  const zone = openZone(name);
+  const zone = loadZone(name);
   if (zone === null) unknownNames.set(name, 1);
   else zones.set(name, zone);
   return zone;
 }
 
-function openZone(name: string): Zone | null {
+function loadZone(name: string): Zone | null {
   // UTC is the default zone and never changes. Creating the first Intl formatter takes 50 ms, and the first new
   // task would have to wait for that.
-  if (name.toUpperCase() === 'UTC') return fixedZone('UTC');
+  if (name.toUpperCase() === 'UTC') return createUtcZone('UTC');
   if (!ZONE_NAME.test(name) || NOT_IANA.has(name.toUpperCase()) || /^(?:SystemV|posix|right)\//i.test(name))
     return null;
   try {
@@ -86,25 +89,25 @@ function openZone(name: string): Zone | null {
       second: 'numeric',
     });
     const resolved = clock.resolvedOptions().timeZone;
-    // Intl replaces some names by others (Asia/Kolkata becomes Asia/Calcutta). The user's name
-    // is kept, and only its capital letters are corrected.
+    // Intl replaces some names with aliases (Asia/Kolkata becomes Asia/Calcutta). The user's name is kept, and only its
+    // case is corrected.
     const asWritten = resolved.toLowerCase() === name.toLowerCase() ? resolved : name;
-    if (resolved === 'UTC') return fixedZone(asWritten);
-    // Some systems have only the main name of a zone.
+    if (resolved === 'UTC') return createUtcZone(asWritten);
+    // Some systems only have a zone's canonical name.
     const offsetSecAt = data?.zone(asWritten) ?? data?.zone(resolved);
-    return changingZone(asWritten, offsetSecAt ?? ((instantSec) => readOffsetSec(clock, instantSec)));
+    return createSampledZone(asWritten, offsetSecAt ?? ((instantSec) => readOffsetSec(clock, instantSec)));
   } catch {
-    // A zone may be newer than Intl.
+    // The zone may be newer than Intl's data.
     const offsetSecAt = data?.zone(name) ?? null;
-    return offsetSecAt === null ? null : changingZone(name, offsetSecAt);
+    return offsetSecAt === null ? null : createSampledZone(name, offsetSecAt);
   }
 }
 
-function fixedZone(name: string): Zone {
+function createUtcZone(name: string): Zone {
   return {
     name,
     offsetSecAt: () => 0,
-    stretches: (fromSec, throughSec) => [{ startSec: fromSec, endSec: throughSec + 1, offsetSec: 0 }],
+    offsetPeriods: (fromSec, throughSec) => [{ startSec: fromSec, endSec: throughSec + 1, offsetSec: 0 }],
   };
 }
 
@@ -112,29 +115,29 @@ function fixedZone(name: string): Zone {
  * Reads the offset at the start of each UTC day, and finds a change within a day by binary search. Both are cached. Two
  * changes within one UTC day would be seen as one.
  */
-function changingZone(name: string, readSec: OffsetSecAt): Zone {
-  const offsetsSec = boundedMap<number, number>(ZONE_SAMPLES_MAX);
-  const changesSec = boundedMap<number, number>(ZONE_SAMPLES_MAX);
+function createSampledZone(name: string, readSec: OffsetSecAt): Zone {
+  const offsetsSec = createLruMap<number, number>(ZONE_SAMPLES_MAX);
+  const changesSec = createLruMap<number, number>(ZONE_SAMPLES_MAX);
 
   function offsetSecAtDay(day: number): number {
-    const known = offsetsSec.get(day);
-    if (known !== undefined) return known;
+    const cached = offsetsSec.get(day);
+    if (cached !== undefined) return cached;
     const offsetSec = readSec(day * DAY_SEC);
     offsetsSec.set(day, offsetSec);
     return offsetSec;
   }
 
   /**
-   * The first second from which the offset is the one at the end of the day. If the change is exactly at the end,
-   * this is the start of the next day.
+   * Returns the first second that has the day's final offset. If the change is exactly at the end of the day, this is
+   * the start of the next day.
    */
   function changeSecIn(day: number, offsetAfterSec: number): number {
-    const known = changesSec.get(day);
-    if (known !== undefined) return known;
+    const cached = changesSec.get(day);
+    if (cached !== undefined) return cached;
     const isAfter = (instantSec: number): boolean => readSec(instantSec) === offsetAfterSec;
     const startSec = day * DAY_SEC;
-    let afterSec = firstAfter(startSec, startSec + DAY_SEC, QUARTER_HOUR_SEC, isAfter);
-    if (isAfter(afterSec - 1)) afterSec = firstAfter(afterSec - QUARTER_HOUR_SEC, afterSec, 1, isAfter);
+    let afterSec = bisectChange(startSec, startSec + DAY_SEC, QUARTER_HOUR_SEC, isAfter);
+    if (isAfter(afterSec - 1)) afterSec = bisectChange(afterSec - QUARTER_HOUR_SEC, afterSec, 1, isAfter);
     changesSec.set(day, afterSec);
     return afterSec;
   }
@@ -146,8 +149,8 @@ function changingZone(name: string, readSec: OffsetSecAt): Zone {
     return before === after || instantSec < changeSecIn(day, after) ? before : after;
   }
 
-  function stretches(fromSec: number, throughSec: number): readonly Stretch[] {
-    const found: Stretch[] = [];
+  function offsetPeriods(fromSec: number, throughSec: number): readonly OffsetPeriod[] {
+    const found: OffsetPeriod[] = [];
     let startSec = fromSec;
     let offsetSec = offsetSecAt(fromSec);
     const lastDay = Math.floor(throughSec / DAY_SEC);
@@ -164,11 +167,11 @@ function changingZone(name: string, readSec: OffsetSecAt): Zone {
     return found;
   }
 
-  return { name, offsetSecAt, stretches };
+  return { name, offsetSecAt, offsetPeriods };
 }
 
 /** A binary search in steps of `unitSec`. `isAfter` must be false at `beforeSec` and true at `afterSec`. */
-function firstAfter(beforeSec: number, afterSec: number, unitSec: number, isAfter: (sec: number) => boolean): number {
+function bisectChange(beforeSec: number, afterSec: number, unitSec: number, isAfter: (sec: number) => boolean): number {
   let low = 0;
   let high = (afterSec - beforeSec) / unitSec;
   while (high - low > 1) {

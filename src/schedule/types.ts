@@ -4,36 +4,36 @@
  */
 
 /**
- * The policies for a fixed local time on the two days a year when the clock changes. If the clock jumps over the time, it
- * fires right after the gap (`once`, `both`) or not at all (`skip`). If the clock shows the time twice, it fires the
- * first time (`once`, `skip`) or both times (`both`).
+ * DST policies, for a fixed local time on the two days a year when the clock changes. If the clock skips the time, the
+ * task fires right after the gap (`once`, `both`) or not at all (`skip`). If the clock repeats the time, the task fires
+ * the first time (`once`, `skip`) or both times (`both`).
  */
 export const DST_POLICIES = ['once', 'skip', 'both'] as const;
 export type DstPolicy = (typeof DST_POLICIES)[number];
 
 export interface CronSchedule {
   readonly kind: 'cron';
-  /** The text that the client wrote. The API shows it again. */
+  /** The text that the client wrote, which the API returns. */
   readonly format: string;
   /** Six fields, with macros expanded and `H` replaced. All computations use these. */
   readonly fields: string;
   readonly timezone: string;
   readonly dst: DstPolicy;
-  readonly within?: Within;
+  readonly within?: ScheduleRestrictions;
 }
 
-export interface EverySchedule {
+export interface IntervalSchedule {
   readonly kind: 'every';
   readonly format: string;
   readonly everyMs: number;
   /** The task fires at anchor + k × every, for k ≥ 1. */
   readonly anchorMs: number;
   /**
-   * Whole days are counted by the calendar of this zone, and keep the local time of the anchor. Since entry version 9;
-   * older intervals have none, and neither have those of other lengths.
+   * Whole days are counted in this zone's calendar, and keep the anchor's local time. Since entry version 9. Absent for
+   * older intervals and for intervals of other lengths.
    */
   readonly timezone?: string;
-  readonly within?: Within;
+  readonly within?: ScheduleRestrictions;
 }
 
 /** A range of local calendar days, counted from 1970-01-01. Both ends are included. */
@@ -42,30 +42,33 @@ export interface DaySpan {
   readonly throughDay: number;
 }
 
-/** The schedule does not fire on these days, by the calendar of `timezone`. */
+/** The days on which a schedule does not fire, in the calendar of `timezone`. */
 export interface DaysOff {
   readonly timezone: string;
-  /** They are sorted and do not touch each other. */
+  /** Sorted ranges that neither overlap nor touch. */
   readonly days: readonly DaySpan[];
   /**
-   * Names of calendars with more days (calendars.ts), each with the namespace of the task in front of it. Since entry
+   * Names of calendars with further days off (calendars.ts), each prefixed with the task's namespace. Since entry
    * version 9.
    */
   readonly calendars?: readonly string[];
 }
 
-export const OTHERWISE = ['next_workday', 'previous_workday'] as const;
-export type Otherwise = (typeof OTHERWISE)[number];
+export const WORKDAY_MOVES = ['next_workday', 'previous_workday'] as const;
+export type WorkdayMove = (typeof WORKDAY_MOVES)[number];
 
-/** Restricts or shifts the times of a schedule. Parts that are absent change nothing. */
-export interface Within {
+/** Restricts or shifts the times of a schedule. Absent properties have no effect. */
+export interface ScheduleRestrictions {
   readonly startsAtMs?: number;
   /** The last instant at which the schedule may fire. */
   readonly endsAtMs?: number;
   readonly except?: DaysOff;
-  /** Where the runs of a day off go. They are left out if this is absent. Since entry version 9, like the next field. */
-  readonly otherwise?: Otherwise;
-  /** Weekdays from 0 (Sunday) to 6. With `otherwise`, all others are off too. Absent for Monday to Friday. */
+  /**
+   * The workday to which runs on a day off move. If absent, those runs are skipped. Since entry version 9, like the
+   * next field.
+   */
+  readonly otherwise?: WorkdayMove;
+  /** Weekdays from 0 (Sunday) to 6. With `otherwise`, all other weekdays are days off. Absent for Monday to Friday. */
   readonly workdays?: readonly number[];
   /** Each fire is delayed by up to this time. The delay depends only on the seed and the time of the fire. */
   readonly jitter?: { readonly seed: string; readonly ms: number };
@@ -75,11 +78,11 @@ export interface OnceSchedule {
   readonly kind: 'once';
   readonly format: string;
   readonly atMs: number;
-  /** The text of the client if that was relative, such as `in 5 minutes`. Since entry version 9. */
+  /** The client's text if it was relative, such as `in 5 minutes`. Since entry version 9. */
   readonly asked?: string;
 }
 
-export type Schedule = CronSchedule | EverySchedule | OnceSchedule;
+export type Schedule = CronSchedule | IntervalSchedule | OnceSchedule;
 
 export type ScheduleRefusalCode =
   | 'schedule_empty'
@@ -96,13 +99,14 @@ export type ScheduleRefusalCode =
 
 export interface ScheduleRefusal {
   readonly code: ScheduleRefusalCode;
-  /** One sentence that tells what is wrong, where, and what is allowed. */
+  /** One sentence that states what is wrong, where, and what is allowed. */
   readonly message: string;
   /**
-   * The position of the first wrong character in the original text, counted from 0. Null if the whole text is meant.
+   * The zero-based position of the first invalid character in the original text. Null if the error applies to the whole
+   * text.
    */
   readonly position: number | null;
-  /** The input that is wrong. */
+  /** The request field that is invalid. */
   readonly part:
     | 'schedule'
     | 'timezone'
@@ -116,13 +120,13 @@ export interface ScheduleRefusal {
   /** Suggested schedules. The message contains them as well, and each of them is valid. */
   readonly instead?: readonly string[];
   /**
-   * Replacements for a part of the schedule. They are only used inside this folder: `parseSchedule`
-   * turns them into complete lines.
+   * Replacements for part of the schedule. They are internal to this module: `parseSchedule` turns them into complete
+   * suggestions.
    */
-  readonly fixes?: readonly Replacement[];
+  readonly fixes?: readonly TextReplacement[];
 }
 
-export interface Replacement {
+export interface TextReplacement {
   readonly start: number;
   readonly end: number;
   readonly text: string;
@@ -134,34 +138,36 @@ export interface ScheduleContext {
   readonly nowMs: number;
   /** The seed for `H` and for jitter. It is the task id, so that a task always gets the same value. */
   readonly seed: string;
-  readonly within?: AskedWithin;
-  /** The moment from which `in 5 minutes` counts. Absent if the text is read at another time than it was sent. */
+  readonly within?: RequestedRestrictions;
+  /**
+   * The time from which `in 5 minutes` counts. Absent if the text is parsed at a different time than it was submitted.
+   */
   readonly relativeToMs?: number;
-  /** The calendars that `within` may name. */
+  /** The calendars that `within` may reference. */
   readonly calendars?: Calendars;
 }
 
 /** The restrictions as the client sent them, before time zone and seed are added. */
-export interface AskedWithin {
+export interface RequestedRestrictions {
   readonly startsAtMs?: number;
   readonly endsAtMs?: number;
-  /** Days and names of calendars. */
+  /** Day ranges and calendar names. */
   readonly except?: readonly (DaySpan | string)[];
-  readonly otherwise?: Otherwise;
+  readonly otherwise?: WorkdayMove;
   readonly workdays?: readonly number[];
   readonly jitterMs?: number;
 }
 
-export interface Fire {
+export interface PreviewFire {
   readonly atMs: number;
   /** Local time with offset, such as `2027-03-14T03:00:00-04:00`. */
   readonly local: string;
-  /** Explains what a clock change or a restriction has changed at this fire. */
+  /** Explains how a clock change or a restriction affected this fire. */
   readonly note?: string;
 }
 
 /**
- * Days off that tasks share, by the name of their calendar: `2027-01-01,2027-12-24/2027-12-26`. The name of one that
- * belongs to a namespace has that in front of it, and a slash.
+ * Shared days off by calendar name, serialized as `2027-01-01,2027-12-24/2027-12-26`. A calendar in a namespace is
+ * named `NAMESPACE/NAME`.
  */
 export type Calendars = Readonly<Record<string, string>>;

@@ -1,67 +1,72 @@
 import { endOfDaysOffMs, nextDayOffMs } from './days-off.ts';
 import { hashSlot } from './hash-slot.ts';
 import { lastFireMs } from './last-fire.ts';
-import type { Within } from './types.ts';
+import type { ScheduleRestrictions } from './types.ts';
 
 type NextMs = (afterMs: number) => number | null;
 
 /**
- * The first fire after `afterMs` of a schedule with restrictions. `nextMs` returns the times
- * of its line or interval alone.
+ * Returns the first fire after `afterMs` of a schedule with restrictions. `nextMs` returns the unrestricted times of
+ * its expression or interval.
  */
-export function nextWithinMs(within: Within, afterMs: number, nextMs: NextMs): number | null {
-  if (within.jitter === undefined) return nextCountedMs(within, afterMs, nextMs);
+export function nextRestrictedFireMs(within: ScheduleRestrictions, afterMs: number, nextMs: NextMs): number | null {
+  if (within.jitter === undefined) return nextAllowedMs(within, afterMs, nextMs);
   // Jitter never delays a fire beyond the next one. So among the times that have already passed, only
   // the last one can still be due.
-  const passedMs = undelayedMs(within, afterMs, nextMs);
-  const passedFireMs = passedMs === null ? null : delayedMs(within, passedMs, nextMs);
+  const passedMs = removeJitterMs(within, afterMs, nextMs);
+  const passedFireMs = passedMs === null ? null : addJitterMs(within, passedMs, nextMs);
   if (passedFireMs !== null && passedFireMs > afterMs) return passedFireMs;
-  const atMs = nextCountedMs(within, afterMs, nextMs);
-  return atMs === null ? null : delayedMs(within, atMs, nextMs);
+  const atMs = nextAllowedMs(within, afterMs, nextMs);
+  return atMs === null ? null : addJitterMs(within, atMs, nextMs);
 }
 
 /**
- * The last fire up to `throughMs`. `knownFireMs` is a fire that is not later. Jitter is added only to the result of the
- * search.
+ * Returns the last fire up to `throughMs`. `knownFireMs` is any fire at or before it. Jitter is only added to the
+ * result of the search.
  */
-export function latestWithinMs(within: Within, knownFireMs: number, throughMs: number, nextMs: NextMs): number {
-  const counted = (fromMs: number, untilMs: number) => nextCountedMs(within, fromMs, nextMs, untilMs);
-  const knownMs = undelayedMs(within, knownFireMs, nextMs) ?? knownFireMs;
-  const lastMs = lastFireMs(knownMs, throughMs, counted);
-  const fireMs = delayedMs(within, lastMs, nextMs);
+export function latestRestrictedFireMs(
+  within: ScheduleRestrictions,
+  knownFireMs: number,
+  throughMs: number,
+  nextMs: NextMs,
+): number {
+  const nextAllowed = (fromMs: number, untilMs: number) => nextAllowedMs(within, fromMs, nextMs, untilMs);
+  const knownMs = removeJitterMs(within, knownFireMs, nextMs) ?? knownFireMs;
+  const lastMs = lastFireMs(knownMs, throughMs, nextAllowed);
+  const fireMs = addJitterMs(within, lastMs, nextMs);
   if (fireMs <= throughMs) return Math.max(knownFireMs, fireMs);
-  // Jitter moves the last one beyond `throughMs`, so the result is the one before.
+  // Jitter moves the last fire beyond `throughMs`, so the result is the previous fire.
   return lastMs <= knownMs
     ? knownFireMs
-    : Math.max(knownFireMs, delayedMs(within, lastFireMs(knownMs, lastMs - 1, counted), nextMs));
+    : Math.max(knownFireMs, addJitterMs(within, lastFireMs(knownMs, lastMs - 1, nextAllowed), nextMs));
 }
 
-/** The time that a fire at `fireMs` would have without jitter: the last possible one. Null if there is none. */
-export function undelayedMs(within: Within, fireMs: number, nextMs: NextMs): number | null {
-  const counted = (fromMs: number, untilMs: number) => nextCountedMs(within, fromMs, nextMs, untilMs);
-  const firstMs = counted(fireMs - (within.jitter?.ms ?? 0) - 1, fireMs);
-  return firstMs === null ? null : lastFireMs(firstMs, fireMs, counted);
+/** Returns the latest nominal time that could have produced a fire at `fireMs`, or null if there is none. */
+export function removeJitterMs(within: ScheduleRestrictions, fireMs: number, nextMs: NextMs): number | null {
+  const nextAllowed = (fromMs: number, untilMs: number) => nextAllowedMs(within, fromMs, nextMs, untilMs);
+  const firstMs = nextAllowed(fireMs - (within.jitter?.ms ?? 0) - 1, fireMs);
+  return firstMs === null ? null : lastFireMs(firstMs, fireMs, nextAllowed);
 }
 
-/** Any whole number of up to 32 bits. */
-const SHARES = 2 ** 32;
+/** The jitter fraction is derived from a 32-bit hash. */
+const JITTER_RESOLUTION = 2 ** 32;
 
 /**
- * Adds the delay: whole seconds, and always short enough to fire before the next time, the end, and the next excepted
- * day. A task has the same share of the longest possible delay at each of its times. So its runs are as far apart as
+ * Adds the jitter: whole seconds, and always short enough to fire before the next nominal time, the schedule's end and
+ * the next day off. A task uses the same fraction of the maximum delay at every fire, so its runs are as far apart as
  * they would be without jitter.
  */
-export function delayedMs(within: Within, atMs: number, nextMs: NextMs): number {
+export function addJitterMs(within: ScheduleRestrictions, atMs: number, nextMs: NextMs): number {
   if (within.jitter === undefined) return atMs;
-  const seconds = delayMaxMs(within, atMs, nextMs) / 1_000;
-  const share = hashSlot(within.jitter.seed, 'jitter', SHARES) / SHARES;
-  return atMs + Math.floor(share * (seconds + 1)) * 1_000;
+  const seconds = jitterMaxMs(within, atMs, nextMs) / 1_000;
+  const fraction = hashSlot(within.jitter.seed, 'jitter', JITTER_RESOLUTION) / JITTER_RESOLUTION;
+  return atMs + Math.floor(fraction * (seconds + 1)) * 1_000;
 }
 
-export function delayMaxMs(within: Within, atMs: number, nextMs: NextMs): number {
+export function jitterMaxMs(within: ScheduleRestrictions, atMs: number, nextMs: NextMs): number {
   const { jitter, endsAtMs = Infinity } = within;
   const beforeMs = Math.min(
-    nextCountedMs(within, atMs, nextMs, atMs + (jitter?.ms ?? 0)) ?? Infinity,
+    nextAllowedMs(within, atMs, nextMs, atMs + (jitter?.ms ?? 0)) ?? Infinity,
     endsAtMs + 1,
     nextDayOffMs(within, atMs) ?? Infinity,
   );
@@ -69,10 +74,15 @@ export function delayMaxMs(within: Within, atMs: number, nextMs: NextMs): number
 }
 
 /**
- * The first time after `afterMs` that counts, or null if there is none up to `throughMs`. With a bound, the search does
- * not go through all the days off after it.
+ * Returns the first time after `afterMs` that the restrictions allow, or null if there is none up to `throughMs`. The
+ * bound keeps the search from scanning all later days off.
  */
-function nextCountedMs(within: Within, afterMs: number, nextMs: NextMs, throughMs = Infinity): number | null {
+function nextAllowedMs(
+  within: ScheduleRestrictions,
+  afterMs: number,
+  nextMs: NextMs,
+  throughMs = Infinity,
+): number | null {
   const { startsAtMs, endsAtMs = Infinity } = within;
   const lastMs = Math.min(endsAtMs, throughMs);
   let fromMs = startsAtMs === undefined ? afterMs : Math.max(afterMs, startsAtMs - 1);

@@ -1,4 +1,4 @@
-export const WEEKDAYS = [
+export const WEEKDAY_NAMES = [
   'Sunday',
   'Monday',
   'Tuesday',
@@ -10,17 +10,17 @@ export const WEEKDAYS = [
 ] as const;
 
 /** Returns `a`, `a and b`, or `a, b and c`. */
-export function listInWords(parts: readonly string[]): string {
+export function formatList(parts: readonly string[]): string {
   if (parts.length < 2) return parts.join('');
   return `${parts.slice(0, -1).join(', ')} and ${parts.at(-1)}`;
 }
 
-export function twoDigits(value: number): string {
+export function padTwoDigits(value: number): string {
   return String(value).padStart(2, '0');
 }
 
 /** Returns "second", as in "every second day", or "21st", "22nd" and so on. */
-export function ordinalInWords(value: number): string {
+export function formatOrdinal(value: number): string {
   const named = ['', 'first', 'second', 'third', 'fourth', 'fifth'][value] ?? '';
   if (named !== '') return named;
   const teen = value > 10 && value < 14;
@@ -28,9 +28,9 @@ export function ordinalInWords(value: number): string {
 }
 
 /** Returns a text such as `1, 2 and 4 to 10`. */
-export function rangesInWords(values: readonly number[], named: (value: number) => string = String): string {
-  return listInWords(
-    runsOf(values).flatMap(([first, last]) => {
+export function formatRanges(values: readonly number[], named: (value: number) => string = String): string {
+  return formatList(
+    toConsecutiveRanges(values).flatMap(([first, last]) => {
       if (last - first > 1) return [`${named(first)} to ${named(last)}`];
       return first === last ? [named(first)] : [named(first), named(last)];
     }),
@@ -38,14 +38,14 @@ export function rangesInWords(values: readonly number[], named: (value: number) 
 }
 
 /** Joins consecutive values into ranges. */
-export function runsOf(values: readonly number[]): readonly (readonly [number, number])[] {
-  const runs: [number, number][] = [];
+export function toConsecutiveRanges(values: readonly number[]): readonly (readonly [number, number])[] {
+  const ranges: [number, number][] = [];
   for (const value of values) {
-    const last = runs.at(-1);
+    const last = ranges.at(-1);
     if (last !== undefined && value === last[1] + 1) last[1] = value;
-    else runs.push([value, value]);
+    else ranges.push([value, value]);
   }
-  return runs;
+  return ranges;
 }
 
 interface Stride {
@@ -58,8 +58,7 @@ interface Stride {
 const STRIDE_VALUES_MIN = 5;
 
 /**
- * Recognises values that have the same distance, such as those of a step. Returns null if there are few of them, if
- * they are consecutive, or if they are irregular.
+ * Detects evenly spaced values, such as those of a step. Returns null if the values are few, consecutive or irregular.
  */
 export function strideOf(values: readonly number[]): Stride | null {
   const [first, second] = values;

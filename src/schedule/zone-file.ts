@@ -1,16 +1,19 @@
 /**
- * Reads the files below /usr/share/zoneinfo (TZif, RFC 9636). Each has the times at which a zone's clocks were set, and
- * behind them a rule for all later years, such as `CET-1CEST,M3.5.0,M10.5.0/3`.
+ * Reads TZif files (RFC 9636) from /usr/share/zoneinfo. Each file lists a zone's transition times, followed by a rule
+ * for all later years, such as `CET-1CEST,M3.5.0,M10.5.0/3`.
  */
 
-/** How far the clocks of a zone are ahead of UTC at an instant, in seconds. */
+/** Returns a zone's offset from UTC at an instant, in seconds. */
 export type OffsetSecAt = (instantSec: number) => number;
 
 const HEADER_BYTES = 44;
 const DAY_SEC = 86_400;
 
-/** Null if this is no such file, or one of 2005 or before, whose times end in 2037. */
-export function readZoneFile(bytes: Uint8Array): OffsetSecAt | null {
+/**
+ * Parses a TZif file. Returns null if the file is invalid, or has the format of 2005 or earlier, whose times end in
+ * 2037.
+ */
+export function parseTzif(bytes: Uint8Array): OffsetSecAt | null {
   try {
     return offsetsOf(new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength));
   } catch (error) {
@@ -22,7 +25,7 @@ export function readZoneFile(bytes: Uint8Array): OffsetSecAt | null {
 function offsetsOf(view: DataView): OffsetSecAt | null {
   const first = headerAt(view, 0);
   if (first === null || first.version < 2) return null;
-  // The first part says the same with times of four bytes, for programs from before 2005.
+  // The first data block holds the same data with 32-bit times, for programs from before 2005.
   const start = HEADER_BYTES + lengthOf(first, 4);
   const header = headerAt(view, start);
   if (header === null) return null;
@@ -34,7 +37,7 @@ function offsetsOf(view: DataView): OffsetSecAt | null {
   const offsetsSec = changesSec.map((_, index) => offsetOfType(view.getUint8(types + index)));
   const beforeSec = offsetOfType(0);
   const lastChangeSec = changesSec.at(-1) ?? Number.NEGATIVE_INFINITY;
-  const rule = readRule(textFrom(view, times + lengthOf(header, 8)));
+  const rule = parsePosixRule(readFooter(view, times + lengthOf(header, 8)));
   return (instantSec) => {
     if (instantSec >= lastChangeSec && rule !== null) return rule(instantSec);
     let [low, high] = [0, changesSec.length];
@@ -50,7 +53,7 @@ function offsetsOf(view: DataView): OffsetSecAt | null {
 interface Header {
   readonly version: number;
   readonly times: number;
-  /** The sizes of the other lists, with the bytes of each item. */
+  /** The item count and item size in bytes of each remaining list. */
   readonly others: readonly (readonly [count: number, bytes: number])[];
   readonly leapSeconds: number;
 }
@@ -80,7 +83,7 @@ const lengthOf = ({ times, leapSeconds, others }: Header, timeBytes: number): nu
   others.reduce((sum, [count, bytes]) => sum + count * bytes, 0);
 
 /** The last line of the file. */
-function textFrom(view: DataView, at: number): string {
+function readFooter(view: DataView, at: number): string {
   const bytes = new Uint8Array(view.buffer, view.byteOffset + at, view.byteLength - at);
   return new TextDecoder().decode(bytes).trim();
 }
@@ -89,25 +92,25 @@ const NAME = '(?:[A-Za-z]{3,}|<[A-Za-z0-9+-]+>)';
 const TIME = '([+-]?\\d+(?::\\d+){0,2})';
 const RULE = new RegExp(`^${NAME}${TIME}(?:${NAME}${TIME}?,([^,/]+)(?:/${TIME})?,([^,/]+)(?:/${TIME})?)?$`);
 
-/** Reads a value of the variable TZ (POSIX). The rule says by which local time clocks are set each year. */
-function readRule(text: string): OffsetSecAt | null {
-  const [whole, standard = '', summer, begins, beginsAt = '2', ends, endsAt = '2'] = RULE.exec(text) ?? [];
+/** Parses a POSIX TZ string, which specifies the local times of each year's clock changes. */
+function parsePosixRule(text: string): OffsetSecAt | null {
+  const [whole, standard = '', daylight, begins, beginsAt = '2', ends, endsAt = '2'] = RULE.exec(text) ?? [];
   if (whole === undefined) return null;
-  // POSIX counts to the west.
+  // POSIX offsets are positive west of Greenwich.
   const standardSec = 0 - secondsOf(standard);
   if (begins === undefined || ends === undefined) return () => standardSec;
-  const summerSec = summer === undefined ? standardSec + 3_600 : 0 - secondsOf(summer);
+  const daylightSec = daylight === undefined ? standardSec + 3_600 : 0 - secondsOf(daylight);
   const [beginDay, endDay] = [dayOfYear(begins), dayOfYear(ends)];
   if (beginDay === null || endDay === null) return null;
   const changesOf = (year: number): readonly [number, number] => [
     beginDay(year) * DAY_SEC + secondsOf(beginsAt) - standardSec,
-    endDay(year) * DAY_SEC + secondsOf(endsAt) - summerSec,
+    endDay(year) * DAY_SEC + secondsOf(endsAt) - daylightSec,
   ];
   return (instantSec) => {
     const [beginSec, endSec] = changesOf(new Date((instantSec + standardSec) * 1_000).getUTCFullYear());
-    const isSummer =
+    const isDaylight =
       beginSec < endSec ? instantSec >= beginSec && instantSec < endSec : instantSec >= beginSec || instantSec < endSec;
-    return isSummer ? summerSec : standardSec;
+    return isDaylight ? daylightSec : standardSec;
   };
 }
 
@@ -117,7 +120,8 @@ function secondsOf(text: string): number {
 }
 
 /**
- * Days since 1970 of a day that is given as `M3.5.0` (the last Sunday of March), `J60` (1 March in any year) or `59`.
+ * Parses a day given as `M3.5.0` (the last Sunday of March), `J60` (1 March in any year) or `59`. The result maps a
+ * year to that day, counted from 1970.
  */
 function dayOfYear(text: string): ((year: number) => number) | null {
   const dayOf = (year: number, month: number, day: number): number =>

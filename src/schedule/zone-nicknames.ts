@@ -1,13 +1,13 @@
-import { zoneNamed } from './time-zone.ts';
+import { findZone } from './time-zone.ts';
 
 /**
- * Names that people and other systems have for the zones of the IANA database. Many have several meanings: CST is a
- * time in Chicago, Havana and Shanghai. So no schedule is read by this table. It only serves advice.
+ * Informal and platform-specific names of IANA time zones. Many are ambiguous: CST is used in Chicago, Havana and
+ * Shanghai. This table is therefore only used for suggestions, never to parse a schedule.
  */
 
 /**
- * The names of Windows, as Unicode CLDR (windowsZones.xml) has them, but without "Standard Time" at their end. Intl does
- * not know them. Where browsers show the same words for other clocks, both zones are listed.
+ * Windows zone names from Unicode CLDR (windowsZones.xml), without the suffix "Standard Time". Intl does not know them.
+ * Where browsers use the same name for a different zone, both zones are listed.
  */
 const WINDOWS = `
 Africa/Cairo: Egypt
@@ -189,8 +189,8 @@ Pacific/Pago_Pago: SST
 UTC: Z, Coordinated Universal, Greenwich Mean
 `;
 
-/** For the comparison of names: without "Standard Time", capital letters, blanks and dots. */
-const plain = (name: string): string =>
+/** Normalizes a name for comparison by removing "Standard Time", case, spaces and dots. */
+const normalizeAlias = (name: string): string =>
   name
     .toLowerCase()
     .replace(/(?: (?:standard|daylight|summer))? time\b/, '')
@@ -198,12 +198,12 @@ const plain = (name: string): string =>
 
 let zonesByName: ReadonlyMap<string, readonly string[]> | null = null;
 
-/** Made when it is first needed, because Intl takes some milliseconds for its list. */
-function allNames(): ReadonlyMap<string, readonly string[]> {
+/** Built on first use, because Intl takes several milliseconds to list its zones. */
+function buildAliasIndex(): ReadonlyMap<string, readonly string[]> {
   const found = new Map<string, string[]>();
   const add = (name: string, zone: string): void => {
-    const zones = found.get(plain(name)) ?? [];
-    if (!zones.includes(zone)) found.set(plain(name), [...zones, zone]);
+    const zones = found.get(normalizeAlias(name)) ?? [];
+    if (!zones.includes(zone)) found.set(normalizeAlias(name), [...zones, zone]);
   };
   const zones: string[] = [];
   for (const line of `${WINDOWS}${ABBREVIATIONS}`.split('\n')) {
@@ -219,10 +219,10 @@ function allNames(): ReadonlyMap<string, readonly string[]> {
   return found;
 }
 
-/** The zones that may be meant by `PST`, `Eastern Standard Time`, `Berlin` or `Germany/Berlin`. */
-export function zonesCalled(name: string): readonly string[] {
-  const place = /^(?:[a-z]+ ?\/ ?)?([a-z].*)$/i.exec(name)?.[1];
-  if (place === undefined) return [];
-  zonesByName ??= allNames();
-  return (zonesByName.get(plain(place)) ?? []).filter((zone) => zoneNamed(zone) !== null);
+/** Returns the zones that a name such as `PST`, `Eastern Standard Time`, `Berlin` or `Germany/Berlin` may refer to. */
+export function findZonesByAlias(name: string): readonly string[] {
+  const location = /^(?:[a-z]+ ?\/ ?)?([a-z].*)$/i.exec(name)?.[1];
+  if (location === undefined) return [];
+  zonesByName ??= buildAliasIndex();
+  return (zonesByName.get(normalizeAlias(location)) ?? []).filter((zone) => findZone(zone) !== null);
 }

@@ -1,4 +1,4 @@
-import type { EverySchedule } from '../schedule/types.ts';
+import type { IntervalSchedule } from '../schedule/types.ts';
 import { isYetToCome, wasWithdrawnAhead } from './ahead.ts';
 import { latestDueMs, nextDueMs, nextUntakenMs, type SchedulePlanner, takenRuns } from './due-times.ts';
 import type { ClockJump, SetBack, StateMeta } from './entities.ts';
@@ -128,7 +128,7 @@ function sentThroughMs({ sentEarly = [] }: Task, { fromMs }: SetBack): number {
  * An interval that was created while the clock was ahead would start in the future. It keeps its length, and its start
  * moves back as far as necessary.
  */
-function anchorBy({ anchorMs, everyMs }: EverySchedule, nowMs: number): number | undefined {
+function anchorBy({ anchorMs, everyMs }: IntervalSchedule, nowMs: number): number | undefined {
   return anchorMs <= nowMs ? undefined : anchorMs - Math.ceil((anchorMs - nowMs) / everyMs) * everyMs;
 }
 

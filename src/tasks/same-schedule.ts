@@ -1,8 +1,8 @@
-import type { EverySchedule, Schedule, Within } from '../schedule/types.ts';
+import type { IntervalSchedule, Schedule, ScheduleRestrictions } from '../schedule/types.ts';
 import { inOrder } from './fields/stored-fields.ts';
 
 /** Older versions kept intervals without a time zone. Nobody can tell which one was meant, so it counts as UTC. */
-const zoneOf = ({ timezone = 'UTC' }: EverySchedule): string => timezone;
+const zoneOf = ({ timezone = 'UTC' }: IntervalSchedule): string => timezone;
 
 /**
  * An update may contain the schedule that the task already has, because people who keep tasks in files always send
@@ -62,5 +62,5 @@ export function withoutJitter(schedule: Exclude<Schedule, { kind: 'once' }>): Sc
   return { ...schedule, within };
 }
 
-const isSameWithin = (one: Within = {}, other: Within = {}): boolean =>
+const isSameWithin = (one: ScheduleRestrictions = {}, other: ScheduleRestrictions = {}): boolean =>
   one === other || JSON.stringify(inOrder(one)) === JSON.stringify(inOrder(other));

@@ -3,32 +3,32 @@ import { test } from 'node:test';
 import { latestFireMs, nextFireMs } from '../../src/schedule/next-fire.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import { useZoneData } from '../../src/schedule/time-zone.ts';
-import type { AskedWithin } from '../../src/schedule/types.ts';
-import { contextIn, NEW_YEAR_2027 } from './schedule-cases.ts';
+import type { RequestedRestrictions } from '../../src/schedule/types.ts';
+import { createScheduleContext, NEW_YEAR_2027 } from './schedule-cases.ts';
 
 /**
- * How long a schedule may block the event loop, as a multiple of a daily line. Such a line takes about 0.2 ms with
- * empty caches on a fast machine.
+ * How long a schedule may block the event loop, as a multiple of the cost of a daily expression. That takes about 0.2
+ * ms with empty caches on a fast machine.
  */
-const TIMES_MAX = 40;
+const COST_RATIO_MAX = 40;
 
 const DAY_MS = 86_400_000;
 const NOW_MS = Date.parse(NEW_YEAR_2027);
 
-/** The processor time of the slowest question about a schedule, in microseconds. */
-function costOf(format: string, dst = 'once', within?: AskedWithin): number {
-  const context = { ...contextIn('America/New_York'), dst, ...(within === undefined ? {} : { within }) };
+/** Returns the CPU time of the slowest operation on a schedule, in microseconds. */
+function costOf(format: string, dst = 'once', within?: RequestedRestrictions): number {
+  const context = { ...createScheduleContext('America/New_York'), dst, ...(within === undefined ? {} : { within }) };
   const parsed = parseSchedule(format, context);
   const knownMs = parsed.ok ? nextFireMs(parsed.value, NOW_MS) : null;
-  const questions = [() => parseSchedule(format, context)];
+  const operations = [() => parseSchedule(format, context)];
   if (parsed.ok) {
-    questions.push(() => nextFireMs(parsed.value, NOW_MS + 300 * DAY_MS));
-    if (knownMs !== null) questions.push(() => latestFireMs(parsed.value, knownMs, knownMs + 2_000 * DAY_MS));
+    operations.push(() => nextFireMs(parsed.value, NOW_MS + 300 * DAY_MS));
+    if (knownMs !== null) operations.push(() => latestFireMs(parsed.value, knownMs, knownMs + 2_000 * DAY_MS));
   }
-  return Math.max(...questions.map(leastTimeOf));
+  return Math.max(...operations.map(minCpuTimeOf));
 }
 
-function leastTimeOf(work: () => unknown): number {
+function minCpuTimeOf(work: () => unknown): number {
   const times = Array.from({ length: 5 }, () => {
     useZoneData(null);
     const before = process.cpuUsage();
@@ -40,7 +40,8 @@ function leastTimeOf(work: () => unknown): number {
 }
 
 /**
- * A hundred ranges of days off from April on, each followed by a gap. A line that fires rarely misses most of the gaps.
+ * Returns a hundred ranges of days off from April on, each followed by a gap. An expression that fires rarely misses
+ * most of the gaps.
  */
 const daysOff = (length: number, gap: number) =>
   Array.from({ length: 100 }, (_, index) => {
@@ -50,8 +51,8 @@ const daysOff = (length: number, gap: number) =>
 
 const list = (item: string, end: string): string => `${`${item},`.repeat(Math.floor(450 / (item.length + 1)))}${end}`;
 
-const DEAR: readonly (readonly [format: string, dst?: string, within?: AskedWithin])[] = [
-  // Every time of this line is skipped, for decades.
+const EXPENSIVE_SCHEDULES: readonly (readonly [format: string, dst?: string, within?: RequestedRestrictions])[] = [
+  // DST skips every fire of this expression for decades.
   ['*/5 2 8-14 3 */7'],
   ['0 2 8-14 3 */7', 'skip'],
   ['0 0 29 2 */7', 'both'],
@@ -62,7 +63,7 @@ const DEAR: readonly (readonly [format: string, dst?: string, within?: AskedWith
   ['30 0 1W,15W,LW 2 SUN#1,SUN#5', 'skip', { except: daysOff(50, 10), jitterMs: DAY_MS }],
   ['30 1 1W,15W,LW 3,10 5L', 'both', { except: daysOff(360, 5), jitterMs: 1_000 }],
   ['0 0 29 2 *', 'once', { startsAtMs: Date.UTC(9_990, 0, 1), jitterMs: DAY_MS }],
-  // These lines are refused, and the suggestions for them have to be tried.
+  // These expressions are rejected, and their suggestions have to be parsed too.
   ['/5 FRIDAY,*/90 */90 FEBRUARY SUNDAY 2027-9999'],
   [`0 0 ? * ${list('6-2', '1,SUNDAY')} *`],
   [`${list('*/90', '/7')} * * * *`],
@@ -75,10 +76,10 @@ const DEAR: readonly (readonly [format: string, dst?: string, within?: AskedWith
   ['\u200b '.repeat(250)],
 ];
 
-test('no schedule holds up the event loop', () => {
-  const plain = costOf('0 9 * * *');
-  for (const [format, dst, within] of DEAR) {
-    const times = costOf(format, dst, within) / plain;
-    assert.ok(times < TIMES_MAX, `${format.slice(0, 50)}: ${times.toFixed()} times a daily line`);
+test('no pathological schedule blocks the event loop', () => {
+  const baseline = costOf('0 9 * * *');
+  for (const [format, dst, within] of EXPENSIVE_SCHEDULES) {
+    const times = costOf(format, dst, within) / baseline;
+    assert.ok(times < COST_RATIO_MAX, `${format.slice(0, 50)}: ${times.toFixed()} times a daily expression`);
   }
 });

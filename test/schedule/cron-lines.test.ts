@@ -5,27 +5,28 @@ import { Cron } from 'croner';
 import { nextFireMs } from '../../src/schedule/next-fire.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import type { CronSchedule } from '../../src/schedule/types.ts';
-import { meaningOf, naiveFires, type Stretch, stretchesOf } from './naive-line.ts';
-import { contextIn, isoOf, NEW_YEAR_2027 } from './schedule-cases.ts';
+import { type NaiveOffsetPeriod, naiveFires, parseNaiveCron, sampleOffsetPeriods } from './naive-line.ts';
+import { createScheduleContext, formatIsoSeconds, NEW_YEAR_2027 } from './schedule-cases.ts';
 
 /**
- * Compares lines in ten zones with unusual clock changes with a slow calculation and with croner. To check other lines,
- * put them into a file, one on each line, and set `XCRON_CRON_LINES=FILE`.
+ * Differential test: compares fire times in ten zones with unusual clock changes against a naive reference
+ * implementation and against croner. To check other expressions, put them in a file, one per line, and set
+ * `XCRON_CRON_LINES=FILE`.
  */
 const ZONES = [
   'Africa/Cairo', // Changes on a Thursday at 24:00.
-  'America/Havana', // Midnight is skipped, or comes twice.
+  'America/Havana', // Midnight is skipped or repeated.
   'America/Nuuk', // Changes on a Saturday evening.
-  'America/Santiago', // Summer time begins in September.
+  'America/Santiago', // DST begins in September.
   'America/St_Johns',
-  'Antarctica/Troll', // By two hours.
+  'Antarctica/Troll', // Shifts by two hours.
   'Asia/Beirut',
-  'Australia/Lord_Howe', // By half an hour.
-  'Europe/Dublin', // By law, winter time is the exception here.
+  'Australia/Lord_Howe', // Shifts by half an hour.
+  'Europe/Dublin', // Legally, winter time is the exception here (negative DST).
   'Pacific/Chatham', // Changes at 02:45.
 ];
 
-const OWN_LINES = `
+const BUILT_IN_TEXT = `
 * * * * *
 */7 * * * *
 5/20 * * * *
@@ -52,19 +53,19 @@ const OWN_LINES = `
 0 0 2 ? * SAT *
 cron(30 1 ? * 1 *)
 `;
-const OWN = OWN_LINES.split('\n').filter(Boolean);
+const BUILT_IN_EXPRESSIONS = BUILT_IN_TEXT.split('\n').filter(Boolean);
 const FILE = process.env.XCRON_CRON_LINES;
-const LINES = FILE === undefined ? OWN : readFileSync(FILE, 'utf8').split('\n').filter(Boolean);
+const LINES = FILE === undefined ? BUILT_IN_EXPRESSIONS : readFileSync(FILE, 'utf8').split('\n').filter(Boolean);
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 const FROM_MS = Date.parse(NEW_YEAR_2027);
 const YEARS = FILE === undefined ? 2 : 5;
 const THROUGH_MS = Date.UTC(2027 + YEARS, 0, 1);
-/** Lines that fire more often are only compared around clock changes and on the first day. */
+/** Expressions that fire more often are only compared around clock changes and on the first day. */
 const FIRES_A_DAY_MAX = 4;
 
-/** The fields as the slow calculation needs them, without the words that only name the dialect. */
+/** Returns the fields for the reference implementation, without the tokens that only identify the dialect. */
 function fieldsOf(line: string): readonly [readonly string[], 0 | 1] {
   const words = line
     .replace(/^(?:CRON_)?TZ=\S+ /, '')
@@ -75,11 +76,11 @@ function fieldsOf(line: string): readonly [readonly string[], 0 | 1] {
   return [words.slice(0, 6), words.length === 7 ? 1 : 0];
 }
 
-/** The times to compare. For frequent lines, these are the first day and the clock changes. */
-function spansOf(perDay: number, stretches: readonly Stretch[]): readonly (readonly [number, number])[] {
+/** Returns the time ranges to compare. For frequent expressions, these are the first day and the clock changes. */
+function spansOf(perDay: number, periods: readonly NaiveOffsetPeriod[]): readonly (readonly [number, number])[] {
   if (perDay <= FIRES_A_DAY_MAX) return [[FROM_MS, THROUGH_MS]];
   const hours = perDay > 2_000 ? 1 : 12;
-  const changes = stretches.slice(0, -1).map(({ endMs }) => endMs);
+  const changes = periods.slice(0, -1).map(({ endMs }) => endMs);
   return [FROM_MS, ...changes.slice(0, perDay > 2_000 ? 2 : 10)].map((atMs) => [
     atMs - hours * HOUR_MS,
     atMs + 2 * hours * HOUR_MS,
@@ -93,16 +94,18 @@ function firesIn(fromMs: number, throughMs: number, next: (afterMs: number) => n
 }
 
 /** Fails at the first fire that differs. */
-function same(line: string, found: readonly number[], expected: readonly number[], who: string): void {
+function assertSameFires(line: string, found: readonly number[], expected: readonly number[], oracle: string): void {
   if (found.join() === expected.join()) return;
   const at = [...found, 0].findIndex((atMs, index) => atMs !== expected[index]);
-  const [ours, theirs] = [found[at], expected[at]].map((atMs) => (atMs === undefined ? 'none' : isoOf(atMs)));
-  assert.fail(`${line}: ${ours}, and by ${who} ${theirs}`);
+  const [ours, theirs] = [found[at], expected[at]].map((atMs) =>
+    atMs === undefined ? 'none' : formatIsoSeconds(atMs),
+  );
+  assert.fail(`${line}: ${ours}, and by ${oracle} ${theirs}`);
 }
 
-const isKnown = (line: string, timezone: string): CronSchedule | null => {
-  const parsed = parseSchedule(line, contextIn(timezone));
-  // If the line names a zone itself, it is only compared in that zone.
+const parseCronInZone = (line: string, timezone: string): CronSchedule | null => {
+  const parsed = parseSchedule(line, createScheduleContext(timezone));
+  // An expression with its own zone is only compared in that zone.
   if (!parsed.ok || parsed.value.kind !== 'cron') return null;
   return parsed.value.timezone === timezone ? parsed.value : null;
 };
@@ -111,49 +114,49 @@ const isKnown = (line: string, timezone: string): CronSchedule | null => {
  * croner does not know `L-2`. It also treats a star with a step as a restriction of the days, which crontab(5) does
  * not.
  */
-function meansOther({ fields }: CronSchedule): boolean {
+function differsInCroner({ fields }: CronSchedule): boolean {
   const [, , , dates = '', , weekdays = ''] = fields.split(' ');
   const isStep = [dates, weekdays].some((field) => field.startsWith('*/'));
   return dates.includes('L-') || (isStep && dates !== '*' && weekdays !== '*');
 }
 
-describe(`${LINES.length} lines in ${YEARS} years`, () => {
+describe(`${LINES.length} cron expressions over ${YEARS} years`, () => {
   for (const timezone of ZONES) {
-    const stretches = stretchesOf(timezone, FROM_MS - 5 * DAY_MS, THROUGH_MS + 5 * DAY_MS);
-    const schedules = LINES.map((line) => [line, isKnown(line, timezone)] as const);
+    const periods = sampleOffsetPeriods(timezone, FROM_MS - 5 * DAY_MS, THROUGH_MS + 5 * DAY_MS);
+    const schedules = LINES.map((line) => [line, parseCronInZone(line, timezone)] as const);
 
-    test(`${timezone}: as a slow calculation says`, () => {
+    test(`${timezone}: fire times match the naive reference implementation`, () => {
       let compared = 0;
       for (const [line, schedule] of schedules) {
         if (schedule === null) continue;
         const [fields, sundayIs] = /[H~]/.test(line) ? [schedule.fields.split(' '), 0 as const] : fieldsOf(line);
-        const meaning = meaningOf(fields, sundayIs);
-        const perDay = meaning.hours.length * meaning.minutes.length * meaning.seconds.length;
-        for (const [fromMs, throughMs] of spansOf(perDay, stretches)) {
+        const reference = parseNaiveCron(fields, sundayIs);
+        const perDay = reference.hours.length * reference.minutes.length * reference.seconds.length;
+        for (const [fromMs, throughMs] of spansOf(perDay, periods)) {
           const found = firesIn(fromMs, throughMs, (afterMs) => nextFireMs(schedule, afterMs));
-          same(line, found, naiveFires(meaning, stretches, fromMs, throughMs), 'the calculation');
+          assertSameFires(line, found, naiveFires(reference, periods, fromMs, throughMs), 'the calculation');
           compared += found.length;
         }
       }
       assert.ok(compared > 1_000, `${compared} fires were compared`);
     });
 
-    test(`${timezone}: as croner says`, () => {
+    test(`${timezone}: fire times match croner`, () => {
       let compared = 0;
       for (const [line, schedule] of schedules) {
-        if (schedule === null || meansOther(schedule)) continue;
+        if (schedule === null || differsInCroner(schedule)) continue;
         const cron = new Cron(schedule.fields, { timezone, sloppyRanges: true, paused: true });
-        // If a line has several hours, croner drops a fixed time that the clock skips, and fires twice if it comes
-        // twice. It also drops a time that is skipped right before midnight, as in Nuuk.
+        // If an expression has several hours, croner drops a fixed time that DST skips, and fires twice for a repeated
+        // one. It also drops a time that is skipped right before midnight, as in Nuuk.
         const isFixed = !schedule.fields.split(' ', 3).some((field) => /^\*|^\d+\//.test(field));
         const hasHours = /[,-]|^23$/.test(schedule.fields.split(' ')[2] ?? '');
-        const changes = isFixed && hasHours ? [] : stretches.slice(0, 4).map(({ endMs }) => endMs - 3 * HOUR_MS);
-        // croner takes seconds for lines that fire several times a minute, and they show nothing new.
+        const changes = isFixed && hasHours ? [] : periods.slice(0, 4).map(({ endMs }) => endMs - 3 * HOUR_MS);
+        // croner is slow for expressions that fire several times a minute, and they add no coverage.
         const count = /^\d+ /.test(schedule.fields) ? 10 : 0;
         for (const fromMs of [FROM_MS, ...changes].filter((atMs) => atMs < THROUGH_MS).slice(0, count || 1)) {
           const expected = cron.nextRuns(count || 2, new Date(fromMs)).map((date) => date.getTime());
           const found = firesIn(fromMs, expected.at(-1) ?? fromMs, (afterMs) => nextFireMs(schedule, afterMs));
-          same(line, found, expected, 'croner');
+          assertSameFires(line, found, expected, 'croner');
           compared += found.length;
         }
       }

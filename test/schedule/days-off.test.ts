@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { spansOf, withCalendars } from '../../src/schedule/calendars.ts';
+import { inlineCalendars, parseCalendarDays } from '../../src/schedule/calendars.ts';
 import { describeSchedule } from '../../src/schedule/describe.ts';
-import { nextFireMs, offUntilMs } from '../../src/schedule/next-fire.ts';
+import { daysOffEndMs, nextFireMs } from '../../src/schedule/next-fire.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
-import { previewFires, restrictionsInWords } from '../../src/schedule/preview.ts';
-import type { AskedWithin, Otherwise, Schedule } from '../../src/schedule/types.ts';
-import { meaningOf } from './naive-line.ts';
-import { contextIn } from './schedule-cases.ts';
+import { describeRestrictions, previewFires } from '../../src/schedule/preview.ts';
+import type { RequestedRestrictions, Schedule, WorkdayMove } from '../../src/schedule/types.ts';
+import { parseNaiveCron } from './naive-line.ts';
+import { createScheduleContext } from './schedule-cases.ts';
 
 const DAY_MS = 86_400_000;
 
-/** Public holidays, by the rules that the countries have. Easter is that of the Gregorian calendar. */
+/** Computes Gregorian Easter, on which several of the public holidays below depend. */
 function easter(year: number): number {
   const [a, b, c] = [year % 19, Math.floor(year / 100), year % 100];
   const h = (19 * a + b - Math.floor(b / 4) - Math.floor((8 * b + 13) / 25) + 15) % 30;
@@ -57,7 +57,7 @@ const COUNTRIES = {
   sa: {
     timezone: 'Asia/Riyadh',
     workdays: [0, 1, 2, 3, 4],
-    // The feasts move by about 354 days a year, and last for some days.
+    // The feasts recur about every 354 days, and last several days.
     holidays: (year: number) => [
       dayOf(year, 2, 22),
       dayOf(year, 9, 23),
@@ -82,10 +82,15 @@ const CALENDARS: Calendars = Object.fromEntries(
   ]),
 );
 
-function planned(format: string, within: AskedWithin, timezone: string, calendars = CALENDARS): Schedule {
-  const parsed = parseSchedule(format, { ...contextIn(timezone), within, calendars });
+function parseWithCalendars(
+  format: string,
+  within: RequestedRestrictions,
+  timezone: string,
+  calendars = CALENDARS,
+): Schedule {
+  const parsed = parseSchedule(format, { ...createScheduleContext(timezone), within, calendars });
   assert.ok(parsed.ok, JSON.stringify(parsed));
-  return withCalendars(parsed.value, calendars);
+  return inlineCalendars(parsed.value, calendars);
 }
 
 function timesOf(schedule: Schedule, untilMs: number): readonly string[] {
@@ -104,11 +109,14 @@ function timesOf(schedule: Schedule, untilMs: number): readonly string[] {
   return times;
 }
 
-/** Looks at each day of ten years: is it named, is it off, and if so, where does its run go? */
-function slowly(line: string, country: Country, otherwise: Otherwise | 'skip'): readonly string[] {
+/**
+ * The brute-force reference: checks each day of ten years for whether it matches, whether it is a day off, and where
+ * its run moves.
+ */
+function bruteForceTimes(expression: string, country: Country, otherwise: WorkdayMove | 'skip'): readonly string[] {
   const { workdays, holidays } = COUNTRIES[country];
   const off = new Set<number>(YEARS.flatMap((year): readonly number[] => holidays(year)));
-  const meaning = meaningOf(line.split(' '));
+  const meaning = parseNaiveCron(expression.split(' '));
   const isDay = (day: number): boolean => {
     const date = new Date(day * DAY_MS);
     return meaning.isDay(date.getUTCFullYear(), date.getUTCMonth() + 1, date.getUTCDate());
@@ -133,36 +141,53 @@ function slowly(line: string, country: Country, otherwise: Otherwise | 'skip'): 
     .flatMap((day) => times.map((time) => `${dateOf(day)} ${time}`));
 }
 
-describe('ten years of working weeks with public holidays', () => {
-  const lines = ['0 17 L * *', '0 9 1 * *', '30 8 15 * *', '0 9 * * *', '0 9,15 * * 1', '0 12 * * 5', '0 6 24,31 12 *'];
+describe('ten years of work weeks with public holidays', () => {
+  const expressions = [
+    '0 17 L * *',
+    '0 9 1 * *',
+    '30 8 15 * *',
+    '0 9 * * *',
+    '0 9,15 * * 1',
+    '0 12 * * 5',
+    '0 6 24,31 12 *',
+  ];
   for (const country of Object.keys(COUNTRIES) as readonly Country[])
     for (const otherwise of ['skip', 'next_workday', 'previous_workday'] as const)
-      test(`${country}, ${otherwise}: the same days as by looking at each of them`, () => {
+      test(`${country}, ${otherwise}: fire days match a brute-force computation`, () => {
         const { timezone, workdays } = COUNTRIES[country];
-        for (const line of lines) {
+        for (const expression of expressions) {
           const moving = otherwise === 'skip' ? {} : { otherwise, workdays };
-          const schedule = planned(line, { except: [country], ...moving }, timezone);
+          const schedule = parseWithCalendars(expression, { except: [country], ...moving }, timezone);
           const untilMs = Date.UTC(2037, 0, 1) - (timezone === 'America/New_York' ? -5 : 1) * 3_600_000;
-          const expected = slowly(line, country, otherwise);
-          assert.ok(expected.length >= 10, line);
-          assert.deepEqual(timesOf(schedule, untilMs + 3_600_000).slice(0, expected.length), expected, line);
+          const expected = bruteForceTimes(expression, country, otherwise);
+          assert.ok(expected.length >= 10, expression);
+          assert.deepEqual(timesOf(schedule, untilMs + 3_600_000).slice(0, expected.length), expected, expression);
         }
       });
 });
 
-describe('a run that moves to another day', () => {
+describe('runs that move to a workday', () => {
   const ONE = { off: '2027-03-28/2027-03-29' };
-  const first = (format: string, within: AskedWithin, timezone: string, calendars: Calendars, afterMs: number) =>
-    previewFires(planned(format, within, timezone, calendars), afterMs, 2).map(({ local, note }) => [local, note]);
+  const first = (
+    format: string,
+    within: RequestedRestrictions,
+    timezone: string,
+    calendars: Calendars,
+    afterMs: number,
+  ) =>
+    previewFires(parseWithCalendars(format, within, timezone, calendars), afterMs, 2).map(({ local, note }) => [
+      local,
+      note,
+    ]);
 
-  test('keeps its local time, by the rules for clock changes of the day on which it happens', () => {
+  test('a moved run keeps its local time and follows the DST rules of its new day', () => {
     const within = { except: ['off'], otherwise: 'next_workday' } as const;
     // Sunday the 28th, when the clocks change, and Easter Monday.
     assert.deepEqual(first('30 2 28 * *', within, 'Europe/Berlin', ONE, Date.parse('2027-03-02T00:00:00Z')), [
       ['2027-03-30T02:30:00+02:00', 'otherwise: in place of 2027-03-28'],
       ['2027-04-28T02:30:00+02:00', undefined],
     ]);
-    // The clock skips 2:30 on the Sunday to which it moves.
+    // DST skips 02:30 on the Sunday to which the run moves.
     const sunday = { except: ['off'], otherwise: 'next_workday', workdays: [0] } as const;
     const off = { off: '2027-03-27' };
     assert.deepEqual(first('30 2 27 * *', sunday, 'Europe/Berlin', off, Date.parse('2027-03-01T00:00:00Z'))[0], [
@@ -171,7 +196,7 @@ describe('a run that moves to another day', () => {
     ]);
   });
 
-  test('is left out if that day has runs of its own, or is over', () => {
+  test('a moved run is skipped if its new day has its own runs or has already passed', () => {
     const within = { otherwise: 'previous_workday' } as const;
     // The 31st of January is a Sunday, so its run would have been on Friday the 29th.
     const friday = Date.parse('2027-01-29T18:00:00Z');
@@ -188,15 +213,22 @@ describe('a run that moves to another day', () => {
     ]);
   });
 
-  test('counts by the time after the move for starts_at, ends_at and jitter', () => {
+  test('starts_at, ends_at and jitter apply to the time of a run after its move', () => {
     const sunday = { otherwise: 'next_workday' } as const;
-    const monday = planned('0 9 31 1 *', { ...sunday, startsAtMs: Date.parse('2027-02-01T00:00:00Z') }, 'UTC');
+    const monday = parseWithCalendars(
+      '0 9 31 1 *',
+      { ...sunday, startsAtMs: Date.parse('2027-02-01T00:00:00Z') },
+      'UTC',
+    );
     assert.equal(nextFireMs(monday, Date.parse('2027-01-01T00:00:00Z')), Date.parse('2027-02-01T09:00:00Z'));
-    const ended = { ...contextIn('UTC'), within: { ...sunday, endsAtMs: Date.parse('2027-01-31T23:00:00Z') } };
+    const ended = {
+      ...createScheduleContext('UTC'),
+      within: { ...sunday, endsAtMs: Date.parse('2027-01-31T23:00:00Z') },
+    };
     assert.equal(parseSchedule('0 9 31 * *', ended).ok, false);
     for (const seed of ['a', 'b', 'c', 'd', 'e', 'f']) {
       const context = {
-        ...contextIn('UTC'),
+        ...createScheduleContext('UTC'),
         seed,
         within: { otherwise: 'previous_workday', jitterMs: DAY_MS } as const,
       };
@@ -208,10 +240,10 @@ describe('a run that moves to another day', () => {
   });
 });
 
-describe('an interval of days in a time zone', () => {
-  test('keeps its local time, and can begin on a day of its own', () => {
+describe('day intervals in a time zone', () => {
+  test('a day interval starts at starts_at and keeps its local time across DST', () => {
     const startsAtMs = Date.parse('2027-03-01T09:00:00+01:00');
-    const parsed = parseSchedule('@every 2w', { ...contextIn('Europe/Berlin'), within: { startsAtMs } });
+    const parsed = parseSchedule('@every 2w', { ...createScheduleContext('Europe/Berlin'), within: { startsAtMs } });
     assert.ok(parsed.ok);
     assert.deepEqual(
       previewFires(parsed.value, startsAtMs - DAY_MS, 4).map(({ local }) => local),
@@ -225,10 +257,10 @@ describe('an interval of days in a time zone', () => {
     assert.equal(describeSchedule(parsed.value), 'Every 2 weeks on Monday at 09:00 (Europe/Berlin)');
   });
 
-  test('moves from days off as well', () => {
+  test('a day interval’s run on a day off moves to the next workday', () => {
     const startsAtMs = Date.parse('2027-03-01T09:00:00+01:00');
     const within = { startsAtMs, except: ['de'], otherwise: 'next_workday' } as const;
-    const schedule = planned('@every 2w', within, 'Europe/Berlin');
+    const schedule = parseWithCalendars('@every 2w', within, 'Europe/Berlin');
     // The 29th is Easter Monday.
     const fires = previewFires(schedule, Date.parse('2027-03-16T00:00:00Z'), 2, 'Europe/Berlin');
     assert.deepEqual(
@@ -237,41 +269,44 @@ describe('an interval of days in a time zone', () => {
     );
   });
 
-  test('24 hours stay 24 hours', () => {
-    const parsed = parseSchedule('@every 24h', contextIn('Europe/Berlin'));
+  test('an interval of 24h has no time zone, so it stays exactly 24 hours', () => {
+    const parsed = parseSchedule('@every 24h', createScheduleContext('Europe/Berlin'));
     assert.deepEqual(parsed.ok && parsed.value.kind === 'every' && parsed.value.timezone, undefined);
   });
 });
 
 describe('days off', () => {
-  test('tell when they end, with the weekend if runs move', () => {
-    const within = { except: spansOf('2027-12-24/2027-12-26') };
+  test('the end of days off includes the weekend only if runs move to workdays', () => {
+    const within = { except: parseCalendarDays('2027-12-24/2027-12-26') };
     const at = Date.parse('2027-12-25T12:00:00Z');
-    assert.equal(offUntilMs(planned('0 9 * * *', within, 'UTC'), at), Date.parse('2027-12-27T00:00:00Z'));
-    assert.equal(offUntilMs(planned('0 9 * * *', within, 'UTC'), Date.parse('2027-12-27T00:00:00Z')), null);
-    const moving = planned('0 9 * * *', { otherwise: 'next_workday' }, 'UTC');
-    assert.equal(offUntilMs(moving, Date.parse('2027-01-02T12:00:00Z')), Date.parse('2027-01-04T00:00:00Z'));
+    assert.equal(daysOffEndMs(parseWithCalendars('0 9 * * *', within, 'UTC'), at), Date.parse('2027-12-27T00:00:00Z'));
+    assert.equal(
+      daysOffEndMs(parseWithCalendars('0 9 * * *', within, 'UTC'), Date.parse('2027-12-27T00:00:00Z')),
+      null,
+    );
+    const moving = parseWithCalendars('0 9 * * *', { otherwise: 'next_workday' }, 'UTC');
+    assert.equal(daysOffEndMs(moving, Date.parse('2027-01-02T12:00:00Z')), Date.parse('2027-01-04T00:00:00Z'));
   });
 
-  test('are named in the description', () => {
+  test('the description of a schedule’s restrictions lists its days off and workdays', () => {
     const within = {
-      except: ['de', ...spansOf('2027-12-31')],
+      except: ['de', ...parseCalendarDays('2027-12-31')],
       otherwise: 'next_workday',
       workdays: [0, 1, 2, 3, 4],
     } as const;
-    const parsed = parseSchedule('0 9 1 * *', { ...contextIn('UTC'), within, calendars: CALENDARS });
+    const parsed = parseSchedule('0 9 1 * *', { ...createScheduleContext('UTC'), within, calendars: CALENDARS });
     assert.equal(
-      parsed.ok && restrictionsInWords(parsed.value),
+      parsed.ok && describeRestrictions(parsed.value),
       ', not on the days of de and 2027-12-31, otherwise on the next workday (Sunday to Thursday)',
     );
   });
 
-  const refused = (format: string, within: AskedWithin, timezone = 'UTC') => {
-    const parsed = parseSchedule(format, { ...contextIn(timezone), within, calendars: CALENDARS });
+  const refused = (format: string, within: RequestedRestrictions, timezone = 'UTC') => {
+    const parsed = parseSchedule(format, { ...createScheduleContext(timezone), within, calendars: CALENDARS });
     return parsed.ok ? null : [parsed.error.part, parsed.error.message];
   };
 
-  test('that make no sense are refused with the reason', () => {
+  test('invalid days-off settings are rejected with a reason', () => {
     assert.deepEqual(refused('0 9 * * *', { except: ['shop/dd'] }), [
       'except',
       'There is no calendar "dd": make it first ("xcron calendar set dd FILE").',

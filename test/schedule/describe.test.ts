@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { describeSchedule } from '../../src/schedule/describe.ts';
-import { scheduleOf } from './schedule-cases.ts';
+import { mustParseSchedule } from './schedule-cases.ts';
 
-const WORDS: readonly (readonly [string, string])[] = [
+const DESCRIPTIONS: readonly (readonly [string, string])[] = [
   ['* * * * *', 'Every minute (UTC)'],
   ['* * * * * *', 'Every second (UTC)'],
   ['*/5 * * * *', 'Every 5 minutes (UTC)'],
@@ -57,14 +57,14 @@ const WORDS: readonly (readonly [string, string])[] = [
   ['1805007600', 'Once, at 2027-03-14T07:00:00Z'],
 ];
 
-describe('a schedule in words', () => {
-  for (const [format, words] of WORDS) {
-    test(format, () => assert.equal(describeSchedule(scheduleOf(format)), words));
+describe('describeSchedule', () => {
+  for (const [format, description] of DESCRIPTIONS) {
+    test(format, () => assert.equal(describeSchedule(mustParseSchedule(format)), description));
   }
 
-  test('names its zone', () => {
+  test('the description of a cron schedule includes its time zone', () => {
     assert.equal(
-      describeSchedule(scheduleOf('30 2 * * *', 'America/New_York')),
+      describeSchedule(mustParseSchedule('30 2 * * *', 'America/New_York')),
       'At 02:30 every day (America/New_York)',
     );
   });

@@ -1,6 +1,6 @@
 /**
- * A second, very simple implementation of the schedule, to compare the real one with. It goes through real time minute
- * by minute and asks Intl for the local time. It shares no code with src/schedule.
+ * A simple reference implementation of cron schedules, used as a test oracle. It steps through real time minute by
+ * minute and gets the local time from Intl. It shares no code with src/schedule.
  */
 
 const MINUTE_MS = 60_000;
@@ -9,8 +9,8 @@ const clocks = new Map<string, Intl.DateTimeFormat>();
 const lastShown = new Map<string, { readonly atMs: number; readonly shownMs: number }>();
 
 /**
- * The local time in milliseconds, as if it were UTC. Clocks are only ever set at a full quarter of an hour, so one
- * question to Intl is enough for each.
+ * Returns the local time in milliseconds, as if it were UTC. Clocks only change on a quarter of an hour, so one Intl
+ * lookup per quarter is enough.
  */
 function wallClockMs(timezone: string, atMs: number): number {
   const sinceQuarterMs = atMs % QUARTER_MS;
@@ -30,60 +30,63 @@ function shownMs(timezone: string, atMs: number): number {
   return shown.shownMs;
 }
 
-/** One field of a line with five fields: the values that it allows, and whether it begins with a star. */
-export interface PlainField {
+/** One field of a five-field expression: the values that it allows, and whether it starts with a star. */
+export interface OracleField {
   readonly text: string;
   readonly values: readonly number[];
   readonly star: boolean;
 }
 
-export interface PlainLine {
-  readonly minute: PlainField;
-  readonly hour: PlainField;
-  readonly dayOfMonth: PlainField;
-  readonly month: PlainField;
-  readonly dayOfWeek: PlainField;
+export interface OracleCron {
+  readonly minute: OracleField;
+  readonly hour: OracleField;
+  readonly dayOfMonth: OracleField;
+  readonly month: OracleField;
+  readonly dayOfWeek: OracleField;
 }
 
-export function textOf(line: PlainLine): string {
-  return [line.minute, line.hour, line.dayOfMonth, line.month, line.dayOfWeek].map((field) => field.text).join(' ');
+export function formatOracleCron(cron: OracleCron): string {
+  return [cron.minute, cron.hour, cron.dayOfMonth, cron.month, cron.dayOfWeek].map((field) => field.text).join(' ');
 }
 
-function names(line: PlainLine, localMs: number): boolean {
+function matches(cron: OracleCron, localMs: number): boolean {
   const local = new Date(localMs);
-  const byDate = line.dayOfMonth.values.includes(local.getUTCDate());
-  const byWeekday = line.dayOfWeek.values.includes(local.getUTCDay());
-  const day = line.dayOfMonth.star || line.dayOfWeek.star ? byDate && byWeekday : byDate || byWeekday;
+  const byDate = cron.dayOfMonth.values.includes(local.getUTCDate());
+  const byWeekday = cron.dayOfWeek.values.includes(local.getUTCDay());
+  const day = cron.dayOfMonth.star || cron.dayOfWeek.star ? byDate && byWeekday : byDate || byWeekday;
   return (
     day &&
-    line.minute.values.includes(local.getUTCMinutes()) &&
-    line.hour.values.includes(local.getUTCHours()) &&
-    line.month.values.includes(local.getUTCMonth() + 1)
+    cron.minute.values.includes(local.getUTCMinutes()) &&
+    cron.hour.values.includes(local.getUTCHours()) &&
+    cron.month.values.includes(local.getUTCMonth() + 1)
   );
 }
 
 /** All fires after `fromMs` and up to `throughMs`. Both must be whole minutes. */
-export function walkedFires(line: PlainLine, timezone: string, fromMs: number, throughMs: number): readonly number[] {
-  const realTime = line.minute.star || line.hour.star;
+export function walkFires(cron: OracleCron, timezone: string, fromMs: number, throughMs: number): readonly number[] {
+  const realTime = cron.minute.star || cron.hour.star;
   const fires: number[] = [];
-  // Starts two days earlier, to know which times the clock has already shown. Clocks have been set back by up to a day.
+  // Starts two days earlier, to know which times the clock has already shown. Clocks have shifted back by up to a day.
   let reachedMs = Number.NEGATIVE_INFINITY;
   for (let atMs = fromMs - 2 * 86_400_000; atMs <= throughMs; atMs += MINUTE_MS) {
     const localMs = wallClockMs(timezone, atMs);
     const firstMs = reachedMs === Number.NEGATIVE_INFINITY ? localMs : reachedMs + MINUTE_MS;
     reachedMs = Math.max(reachedMs, localMs);
     if (atMs <= fromMs) continue;
-    if (realTime ? names(line, localMs) : anyNamed(line, firstMs, localMs)) fires.push(atMs);
+    if (realTime ? matches(cron, localMs) : matchesAny(cron, firstMs, localMs)) fires.push(atMs);
   }
   return fires;
 }
 
-function anyNamed(line: PlainLine, firstMs: number, throughMs: number): boolean {
-  for (let localMs = firstMs; localMs <= throughMs; localMs += MINUTE_MS) if (names(line, localMs)) return true;
+function matchesAny(cron: OracleCron, firstMs: number, throughMs: number): boolean {
+  for (let localMs = firstMs; localMs <= throughMs; localMs += MINUTE_MS) if (matches(cron, localMs)) return true;
   return false;
 }
 
-/** The days (UTC midnights) on which the zone's clock is set, found by comparing each noon with the next. */
+/**
+ * Returns the days (UTC midnights) on which the zone's offset changes, found by comparing each day with the previous
+ * one.
+ */
 export function clockChangeDays(timezone: string, fromYear: number, throughYear: number): readonly number[] {
   const days: number[] = [];
   let before: number | null = null;

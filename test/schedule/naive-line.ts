@@ -1,16 +1,17 @@
 /**
- * Computes slowly what a crontab line means, without any code of src/schedule. It is not strict: it also reads lines
- * that xcron refuses, as their author probably meant them, so that suggestions can be compared with it.
+ * A naive reference interpretation of a cron expression, independent of src/schedule. It is lenient: it also parses
+ * expressions that xcron rejects, as their author probably intended them, so that suggestions can be checked against
+ * it.
  */
 
-export interface Meaning {
+export interface NaiveCron {
   readonly seconds: readonly number[];
   readonly minutes: readonly number[];
   readonly hours: readonly number[];
   /** `month` counts from 1. */
   isDay(year: number, month: number, day: number): boolean;
-  /** True if the line fires whenever the local time matches, and false if it names fixed times. */
-  readonly isRealTime: boolean;
+  /** True if the expression fires whenever the local time matches, and false if it names fixed times. */
+  readonly isWildcard: boolean;
 }
 
 const DAYS = ['SUN', 'MON', 'TUE', 'WED', 'THU', 'FRI', 'SAT'];
@@ -45,11 +46,11 @@ function isDate(item: string, year: number, month: number, day: number): boolean
   const last = lengthOf(year, month);
   const [, fromEnd, back = '0', date, workday] = /^(L)?(?:-(\d+))?(\d+)?(W)?$/i.exec(item) ?? [];
   if (fromEnd === undefined && workday === undefined) return valuesOf(item, 1, 31).includes(day);
-  const meant = fromEnd === undefined ? Number(date) : last - Number(back);
-  if (meant < 1 || meant > last) return false;
-  if (workday === undefined) return day === meant;
+  const target = fromEnd === undefined ? Number(date) : last - Number(back);
+  if (target < 1 || target > last) return false;
+  if (workday === undefined) return day === target;
   // The nearest working day: tries one day earlier, one later, then two.
-  const near = [meant, meant - 1, meant + 1, meant - 2, meant + 2].filter((each) => each >= 1 && each <= last);
+  const near = [target, target - 1, target + 1, target - 2, target + 2].filter((each) => each >= 1 && each <= last);
   return near.find((each) => ![0, 6].includes(weekdayOf(year, month, each))) === day;
 }
 
@@ -77,10 +78,10 @@ function isWeekday(item: string, sundayIs: 0 | 1, year: number, month: number, d
 }
 
 /**
- * `fields` has five fields, or six if the first is the second. `sundayIs` is 0 in cron, and 1 in Quartz and
+ * `fields` has five fields, or six if the first is the seconds field. `sundayIs` is 0 in cron, and 1 in Quartz and
  * EventBridge.
  */
-export function meaningOf(fields: readonly string[], sundayIs: 0 | 1 = 0): Meaning {
+export function parseNaiveCron(fields: readonly string[], sundayIs: 0 | 1 = 0): NaiveCron {
   const [second = '', minute = '', hour = '', dates = '', months = '', weekdays = ''] =
     fields.length === 5 ? ['0', ...fields] : fields;
   const monthNumbers = valuesOf(months, 1, 12, MONTHS);
@@ -89,7 +90,7 @@ export function meaningOf(fields: readonly string[], sundayIs: 0 | 1 = 0): Meani
     seconds: valuesOf(second, 0, 59),
     minutes: valuesOf(minute, 0, 59),
     hours: valuesOf(hour, 0, 23),
-    isRealTime: [second, minute, hour].some((field) => isOpen(field) || /^\d+\//.test(field)),
+    isWildcard: [second, minute, hour].some((field) => isOpen(field) || /^\d+\//.test(field)),
     isDay(year, month, day) {
       if (!monthNumbers.includes(month)) return false;
       const byDate = dateItems.some((item) => isDate(item, year, month, day));
@@ -99,8 +100,8 @@ export function meaningOf(fields: readonly string[], sundayIs: 0 | 1 = 0): Meani
   };
 }
 
-/** From `startMs` until the next stretch, the clock of the zone is ahead of UTC by `offsetMs`. */
-export interface Stretch {
+/** A period in which the zone is `offsetMs` ahead of UTC. */
+export interface NaiveOffsetPeriod {
   readonly startMs: number;
   readonly endMs: number;
   readonly offsetMs: number;
@@ -109,11 +110,11 @@ export interface Stretch {
 const QUARTER_MS = 900_000;
 const DAY_MS = 86_400_000;
 
-/** Reads the clock once a day, and every quarter of an hour on days on which it was set. */
-export function stretchesOf(timezone: string, fromMs: number, throughMs: number): readonly Stretch[] {
+/** Samples the zone's offset once a day, and every quarter of an hour on days on which it changes. */
+export function sampleOffsetPeriods(timezone: string, fromMs: number, throughMs: number): readonly NaiveOffsetPeriod[] {
   const clock = new Intl.DateTimeFormat('sv-SE', { timeZone: timezone, dateStyle: 'short', timeStyle: 'medium' });
   const offsetAt = (atMs: number): number => Date.parse(`${clock.format(atMs).replace(' ', 'T')}Z`) - atMs;
-  const found: Stretch[] = [];
+  const found: NaiveOffsetPeriod[] = [];
   let [startMs, offsetMs] = [fromMs, offsetAt(fromMs)];
   for (let dayMs = fromMs; dayMs <= throughMs; dayMs += DAY_MS) {
     if (offsetAt(dayMs + DAY_MS) === offsetMs) continue;
@@ -126,14 +127,14 @@ export function stretchesOf(timezone: string, fromMs: number, throughMs: number)
 }
 
 /**
- * All fires after `fromMs` and up to `throughMs`. The stretches must begin two days earlier. A line that follows the
- * local time fires whenever the clock shows a matching time. A fixed time fires once: when the clock first shows it or,
- * if it is skipped, a later time. With `skip` it does not fire in that case, and with `both` it fires each time it is
- * shown.
+ * Returns all fires after `fromMs` and up to `throughMs`. The periods must start two days earlier. A wildcard
+ * expression fires whenever the clock shows a matching time. A fixed time fires once: when the clock first shows it or,
+ * if DST skips it, right after the gap. With `skip` it does not fire in that case, and with `both` it fires each time
+ * it is shown.
  */
 export function naiveFires(
-  meaning: Meaning,
-  stretches: readonly Stretch[],
+  cron: NaiveCron,
+  periods: readonly NaiveOffsetPeriod[],
   fromMs: number,
   throughMs: number,
   dst = 'once',
@@ -143,19 +144,19 @@ export function naiveFires(
   const firstDay = Math.floor(fromMs / DAY_MS) - 1;
   for (let dayMs = firstDay * DAY_MS; dayMs <= throughMs + DAY_MS; dayMs += DAY_MS) {
     const date = new Date(dayMs);
-    if (!meaning.isDay(date.getUTCFullYear(), date.getUTCMonth() + 1, date.getUTCDate())) continue;
-    const near = stretches.filter(({ startMs, endMs }) => startMs < dayMs + 3 * DAY_MS && endMs > dayMs - 2 * DAY_MS);
-    for (const hour of meaning.hours)
-      for (const minute of meaning.minutes)
-        for (const second of meaning.seconds) {
+    if (!cron.isDay(date.getUTCFullYear(), date.getUTCMonth() + 1, date.getUTCDate())) continue;
+    const near = periods.filter(({ startMs, endMs }) => startMs < dayMs + 3 * DAY_MS && endMs > dayMs - 2 * DAY_MS);
+    for (const hour of cron.hours)
+      for (const minute of cron.minutes)
+        for (const second of cron.seconds) {
           const localMs = dayMs + hour * 3_600_000 + minute * 60_000 + second * 1_000;
-          if (meaning.isRealTime || dst === 'both') {
+          if (cron.isWildcard || dst === 'both') {
             for (const { startMs, endMs, offsetMs } of near) {
               const atMs = localMs - offsetMs;
               if (atMs >= startMs && atMs < endMs) fires.add(atMs);
             }
           }
-          if (meaning.isRealTime) continue;
+          if (cron.isWildcard) continue;
           const reached = near.find(({ endMs, offsetMs }) => endMs + offsetMs > localMs);
           if (reached === undefined) continue;
           const atMs = localMs - reached.offsetMs;

@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { computeNextMs, latestFireMs, nextFireMs, openZonedLine } from '../../src/schedule/next-fire.ts';
+import { compileZonedCron, computeNextMs, latestFireMs, nextFireMs } from '../../src/schedule/next-fire.ts';
 import type { CronSchedule } from '../../src/schedule/types.ts';
-import { clockChangeDays, type PlainField, type PlainLine, textOf, walkedFires } from './local-clock.ts';
-import { scheduleOf } from './schedule-cases.ts';
+import { clockChangeDays, formatOracleCron, type OracleCron, type OracleField, walkFires } from './local-clock.ts';
+import { mustParseSchedule } from './schedule-cases.ts';
 
 const SEED = 20270314;
 const DAY_MS = 86_400_000;
 
 /**
- * Zones with changes of half an hour, a day that did not exist, changes for Ramadan or at midnight, a zone that gave up
- * summer time, and one without any.
+ * Zones with half-hour shifts, a skipped day, changes for Ramadan or at midnight, one that abolished DST, and one that
+ * never had it.
  */
 const ZONES = [
   'Europe/Berlin',
@@ -26,7 +26,7 @@ const ZONES = [
   'UTC',
 ];
 
-function field(min: number, max: number): fc.Arbitrary<PlainField> {
+function field(min: number, max: number): fc.Arbitrary<OracleField> {
   const every = star(min, max);
   const steps = fc.integer({ min: 1, max: max - min + 1 }).map((step) => ({
     text: `*/${step}`,
@@ -36,7 +36,7 @@ function field(min: number, max: number): fc.Arbitrary<PlainField> {
   return fc.oneof(fc.constant(every), steps, named(min, max));
 }
 
-function named(min: number, max: number): fc.Arbitrary<PlainField> {
+function named(min: number, max: number): fc.Arbitrary<OracleField> {
   const value = fc.integer({ min, max });
   const step = fc.integer({ min: 1, max: max - min + 1 });
   const ranges = fc.tuple(value, value, step).map(([one, other, n]) => {
@@ -51,8 +51,8 @@ function named(min: number, max: number): fc.Arbitrary<PlainField> {
   );
 }
 
-/** Hours and dates near clock changes, so that most lines meet one. */
-const lines: fc.Arbitrary<PlainLine> = fc.record({
+/** Hours and dates near clock changes, so that most expressions encounter one. */
+const lines: fc.Arbitrary<OracleCron> = fc.record({
   minute: field(0, 59),
   hour: fc.oneof(field(0, 23), named(0, 3)),
   dayOfMonth: fc.oneof({ weight: 3, arbitrary: fc.constant(star(1, 31)) }, { weight: 1, arbitrary: field(1, 31) }),
@@ -60,14 +60,14 @@ const lines: fc.Arbitrary<PlainLine> = fc.record({
   dayOfWeek: fc.oneof({ weight: 3, arbitrary: fc.constant(star(0, 6)) }, { weight: 1, arbitrary: field(0, 6) }),
 });
 
-/** Days that only come once or a few times a month. */
+/** Days that occur only once or a few times a month. */
 const sparse = {
   dayOfMonth: fc.integer({ min: 1, max: 31 }).map((day) => ({ text: `${day}`, values: [day], star: false })),
   month: fc.constant(star(1, 12)),
   dayOfWeek: fc.constant(star(0, 6)),
 };
 
-function star(min: number, max: number): PlainField {
+function star(min: number, max: number): OracleField {
   return { text: '*', values: Array.from({ length: max - min + 1 }, (_, index) => min + index), star: true };
 }
 
@@ -82,34 +82,34 @@ const moments = zones.chain((timezone) => {
   return fc.tuple(fc.constant(timezone), day);
 });
 
-/** Null for lines that can never fire. Another test covers them. */
+/** Returns null for expressions that can never fire. Another test covers them. */
 function cronOf(format: string, timezone: string): CronSchedule | null {
   const years = { from: '2005-01-01T00:00:00Z' };
   try {
-    const schedule = scheduleOf(format, timezone, years.from);
+    const schedule = mustParseSchedule(format, timezone, years.from);
     return schedule.kind === 'cron' ? schedule : null;
   } catch {
     return null;
   }
 }
 
-/** Computes each answer anew, without a cache. */
-function freshNext(schedule: CronSchedule): (afterMs: number) => number | null {
-  const opened = openZonedLine(schedule);
-  assert.ok(opened !== null);
-  return (afterMs) => computeNextMs(opened.line, opened.zone, afterMs);
+/** Returns a next-fire function that bypasses the cache. */
+function createUncachedNext(schedule: CronSchedule): (afterMs: number) => number | null {
+  const compiled = compileZonedCron(schedule);
+  assert.ok(compiled !== null);
+  return (afterMs) => computeNextMs(compiled.line, compiled.zone, afterMs);
 }
 
-describe('next fires', () => {
-  test('are those that a clock walked through minute by minute shows, round every kind of clock change', () => {
+describe('next fire properties', () => {
+  test('next fires match a minute-by-minute walk of the wall clock around every kind of clock change', () => {
     let compared = 0;
     fc.assert(
       fc.property(lines, moments, (line, [timezone, fromMs]) => {
-        const schedule = cronOf(textOf(line), timezone);
+        const schedule = cronOf(formatOracleCron(line), timezone);
         if (schedule === null) return;
-        const freshNextMs = freshNext(schedule);
+        const uncachedNextMs = createUncachedNext(schedule);
         const throughMs = fromMs + 2 * DAY_MS;
-        const expected = walkedFires(line, timezone, fromMs, throughMs);
+        const expected = walkFires(line, timezone, fromMs, throughMs);
         const found: number[] = [];
         for (
           let atMs = nextFireMs(schedule, fromMs);
@@ -118,12 +118,16 @@ describe('next fires', () => {
         ) {
           found.push(atMs);
         }
-        assert.deepEqual(found, expected, `${textOf(line)} ${timezone} from ${new Date(fromMs).toISOString()}`);
+        assert.deepEqual(
+          found,
+          expected,
+          `${formatOracleCron(line)} ${timezone} from ${new Date(fromMs).toISOString()}`,
+        );
         compared += found.length;
-        // Asks from any time in these days, also within the hour that comes twice, and not only from fires.
+        // Query from arbitrary times in these days, including the repeated hour, and not only from fires.
         for (let afterMs = fromMs; afterMs < (expected.at(-1) ?? fromMs); afterMs += 29 * 60_000 + 7) {
           const next = expected.find((atMs) => atMs > afterMs);
-          assert.equal(freshNextMs(afterMs), next, `${textOf(line)} ${timezone} after ${afterMs}`);
+          assert.equal(uncachedNextMs(afterMs), next, `${formatOracleCron(line)} ${timezone} after ${afterMs}`);
         }
       }),
       { seed: SEED },
@@ -131,16 +135,16 @@ describe('next fires', () => {
     assert.ok(compared > 500, `${compared} fires were compared`);
   });
 
-  test('are strictly later, and computing afresh at any instant agrees with iterating', () => {
+  test('next fires are strictly increasing, and an uncached search from any instant agrees with iteration', () => {
     fc.assert(
       fc.property(
         lines,
         moments,
         fc.array(fc.nat({ max: 999_999 }), { maxLength: 5 }),
         (line, [timezone, fromMs], parts) => {
-          const schedule = cronOf(textOf(line), timezone);
+          const schedule = cronOf(formatOracleCron(line), timezone);
           if (schedule === null) return;
-          const freshNextMs = freshNext(schedule);
+          const uncachedNextMs = createUncachedNext(schedule);
           const fires = [fromMs];
           for (let count = 0; count < 12; count += 1) {
             const previousMs = fires.at(-1) ?? 0;
@@ -157,7 +161,7 @@ describe('next fires', () => {
           ];
           for (const afterMs of instants) {
             const expected = fires.slice(1).find((atMs) => atMs > afterMs);
-            if (expected !== undefined) assert.equal(freshNextMs(afterMs), expected);
+            if (expected !== undefined) assert.equal(uncachedNextMs(afterMs), expected);
           }
         },
       ),
@@ -165,27 +169,27 @@ describe('next fires', () => {
     );
   });
 
-  test('are not passed over when the line waited for weeks', () => {
+  test('a search that starts weeks before a rare fire does not miss it', () => {
     fc.assert(
       fc.property(
         fc.record({ ...sparse, minute: field(0, 59), hour: field(0, 23) }),
         moments,
         fc.integer({ min: 1, max: 60 * DAY_MS }),
         (line, [timezone, fromMs], waitedMs) => {
-          const schedule = cronOf(textOf(line), timezone);
-          const [fireMs] = walkedFires(line, timezone, fromMs, fromMs + 2 * DAY_MS);
+          const schedule = cronOf(formatOracleCron(line), timezone);
+          const [fireMs] = walkFires(line, timezone, fromMs, fromMs + 2 * DAY_MS);
           if (schedule === null || fireMs === undefined) return;
-          const freshNextMs = freshNext(schedule);
-          let atMs = freshNextMs(fireMs - waitedMs);
-          for (let count = 0; count < 10_000 && atMs !== null && atMs < fireMs; count += 1) atMs = freshNextMs(atMs);
-          assert.equal(atMs, fireMs, `${textOf(line)} ${timezone} after ${fireMs - waitedMs}`);
+          const uncachedNextMs = createUncachedNext(schedule);
+          let atMs = uncachedNextMs(fireMs - waitedMs);
+          for (let count = 0; count < 10_000 && atMs !== null && atMs < fireMs; count += 1) atMs = uncachedNextMs(atMs);
+          assert.equal(atMs, fireMs, `${formatOracleCron(line)} ${timezone} after ${fireMs - waitedMs}`);
         },
       ),
       { seed: SEED },
     );
   });
 
-  test('never go back when the instant goes on', () => {
+  test('the next fire is monotonic in the start time', () => {
     fc.assert(
       fc.property(
         lines,
@@ -193,11 +197,11 @@ describe('next fires', () => {
         fc.nat({ max: 3 * DAY_MS }),
         fc.nat({ max: DAY_MS }),
         (line, [timezone, dayMs], part, more) => {
-          const schedule = cronOf(textOf(line), timezone);
+          const schedule = cronOf(formatOracleCron(line), timezone);
           if (schedule === null) return;
-          const freshNextMs = freshNext(schedule);
-          const earlier = freshNextMs(dayMs + part);
-          const later = freshNextMs(dayMs + part + more);
+          const uncachedNextMs = createUncachedNext(schedule);
+          const earlier = uncachedNextMs(dayMs + part);
+          const later = uncachedNextMs(dayMs + part + more);
           assert.ok(earlier !== null && later !== null && earlier <= later);
         },
       ),
@@ -205,10 +209,10 @@ describe('next fires', () => {
     );
   });
 
-  test('the latest fire is the last of those iterated', () => {
+  test('latestFireMs returns the last fire that iteration finds', () => {
     fc.assert(
       fc.property(lines, moments, fc.nat({ max: 2 * DAY_MS }), (line, [timezone, fromMs], lengthMs) => {
-        const schedule = cronOf(textOf(line), timezone);
+        const schedule = cronOf(formatOracleCron(line), timezone);
         if (schedule === null) return;
         const knownMs = nextFireMs(schedule, fromMs);
         assert.ok(knownMs !== null);

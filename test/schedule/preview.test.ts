@@ -2,17 +2,17 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { PREVIEW_COUNT_MAX } from '../../src/schedule/bounds.ts';
 import { previewFires } from '../../src/schedule/preview.ts';
-import { isoOf, scheduleOf } from './schedule-cases.ts';
+import { formatIsoSeconds, mustParseSchedule } from './schedule-cases.ts';
 
 const NEW_YORK = 'America/New_York';
 
 function preview(format: string, timezone: string, from: string, count: number): readonly (readonly string[])[] {
-  const fires = previewFires(scheduleOf(format, timezone, from), Date.parse(from), count);
-  return fires.map(({ atMs, local, note }) => [isoOf(atMs), local, ...(note === undefined ? [] : [note])]);
+  const fires = previewFires(mustParseSchedule(format, timezone, from), Date.parse(from), count);
+  return fires.map(({ atMs, local, note }) => [formatIsoSeconds(atMs), local, ...(note === undefined ? [] : [note])]);
 }
 
-describe('a preview', () => {
-  test('says local time with offset, and that a time in the gap fires right after it', () => {
+describe('previewFires', () => {
+  test('a preview shows local time with offset, and notes that a time in a DST gap fires right after it', () => {
     assert.deepEqual(preview('30 2 * * *', NEW_YORK, '2027-03-13T00:00:00-05:00', 3), [
       ['2027-03-13T07:30:00Z', '2027-03-13T02:30:00-05:00'],
       [
@@ -24,14 +24,14 @@ describe('a preview', () => {
     ]);
   });
 
-  test('says that a fixed time shown twice fires at the first', () => {
+  test('a preview notes that a repeated fixed time fires at its first occurrence', () => {
     assert.deepEqual(preview('30 1 * * *', NEW_YORK, '2027-11-07T00:00:00-04:00', 2), [
       ['2027-11-07T05:30:00Z', '2027-11-07T01:30:00-04:00', 'the clock shows 01:30 twice: it fires at the first'],
       ['2027-11-08T06:30:00Z', '2027-11-08T01:30:00-05:00'],
     ]);
   });
 
-  test('tells the two passes of a line in real time apart', () => {
+  test('a preview distinguishes the two passes of a repeated hour for a wildcard expression', () => {
     assert.deepEqual(preview('*/30 * * * *', NEW_YORK, '2027-11-07T05:00:00Z', 4), [
       ['2027-11-07T05:30:00Z', '2027-11-07T01:30:00-04:00', 'the clock shows 01:30 twice: this is the first'],
       ['2027-11-07T06:00:00Z', '2027-11-07T01:00:00-05:00', 'the clock shows 01:00 twice: this is the second'],
@@ -40,7 +40,7 @@ describe('a preview', () => {
     ]);
   });
 
-  test('says with the next fire that times of a line in real time did not occur', () => {
+  test('a preview notes on the next fire that DST skipped times of a wildcard expression', () => {
     const [, skipped] = preview('*/30 2 * * 0', NEW_YORK, '2027-03-07T02:15:00-05:00', 2);
     assert.deepEqual(skipped, [
       '2027-03-21T06:00:00Z',
@@ -49,15 +49,19 @@ describe('a preview', () => {
     ]);
   });
 
-  test('has no note where no clock is set, whatever the zone', () => {
+  test('a preview has no notes without a clock change, in any zone', () => {
     for (const timezone of ['UTC', NEW_YORK, 'Asia/Kolkata']) {
-      for (const fire of previewFires(scheduleOf('*/20 * * * *', timezone), Date.parse('2027-06-01T00:00:00Z'), 200)) {
+      for (const fire of previewFires(
+        mustParseSchedule('*/20 * * * *', timezone),
+        Date.parse('2027-06-01T00:00:00Z'),
+        200,
+      )) {
         assert.equal(fire.note, undefined);
       }
     }
   });
 
-  test('shows offsets of every kind', () => {
+  test('a preview formats zero, half-hour and sub-minute offsets', () => {
     const [kolkata] = preview('0 9 * * *', 'Asia/Kolkata', '2027-01-01T00:00:00Z', 1);
     assert.deepEqual(kolkata, ['2027-01-01T03:30:00Z', '2027-01-01T09:00:00+05:30']);
     const [utc] = preview('0 9 * * *', 'UTC', '2027-01-01T00:00:00Z', 1);
@@ -66,19 +70,19 @@ describe('a preview', () => {
     assert.deepEqual(monrovia, ['1971-07-01T09:44:30Z', '1971-07-01T09:00:00-00:44:30']);
   });
 
-  test('of an instant is that one, of an interval its next, in the zone asked for', () => {
+  test('a preview of an instant or an interval shows its fires in the requested zone', () => {
     const fromMs = Date.parse('2027-01-01T00:00:00Z');
-    const instant = scheduleOf('2027-03-14T07:00:00.250Z');
+    const instant = mustParseSchedule('2027-03-14T07:00:00.250Z');
     assert.deepEqual(previewFires(instant, fromMs, 5, NEW_YORK), [
       { atMs: Date.parse('2027-03-14T07:00:00.250Z'), local: '2027-03-14T03:00:00.250-04:00' },
     ]);
     assert.deepEqual(previewFires(instant, Date.parse('2027-03-14T07:00:00.250Z'), 5), []);
-    const [first, second] = previewFires(scheduleOf('@every 2h'), fromMs, 2);
+    const [first, second] = previewFires(mustParseSchedule('@every 2h'), fromMs, 2);
     assert.deepEqual([first?.local, second?.local], ['2027-01-01T02:00:00+00:00', '2027-01-01T04:00:00+00:00']);
   });
 
-  test('is bounded', () => {
-    assert.equal(previewFires(scheduleOf('* * * * * *'), 0, 1_000_000).length, PREVIEW_COUNT_MAX);
-    assert.deepEqual(previewFires(scheduleOf('* * * * * *'), 0, 0), []);
+  test('a preview returns at most PREVIEW_COUNT_MAX fires', () => {
+    assert.equal(previewFires(mustParseSchedule('* * * * * *'), 0, 1_000_000).length, PREVIEW_COUNT_MAX);
+    assert.deepEqual(previewFires(mustParseSchedule('* * * * * *'), 0, 0), []);
   });
 });

@@ -5,11 +5,11 @@ import { SCHEDULE_CHARS_MAX } from '../../src/schedule/bounds.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import type { ScheduleRefusalCode } from '../../src/schedule/types.ts';
 import { anyCharacter } from '../any-character.ts';
-import { contextIn, refusalOf } from './schedule-cases.ts';
+import { createScheduleContext, mustRejectSchedule } from './schedule-cases.ts';
 
-const REFUSED_WITHIN_MS = 10;
+const REJECTION_TIME_MAX_MS = 10;
 
-/** A line, the code of its refusal, and the position of the mistake. */
+/** Each case is a schedule, its error code, and the error position. */
 const CASES: readonly (readonly [string, ScheduleRefusalCode, number])[] = [
   ['', 'schedule_empty', 0],
   ['   ', 'schedule_empty', 3],
@@ -98,8 +98,8 @@ const CASES: readonly (readonly [string, ScheduleRefusalCode, number])[] = [
   ['0 0 12 * * ? 2020', 'schedule_never_fires', 13],
 ];
 
-/** The beginning of some messages. */
-const SENTENCES: readonly (readonly [string, string])[] = [
+/** The exact messages of some errors. */
+const MESSAGES: readonly (readonly [string, string])[] = [
   ['0 24 * * *', '"24" is not an hour: hours go from 0 to 23.'],
   ['*/ * * * *', '"*/" cannot be read: the step after "/" is a number from 1 to 60 for minutes.'],
   ['0 0 * * MONDAY', '"MONDAY" is too long a name: days of the week have three letters. Write "0 0 * * MON".'],
@@ -115,10 +115,10 @@ const SENTENCES: readonly (readonly [string, string])[] = [
   ],
 ];
 
-describe('a schedule that is not understood or never fires is refused with position and reason', () => {
+describe('an invalid or never-firing schedule is rejected with a position and a reason', () => {
   for (const [format, code, position] of CASES) {
     test(JSON.stringify(format.length > 60 ? `${format.slice(0, 60)}…` : format), () => {
-      const refusal = refusalOf(format);
+      const refusal = mustRejectSchedule(format);
       assert.equal(refusal.code, code, refusal.message);
       assert.equal(refusal.position, position, refusal.message);
       assert.match(refusal.message, /^[A-Z@"].*\.$/s, 'a sentence');
@@ -126,29 +126,34 @@ describe('a schedule that is not understood or never fires is refused with posit
     });
   }
 
-  test('in plain words', () => {
-    for (const [format, sentence] of SENTENCES) assert.equal(refusalOf(format).message, sentence);
+  test('schedule errors have the expected human-readable messages', () => {
+    for (const [format, message] of MESSAGES) assert.equal(mustRejectSchedule(format).message, message);
   });
 
-  test('a step line whose hour its zone always skips never fires there, and does elsewhere', () => {
+  test('a wildcard expression whose hour DST always skips is rejected in that zone only', () => {
     const line = '*/5 2 8-14 3 */7';
-    const refusal = refusalOf(line, contextIn('America/New_York'));
+    const refusal = mustRejectSchedule(line, createScheduleContext('America/New_York'));
     assert.equal(refusal.code, 'schedule_never_fires');
     assert.match(refusal.message, /clock in America\/New_York skips/);
-    assert.ok(parseSchedule(line, contextIn('UTC')).ok);
-    assert.ok(parseSchedule('30 2 8-14 3 */7', contextIn('America/New_York')).ok, 'a fixed time fires after the gap');
+    assert.ok(parseSchedule(line, createScheduleContext('UTC')).ok);
+    assert.ok(
+      parseSchedule('30 2 8-14 3 */7', createScheduleContext('America/New_York')).ok,
+      'a fixed time fires after the gap',
+    );
   });
 
-  test(`also within ${REFUSED_WITHIN_MS} ms, though it looks through decades of clock changes`, () => {
+  test(`an expression that DST skips for decades is rejected within ${REJECTION_TIME_MAX_MS} ms`, () => {
     const zones = ['America/Denver', 'America/Chicago', 'America/Boise'];
-    const elapsed = zones.map((zone) => elapsedMsOf(() => refusalOf('*/5 2 8-14 3 */7', contextIn(zone))));
-    assert.ok(Math.min(...elapsed) < REFUSED_WITHIN_MS, `${elapsed} ms`);
+    const elapsed = zones.map((zone) =>
+      measureCpuMs(() => mustRejectSchedule('*/5 2 8-14 3 */7', createScheduleContext(zone))),
+    );
+    assert.ok(Math.min(...elapsed) < REJECTION_TIME_MAX_MS, `${elapsed} ms`);
   });
 
-  test('an unknown zone or DST policy names its own part', () => {
-    const zone = refusalOf('* * * * *', contextIn('Europe/Atlantis'));
+  test('the error for an unknown zone or DST policy identifies that field', () => {
+    const zone = mustRejectSchedule('* * * * *', createScheduleContext('Europe/Atlantis'));
     assert.deepEqual([zone.code, zone.part, zone.position], ['timezone_unknown', 'timezone', null]);
-    const dst = refusalOf('* * * * *', { ...contextIn('UTC'), dst: 'twice' });
+    const dst = mustRejectSchedule('* * * * *', { ...createScheduleContext('UTC'), dst: 'twice' });
     assert.deepEqual([dst.code, dst.part, dst.position], ['dst_policy_unknown', 'dst', null]);
     assert.match(dst.message, /"twice" is no choice for dst: there are once, skip, both/);
   });
@@ -170,30 +175,30 @@ describe('pathological input', () => {
     'a long zone': `TZ=${'A/'.repeat(240)} * * * * *`,
     'a long macro': `@${'y'.repeat(500)}`,
     'a long duration': `@every ${'1w'.repeat(240)}`,
-    'never, in every month': '0 0 */31 * 1#5',
+    'a day that no month has': '0 0 */31 * 1#5',
     surrogates: '\ud800 \udfff * * *',
   };
   for (const [name, format] of Object.entries(inputs)) {
-    test(`${name}: refused within ${REFUSED_WITHIN_MS} ms`, () => {
-      const elapsedMs = Math.min(...[1, 2, 3].map(() => elapsedMsOf(() => refusalOf(format))));
-      assert.ok(elapsedMs < REFUSED_WITHIN_MS, `${elapsedMs} ms`);
+    test(`${name}: the schedule is rejected within ${REJECTION_TIME_MAX_MS} ms`, () => {
+      const elapsedMs = Math.min(...[1, 2, 3].map(() => measureCpuMs(() => mustRejectSchedule(format))));
+      assert.ok(elapsedMs < REJECTION_TIME_MAX_MS, `${elapsedMs} ms`);
     });
   }
 
-  test('what is too long is refused at the first character too many, with the bound named', () => {
-    const refusal = refusalOf('*'.repeat(10_000));
+  test('an overlong schedule is rejected at the first excess character, and the error states the limit', () => {
+    const refusal = mustRejectSchedule('*'.repeat(10_000));
     assert.deepEqual([refusal.code, refusal.position], ['schedule_too_long', SCHEDULE_CHARS_MAX]);
     assert.match(refusal.message, /at most 512 characters.*10000/);
   });
 
-  test('a list as long as the bound allows is understood, repeats and all', () => {
+  test('a list near the maximum length is accepted, and its duplicates are removed', () => {
     const list = Array.from({ length: 240 }, (_, index) => index % 10).join(',');
-    const parsed = parseSchedule(`${list} * * * *`, contextIn('UTC'));
+    const parsed = parseSchedule(`${list} * * * *`, createScheduleContext('UTC'));
     assert.ok(parsed.ok && parsed.value.kind === 'cron');
     assert.equal(parsed.value.fields, '0 0,1,2,3,4,5,6,7,8,9 * * * *');
   });
 
-  test('any text at all is either a schedule or a refusal that points into it', () => {
+  test('any text either parses or is rejected with a position inside the text', () => {
     const characters = fc.constantFrom(...'*/-,?LH#W()@0123456789 \tabcMONJANevrysmhTZ=:.+٣é');
     const texts = fc.oneof(
       fc.string({ maxLength: 40 }),
@@ -205,7 +210,7 @@ describe('pathological input', () => {
     );
     fc.assert(
       fc.property(texts, (format) => {
-        const parsed = parseSchedule(format, contextIn('America/New_York'));
+        const parsed = parseSchedule(format, createScheduleContext('America/New_York'));
         if (parsed.ok) return;
         const { position, message } = parsed.error;
         assert.ok(position !== null && position >= 0 && position <= format.length, message);
@@ -216,15 +221,15 @@ describe('pathological input', () => {
   });
 });
 
-/** Measures processor time, so that the test does not fail on a busy machine. */
-function elapsedMsOf(action: () => unknown): number {
+/** Measures CPU time, so that the test does not fail on a busy machine. */
+function measureCpuMs(action: () => unknown): number {
   const before = process.cpuUsage();
   action();
   const { user, system } = process.cpuUsage(before);
   return (user + system) / 1_000;
 }
 
-test('of an instant, the part that is wrong is named', () => {
+test('the error for an invalid instant identifies the invalid part', () => {
   const wrong: readonly (readonly [format: string, named: RegExp])[] = [
     ['2027-13-01T00:00:00Z', /^"13" is not a month/],
     ['2027-01-32T00:00:00Z', /^"32" is not a day/],
@@ -233,11 +238,12 @@ test('of an instant, the part that is wrong is named', () => {
     ['2027-01-01T10:00:61Z', /^"61" is not a second/],
     ['2027-01-01T10:00:00+1', /^"\+1" is not an offset/],
   ];
-  for (const [format, named] of wrong) assert.match(refusalOf(format).message, named);
+  for (const [format, named] of wrong) assert.match(mustRejectSchedule(format).message, named);
 });
 
-test('who meant no crontab line is told how to write a single time, unless there is a suggestion', () => {
-  for (const format of ['tomorrow', '03/04/2027']) assert.match(refusalOf(format).message, /For a single time, write/);
+test('the error for non-cron input explains how to write a single time, unless it has a suggestion', () => {
+  for (const format of ['tomorrow', '03/04/2027'])
+    assert.match(mustRejectSchedule(format).message, /For a single time, write/);
   for (const format of ['5m', 'every 5 minutes'])
-    assert.match(refusalOf(format).message, /This one has \d\. Write "@every 5/);
+    assert.match(mustRejectSchedule(format).message, /This one has \d\. Write "@every 5/);
 });

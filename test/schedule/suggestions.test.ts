@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { parseSchedule } from '../../src/schedule/parse.ts';
-import { type Meaning, meaningOf } from './naive-line.ts';
-import { contextIn, refusalOf } from './schedule-cases.ts';
+import { type NaiveCron, parseNaiveCron } from './naive-line.ts';
+import { createScheduleContext, mustRejectSchedule } from './schedule-cases.ts';
 
 /**
- * A line that a refusal suggests must be accepted, and mean what its author meant. That is computed by naive-line.ts,
- * which is not strict, once with Sunday as 0 and once as 1.
+ * Every expression that an error suggests must be accepted, and must mean what the user intended. The lenient reference
+ * in naive-cron.ts computes the intended meaning, once with Sunday as 0 and once as 1.
  */
 
 /** Each day until February 2028, which has 29 days. */
@@ -16,24 +16,28 @@ const DATES = Array.from({ length: 425 }, (_, day) => {
   return [date.getUTCFullYear(), date.getUTCMonth() + 1, date.getUTCDate()] as const;
 });
 
-const inDays = ({ seconds, minutes, hours, isDay }: Meaning): string =>
+const fingerprint = ({ seconds, minutes, hours, isDay }: NaiveCron): string =>
   JSON.stringify([seconds, minutes, hours, DATES.map((date) => (isDay(...date) ? 1 : 0)).join('')]);
 
 /**
- * Whether the line could mean this in cron, in Quartz, or with L as the last Saturday. A comment or command after the
- * fields is left out.
+ * Whether the expression could have this meaning in cron, in Quartz, or with L as the last Saturday. A comment or
+ * command after the fields is ignored.
  */
 function mayMean(line: string, found: string): boolean {
   const words = line.replace(/ [#/][a-z ].*$/, '').split(' ');
   const fields = words.length === 7 ? words.slice(0, 6) : words;
   const lastSaturday = fields.with(-1, fields.at(-1) === 'L' ? 'SATL' : (fields.at(-1) ?? ''));
-  const meanings = [() => meaningOf(fields, 0), () => meaningOf(fields, 1), () => meaningOf(lastSaturday)];
-  return meanings.some((meaning) => inDays(meaning()) === found);
+  const meanings = [
+    () => parseNaiveCron(fields, 0),
+    () => parseNaiveCron(fields, 1),
+    () => parseNaiveCron(lastSaturday),
+  ];
+  return meanings.some((meaning) => fingerprint(meaning()) === found);
 }
 
 const number = (from: number, through: number) => fc.integer({ min: from, max: through }).map(String);
 
-/** A field with the mistakes that people make. */
+/** Generates a field with typical user mistakes. */
 function field(from: number, through: number, names: readonly string[] = []): fc.Arbitrary<string> {
   const value = names.length === 0 ? number(from, through) : fc.oneof(number(from, through), fc.constantFrom(...names));
   const range = fc.tuple(value, value).map(([first, last]) => `${first}-${last}`);
@@ -62,27 +66,27 @@ const lines = fc
     `${second} ${times.join(' ')} ${date} ${month} ${weekday}`.trim().concat(second === '' ? rest : ''),
   );
 
-test('every line that a refusal suggests is understood, and means what was written', () => {
-  let held = 0;
+test('every suggested cron expression is valid and means what the user wrote', () => {
+  let checked = 0;
   fc.assert(
     fc.property(lines, (line) => {
-      const parsed = parseSchedule(line, contextIn('UTC'));
+      const parsed = parseSchedule(line, createScheduleContext('UTC'));
       if (parsed.ok || parsed.error.instead === undefined) return;
       for (const suggested of parsed.error.instead) {
-        const understood = parseSchedule(suggested, contextIn('UTC'));
-        assert.ok(understood.ok && understood.value.kind === 'cron', `${line}: ${suggested}`);
-        const found = inDays(meaningOf(understood.value.fields.split(' ')));
+        const reparsed = parseSchedule(suggested, createScheduleContext('UTC'));
+        assert.ok(reparsed.ok && reparsed.value.kind === 'cron', `${line}: ${suggested}`);
+        const found = fingerprint(parseNaiveCron(reparsed.value.fields.split(' ')));
         assert.ok(mayMean(line, found), `${line}: ${suggested} means something else`);
-        held += 1;
+        checked += 1;
       }
     }),
     { seed: 20270314, numRuns: 300 },
   );
-  assert.ok(held > 50, `${held} suggestions were held against what was written`);
+  assert.ok(checked > 50, `${checked} suggestions were checked against the input`);
 });
 
-/** Schedules that are not crontab lines. Their suggestions are given here by hand. */
-const OTHERS: readonly (readonly [string, readonly string[]])[] = [
+/** Schedules that are not cron expressions, with their expected suggestions. */
+const NON_CRON_CASES: readonly (readonly [string, readonly string[]])[] = [
   ['9:05', ['05 9 * * *']],
   ['TZ=Asia/Tokyo 23:59:30', ['TZ=Asia/Tokyo 30 59 23 * * *']],
   ['25:00', []],
@@ -133,11 +137,12 @@ const OTHERS: readonly (readonly [string, readonly string[]])[] = [
   ['1805007600123456', ['1805007600123']],
 ];
 
-test('so is what stands for an instant, an interval or a name', () => {
-  for (const [line, instead] of OTHERS) {
-    const refusal = refusalOf(line, contextIn('Europe/Berlin'));
+test('malformed instants, intervals and macros get the expected valid suggestions', () => {
+  for (const [line, instead] of NON_CRON_CASES) {
+    const refusal = mustRejectSchedule(line, createScheduleContext('Europe/Berlin'));
     assert.deepEqual(refusal.instead ?? [], instead, refusal.message);
-    for (const suggested of instead) assert.ok(parseSchedule(suggested, contextIn('Europe/Berlin')).ok, suggested);
+    for (const suggested of instead)
+      assert.ok(parseSchedule(suggested, createScheduleContext('Europe/Berlin')).ok, suggested);
     if (instead.length === 0) continue;
     assert.ok(refusal.message.endsWith(` Write ${instead.map((each) => `"${each}"`).join(' or ')}.`), refusal.message);
   }

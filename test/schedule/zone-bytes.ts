@@ -1,8 +1,8 @@
 /**
- * Makes a file like those in /usr/share/zoneinfo, for a zone whose clock is set at these instants and then follows the
+ * Builds a TZif file, like those in /usr/share/zoneinfo, for a zone that has these transitions and then follows the
  * rule.
  */
-export function zoneBytes(
+export function buildTzif(
   firstOffsetSec: number,
   changes: readonly (readonly [at: string, offsetSec: number])[],
   rule: string,

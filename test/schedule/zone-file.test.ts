@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readZoneFile } from '../../src/schedule/zone-file.ts';
-import { zoneBytes } from './zone-bytes.ts';
+import { parseTzif } from '../../src/schedule/zone-file.ts';
+import { buildTzif } from './zone-bytes.ts';
 
 /** The offsets according to Intl, whose data comes from the same source. */
 function offsetsOf(timezone: string): (atMs: number) => number {
@@ -9,10 +9,7 @@ function offsetsOf(timezone: string): (atMs: number) => number {
   return (atMs) => (Date.parse(`${clock.format(atMs).replace(' ', 'T')}Z`) - atMs) / 1_000;
 }
 
-/**
- * The last lines of real files: both halves of the globe, a zone where winter time is the exception, and hours below 0
- * and above 24.
- */
+/** The footer rules of real files: both hemispheres, a zone with negative DST, and hours below 0 and above 24. */
 const RULES: readonly (readonly [string, string])[] = [
   ['Europe/Berlin', 'CET-1CEST,M3.5.0,M10.5.0/3'],
   ['America/New_York', 'EST5EDT,M3.2.0,M11.1.0'],
@@ -24,9 +21,9 @@ const RULES: readonly (readonly [string, string])[] = [
   ['Asia/Kolkata', 'IST-5:30'],
 ];
 
-test('the rule at the end of a file says when clocks are set', () => {
+test('the POSIX rule in a TZif footer yields the same offsets as Intl', () => {
   for (const [timezone, rule] of RULES) {
-    const offsetSecAt = readZoneFile(zoneBytes(0, [], rule));
+    const offsetSecAt = parseTzif(buildTzif(0, [], rule));
     assert.ok(offsetSecAt !== null, rule);
     const expectedAt = offsetsOf(timezone);
     for (let atMs = Date.UTC(2027, 0, 1); atMs < Date.UTC(2029, 0, 1); atMs += 17 * 3_600_000)
@@ -34,12 +31,12 @@ test('the rule at the end of a file says when clocks are set', () => {
   }
 });
 
-test('before that, the times in the file do', () => {
+test('a TZif file’s transition times determine the offsets before its footer rule applies', () => {
   const changes = [
     ['2026-03-01T00:00:00Z', 7_200],
     ['2027-06-01T12:00:00Z', 10_800],
   ] as const;
-  const offsetSecAt = readZoneFile(zoneBytes(3_600, changes, '<+03>-3'));
+  const offsetSecAt = parseTzif(buildTzif(3_600, changes, '<+03>-3'));
   const offsets = ['2026-02-28T23:59:59Z', '2026-03-01T00:00:00Z', '2027-06-01T11:59:59Z', '2027-06-01T12:00:00Z'];
   assert.deepEqual(
     offsets.map((at) => offsetSecAt?.(Date.parse(at) / 1_000)),
@@ -47,9 +44,8 @@ test('before that, the times in the file do', () => {
   );
 });
 
-test('other days of the year', () => {
-  const at = (rule: string, day: string) =>
-    readZoneFile(zoneBytes(0, [], rule))?.(Date.parse(`${day}T12:00:00Z`) / 1_000);
+test('Julian and zero-based days in a POSIX rule handle leap years', () => {
+  const at = (rule: string, day: string) => parseTzif(buildTzif(0, [], rule))?.(Date.parse(`${day}T12:00:00Z`) / 1_000);
   // J60 is 1 March in every year. 59 is 1 March only in a year that is not a leap year.
   for (const [rule, day, offsetSec] of [
     ['AAA0BBB,J60,J300', '2028-02-29', 0],
@@ -59,8 +55,8 @@ test('other days of the year', () => {
     assert.equal(at(rule, day), offsetSec, `${rule} ${day}`);
 });
 
-test('what is no such file, or only a part of one, is not read', () => {
-  const whole = zoneBytes(0, [['2027-06-01T12:00:00Z', 3_600]], 'CET-1');
-  for (const length of [0, 3, 43, 60, 100]) assert.equal(readZoneFile(whole.subarray(0, length)), null, `${length}`);
-  assert.equal(readZoneFile(Buffer.from('# version 2027a\n'.repeat(10))), null);
+test('an invalid or truncated TZif file is rejected', () => {
+  const whole = buildTzif(0, [['2027-06-01T12:00:00Z', 3_600]], 'CET-1');
+  for (const length of [0, 3, 43, 60, 100]) assert.equal(parseTzif(whole.subarray(0, length)), null, `${length}`);
+  assert.equal(parseTzif(Buffer.from('# version 2027a\n'.repeat(10))), null);
 });

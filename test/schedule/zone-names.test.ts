@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { parseSchedule } from '../../src/schedule/parse.ts';
-import { zoneNamed } from '../../src/schedule/time-zone.ts';
-import { zonesCalled } from '../../src/schedule/zone-nicknames.ts';
-import { contextIn, refusalOf, scheduleOf } from './schedule-cases.ts';
+import { findZone } from '../../src/schedule/time-zone.ts';
+import { findZonesByAlias } from '../../src/schedule/zone-nicknames.ts';
+import { createScheduleContext, mustParseSchedule, mustRejectSchedule } from './schedule-cases.ts';
 
-/** What people write behind a line, and the line that released versions know. */
-const AT_THE_END: readonly (readonly [string, string])[] = [
+/** Schedules with a trailing time zone, each with the prefix form that released versions support. */
+const TRAILING_ZONES: readonly (readonly [string, string])[] = [
   ['0 9 * * 1-5 Europe/Berlin', 'CRON_TZ=Europe/Berlin 0 9 * * 1-5'],
   ['0 9 * * 1-5 europe/berlin', 'CRON_TZ=Europe/Berlin 0 9 * * 1-5'],
   ['0 9 * * MON-FRI  America/New York ', 'CRON_TZ=America/New_York 0 9 * * MON-FRI'],
@@ -21,7 +21,7 @@ const AT_THE_END: readonly (readonly [string, string])[] = [
   ['2027-07-01T09:00 Europe/Berlin', 'CRON_TZ=Europe/Berlin 2027-07-01T09:00'],
 ];
 
-const REFUSED_AT_THE_END: readonly (readonly [string, RegExp])[] = [
+const REJECTED_TRAILING_ZONES: readonly (readonly [string, RegExp])[] = [
   ['0 9 * * 1-5 Europe/Nowhere', /no time zone "Europe\/Nowhere": write a name such as Europe\/Berlin or UTC\.$/],
   ['@daily europe/nowhere', /no time zone "europe\/nowhere"/],
   ['0 0 9 * * 1-5 XYZT', /no time zone "XYZT"/],
@@ -43,27 +43,29 @@ const REFUSED_AT_THE_END: readonly (readonly [string, RegExp])[] = [
   ['0 9 * * * /bin/backup --zone Asia/Tokyo', /no part of a schedule.* Write "0 9 \* \* \*"\.$/],
 ];
 
-describe('a time zone at the end of a line', () => {
-  test('is read, and kept in the form that released versions know', () => {
-    for (const [line, known] of AT_THE_END) assert.deepEqual(scheduleOf(line), scheduleOf(known), line);
+describe('trailing time zones', () => {
+  test('a trailing time zone is parsed and stored in the CRON_TZ form that released versions support', () => {
+    for (const [line, prefixed] of TRAILING_ZONES)
+      assert.deepEqual(mustParseSchedule(line), mustParseSchedule(prefixed), line);
   });
 
-  test('is never left out by advice', () => {
-    for (const [line, message] of REFUSED_AT_THE_END) assert.match(refusalOf(line).message, message, line);
+  test('errors for a schedule with a trailing time zone explain the problem and keep the zone in suggestions', () => {
+    for (const [line, message] of REJECTED_TRAILING_ZONES)
+      assert.match(mustRejectSchedule(line).message, message, line);
   });
 
-  test('may be the one of the task, and no other', () => {
+  test('a trailing time zone is rejected if it differs from the task’s time zone', () => {
     for (const line of ['0 9 * * 1-5', '@daily', '@every 2w']) {
       const written = `${line} Europe/Berlin`;
-      assert.deepEqual(scheduleOf(written, 'Europe/Berlin'), scheduleOf(written), line);
-      const { instead, message } = refusalOf(written, contextIn('America/New_York'));
+      assert.deepEqual(mustParseSchedule(written, 'Europe/Berlin'), mustParseSchedule(written), line);
+      const { instead, message } = mustRejectSchedule(written, createScheduleContext('America/New_York'));
       assert.match(message, /ends in Europe\/Berlin, but the time zone of the task is America\/New_York/);
       assert.deepEqual(instead, [line, `CRON_TZ=Europe/Berlin ${line}`]);
     }
   });
 });
 
-describe('the name of a time zone', () => {
+describe('time zone names', () => {
   const SPELLINGS: readonly (readonly [string, string])[] = [
     ['Europe/Berlin ', 'Europe/Berlin'],
     ['"europe/berlin"', 'Europe/Berlin'],
@@ -72,16 +74,18 @@ describe('the name of a time zone', () => {
     ['america\\new_york', 'America/New_York'],
     ['\tUTC\n', 'UTC'],
   ];
-  test('is read however its letters and blanks are set, and kept as the database has it', () => {
+  test('a zone name is accepted regardless of case and whitespace, and stored in canonical form', () => {
     for (const [written, name] of SPELLINGS) {
-      assert.deepEqual(scheduleOf('0 9 * * *', written), scheduleOf('0 9 * * *', name), written);
+      assert.deepEqual(mustParseSchedule('0 9 * * *', written), mustParseSchedule('0 9 * * *', name), written);
       const within = { except: [{ fromDay: 20_900, throughDay: 20_900 }] };
-      const [one, other] = [written, name].map((zone) => parseSchedule('@every 36h', { ...contextIn(zone), within }));
+      const [one, other] = [written, name].map((zone) =>
+        parseSchedule('@every 36h', { ...createScheduleContext(zone), within }),
+      );
       assert.deepEqual(one, other, written);
     }
   });
 
-  const MEANT: readonly (readonly [string, string])[] = [
+  const SUGGESTIONS: readonly (readonly [string, string])[] = [
     ['Eastern Standard Time', 'America/New_York'],
     ['eastern daylight time', 'America/New_York'],
     ['W. Europe Standard Time', 'Europe/Berlin'],
@@ -102,22 +106,23 @@ describe('the name of a time zone', () => {
     ['-0500', 'the name of a place, such as Europe/Berlin. Etc/GMT+5 is UTC-5 all year'],
     ['UTC+05:30', 'the name of a place, such as Europe/Berlin'],
   ];
-  test('is told to people who write another one', () => {
-    for (const [written, meant] of MEANT) {
-      const { message, part } = refusalOf('0 9 * * *', contextIn(written));
-      assert.ok(message.endsWith(`. Write ${meant}.`), `${written}: ${message}`);
+  test('the error for a zone alias, abbreviation or offset suggests the IANA name', () => {
+    for (const [written, suggestion] of SUGGESTIONS) {
+      const { message, part } = mustRejectSchedule('0 9 * * *', createScheduleContext(written));
+      assert.ok(message.endsWith(`. Write ${suggestion}.`), `${written}: ${message}`);
       assert.equal(part, 'timezone');
     }
   });
 
-  test('is not guessed where a plus sign may have been lost', () => {
-    for (const written of ['Etc/GMT 5', 'UTC 2', 'GMT 1']) refusalOf('0 9 * * *', contextIn(written));
+  test('a zone name whose plus sign may have become a space is rejected', () => {
+    for (const written of ['Etc/GMT 5', 'UTC 2', 'GMT 1'])
+      mustRejectSchedule('0 9 * * *', createScheduleContext(written));
   });
 
-  test('is one that Intl knows, in all advice', () => {
+  test('every suggested zone is known to Intl', () => {
     for (const name of ['India', 'Tokyo', 'FLE', 'Greenland', 'Myanmar']) {
-      const zones = zonesCalled(name);
-      assert.ok(zones.length > 0 && zones.every((zone) => zoneNamed(zone) !== null), name);
+      const zones = findZonesByAlias(name);
+      assert.ok(zones.length > 0 && zones.every((zone) => findZone(zone) !== null), name);
     }
   });
 });

@@ -4,10 +4,10 @@ import { isMap, isNode, isSeq } from 'yaml';
 import { plainLineEnds, UNDECODED } from '../../decoded-text.ts';
 import { isNamespace, NAMESPACE_IN_WORDS } from '../../http/namespaces.ts';
 import { ok, type Result, refused } from '../../result.ts';
-import { splitWords } from '../../schedule/cron-line.ts';
+import { tokenize } from '../../schedule/cron-line.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
-import { plainText } from '../../schedule/plain-text.ts';
-import { isRelative } from '../../schedule/relative.ts';
+import { normalizeScheduleText } from '../../schedule/plain-text.ts';
+import { isRelativeSchedule } from '../../schedule/relative.ts';
 import { tagOfSet } from '../client/sets.ts';
 import { plainToml, tomlHint } from '../spelling.ts';
 import { printable } from '../terminal.ts';
@@ -107,7 +107,7 @@ function readyTask(
     return refused(
       `${where('/key')}: the task needs a "key": a text that identifies it when the file is applied again`,
     );
-  if (typeof fields.schedule === 'string' && isRelative(splitWords(plainText(fields.schedule))))
+  if (typeof fields.schedule === 'string' && isRelativeSchedule(tokenize(normalizeScheduleText(fields.schedule))))
     return refused(
       `${where('/schedule')}: "${printable(fields.schedule)}" counts from now, and a file is applied again and again: write an instant such as 2027-03-14T07:00:00Z`,
     );

@@ -13,7 +13,7 @@ import {
   STOP_TIMEOUT_MS,
 } from '../../node/limits.ts';
 import { parseCidrs, SECRET_NAME } from '../../node/sending/callback-guard.ts';
-import { zoneNamed } from '../../schedule/time-zone.ts';
+import { findZone } from '../../schedule/time-zone.ts';
 import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
 import { NOTICE_FORMATS, type NoticeFormat } from '../../tasks/fields/choices.ts';
 import { typedUrl } from '../../tasks/typed-url.ts';
@@ -169,7 +169,7 @@ const path = text(
 const timeZone = kind(
   'ZONE',
   'an IANA time zone such as UTC or Europe/Berlin',
-  (given) => zoneNamed(given)?.name ?? null,
+  (given) => findZone(given)?.name ?? null,
 );
 
 /**

@@ -1,8 +1,8 @@
 import { plainLineEnds, UNDECODED } from '../../decoded-text.ts';
-import type { System } from '../../schedule/elsewhere.ts';
+import type { SchedulerDialect } from '../../schedule/elsewhere.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
-import { plainText } from '../../schedule/plain-text.ts';
-import { zoneNamed } from '../../schedule/time-zone.ts';
+import { normalizeScheduleText } from '../../schedule/plain-text.ts';
+import { findZone } from '../../schedule/time-zone.ts';
 import { type Clues, knownUser, mayHaveUser, usersIn } from './crontab-users.ts';
 import type { LineReason } from './import-entry.ts';
 
@@ -34,7 +34,7 @@ export interface CrontabFile {
   /** The file is a system crontab such as /etc/crontab, where a user name stands before each command. */
   readonly hasUsers: boolean;
   /** The cron that reads this file. Null for cron of Linux, and if nothing tells. */
-  readonly system: System | null;
+  readonly system: SchedulerDialect | null;
   /** Only the person who imports the file can answer this. Until then, it has no tasks. */
   readonly question?: string;
 }
@@ -125,7 +125,7 @@ function cluesOf(lines: readonly string[], path: string): Clues {
 }
 
 /** Only supercronic has seven fields. Alpine and OpenWrt keep the crontabs of busybox in a folder of their own. */
-function systemOf({ path, comments, commands }: Clues): System | null {
+function systemOf({ path, comments, commands }: Clues): SchedulerDialect | null {
   const says = (name: RegExp): boolean => comments.some((line) => name.test(line));
   if (says(/\bsupercronic\b/i) || commands.some(({ hasYear }) => hasYear)) return 'supercronic';
   const isPeriodic = commands.some(({ command }) => /^run-parts \/etc\/periodic\//.test(command));
@@ -241,7 +241,7 @@ const unquoted = (text: string): string => text.trim().replace(/^(["'])(.*)\1$/,
 function readZone(value: string, line: number): Zone {
   // As in cron, an empty value resets the time zone.
   if (value === '') return { name: null, problem: null };
-  const zone = zoneNamed(value);
+  const zone = findZone(value);
   if (zone !== null) return { name: zone.name, problem: null };
   const shown = JSON.stringify(value.slice(0, 64));
   const alone = /\s/.test(value) ? ', alone on its line' : '';
@@ -291,7 +291,7 @@ function withSixth(six: string, command: string): Understood {
 
 const task = (schedule: string, command: string, written = command, hasYear = false): Understood => ({
   kind: 'task',
-  schedule: plainText(schedule).trim(),
+  schedule: normalizeScheduleText(schedule).trim(),
   command,
   written,
   hasYear,

@@ -1,7 +1,7 @@
 import { ok, type Result, refused } from '../../result.ts';
-import { zoneNamed } from '../../schedule/time-zone.ts';
-import { runsOf, WEEKDAYS } from '../../schedule/words.ts';
-import { unknownZone } from '../../schedule/zone-reading.ts';
+import { findZone } from '../../schedule/time-zone.ts';
+import { toConsecutiveRanges, WEEKDAY_NAMES } from '../../schedule/words.ts';
+import { describeUnknownZone } from '../../schedule/zone-reading.ts';
 
 /** Turns calendar events of systemd.time(7) into schedules. */
 
@@ -36,8 +36,8 @@ export function readCalendar(event: string): Result<Calendar, string> {
   const text = event.trim();
   const [, before = text, last = ''] = /^(.*\S)\s+([a-z][\w/+-]*)$/i.exec(text) ?? [];
   if (last === '' || WEEKDAYS_AT_START.test(last)) return read(text, null);
-  const zone = zoneNamed(last);
-  return zone === null ? refused(unknownZone(last)) : read(before, zone.name);
+  const zone = findZone(last);
+  return zone === null ? refused(describeUnknownZone(last)) : read(before, zone.name);
 }
 
 function read(event: string, timezone: string | null): Result<Calendar, string> {
@@ -106,7 +106,7 @@ function weekdaysIn(named: string): readonly number[] | null {
   }
   return days.size === 7 ? [] : [...days].sort();
 }
-const NAMES = WEEKDAYS.slice(1).map((name) => name.toLowerCase().slice(0, 3));
+const NAMES = WEEKDAY_NAMES.slice(1).map((name) => name.toLowerCase().slice(0, 3));
 
 /**
  * The two day fields. A day has to match both here, while in a crontab line one is enough, unless a field begins with a
@@ -117,7 +117,9 @@ function daysOf(
   isFromEnd: boolean,
   weekdays: readonly number[],
 ): { readonly dates: string; readonly weekdays: string } | null {
-  const ranges = runsOf(weekdays).map(([first, last]) => (first === last ? `${first}` : `${first}-${last}`));
+  const ranges = toConsecutiveRanges(weekdays).map(([first, last]) =>
+    first === last ? `${first}` : `${first}-${last}`,
+  );
   if (text === '*' || (text.startsWith('*') && !isFromEnd)) return { dates: text, weekdays: ranges.join() || '*' };
   if (weekdays.length === 0) {
     const fromEnd = values.map((value) => (value === 1 ? 'L' : `L-${value - 1}`));

@@ -1,5 +1,5 @@
 import { printDuration } from '../../duration.ts';
-import { withDaysOf } from '../../schedule/elsewhere.ts';
+import { translateDayFields } from '../../schedule/elsewhere.ts';
 import { RETRY_ATTEMPTS_MAX, TIMEOUT_MAX_MS } from '../../tasks/limits.ts';
 import { member, text } from '../client/task-answer.ts';
 import { type Manifest, readManifests } from '../manifests.ts';
@@ -75,7 +75,7 @@ function entryOf({ value, lineOf }: Manifest, unused: Unused[]): Entry | Refused
   const command = commandIn(body);
   return {
     ...{ line, timezone: text(spec, 'timeZone') || null, body },
-    job: { schedule: withDaysOf('kubernetes', schedule.trim()), command },
+    job: { schedule: translateDayFields('kubernetes', schedule.trim()), command },
     fields: {
       overlap: OVERLAP[text(spec, 'concurrencyPolicy')] ?? 'allow',
       retry: backoff >= 0 ? { attempts: Math.min(backoff + 1, RETRY_ATTEMPTS_MAX) } : undefined,

@@ -1,6 +1,6 @@
 import { describeSchedule } from '../../schedule/describe.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
-import { dependsOnTask, previewFires } from '../../schedule/preview.ts';
+import { dependsOnTaskId, previewFires } from '../../schedule/preview.ts';
 import type { LineReason } from './import-entry.ts';
 import type { Created } from './import-lines.ts';
 import type { ImportPlan } from './import-plan.ts';
@@ -34,7 +34,7 @@ export function rehearse(
     const zone = line.timezone ?? 'UTC';
     const parsed = parseSchedule(schedule, { timezone: zone, dst: line.dst, nowMs, seed: line.key });
     if (parsed.ok) {
-      const isOpen = dependsOnTask(parsed.value);
+      const isOpen = dependsOnTaskId(parsed.value);
       const when = isOpen ? `${schedule} (${zone})` : describeSchedule(parsed.value);
       const isKnown = parsed.value.kind === 'cron' && !isOpen && line.isPaused !== true;
       const [fire] = isKnown ? previewFires(parsed.value, nowMs, 1) : [];

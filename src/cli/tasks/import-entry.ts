@@ -1,4 +1,4 @@
-import type { System } from '../../schedule/elsewhere.ts';
+import type { SchedulerDialect } from '../../schedule/elsewhere.ts';
 import { member, text } from '../client/task-answer.ts';
 
 /** Something that runs at times elsewhere, and becomes a task: a line of a crontab, a CronJob, or a time of a timer. */
@@ -35,7 +35,7 @@ export interface LineReason {
 export interface ImportFile {
   readonly kind: Kind;
   /** The scheduler that they come from, if its times can differ from xcron's. */
-  readonly system: System | null;
+  readonly system: SchedulerDialect | null;
   readonly entries: readonly Entry[];
   readonly refused: readonly Refused[];
   /** Settings that have no effect on tasks. */

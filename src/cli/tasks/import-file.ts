@@ -1,6 +1,6 @@
 import { plainLineEnds } from '../../decoded-text.ts';
 import { ok, type Result, refused } from '../../result.ts';
-import { type System, withDaysOf } from '../../schedule/elsewhere.ts';
+import { type SchedulerDialect, translateDayFields } from '../../schedule/elsewhere.ts';
 import { type CrontabTask, parseCrontabFile } from './crontab-file.ts';
 import { readCronJobs } from './import-cronjobs.ts';
 import type { Entry, ImportFile } from './import-entry.ts';
@@ -35,11 +35,11 @@ export function readImportFile(given: string, { path, users }: About): Result<Im
   });
 }
 
-function entryOf(task: CrontabTask, system: System | null): Entry {
+function entryOf(task: CrontabTask, system: SchedulerDialect | null): Entry {
   const { line, timezone, schedule, command, stdin, written, delayMinutes, isSingle } = task;
   return {
     ...{ line, timezone, body: { command, stdin } },
-    job: { schedule: system === null ? schedule : withDaysOf(system, schedule), command, stdin },
+    job: { schedule: system === null ? schedule : translateDayFields(system, schedule), command, stdin },
     earlierJob: { schedule, command: written },
     fields: {
       jitter: delayMinutes === undefined ? undefined : `${delayMinutes}m`,

@@ -1,4 +1,4 @@
-import { rangesInWords } from '../../schedule/words.ts';
+import { formatRanges } from '../../schedule/words.ts';
 import type { Failure } from '../client/api-client.ts';
 import { inNamespace } from '../client/server-options.ts';
 import { setsOf, tagOfSet } from '../client/sets.ts';
@@ -82,7 +82,7 @@ export function sayOutcome(outcome: Outcome, options: Asked, terminal: Terminal)
   say(alikeReasons(outcome), (reason) => reason);
   say(outcome.refused, (reason) => `refused: ${reason}`);
   for (const [reason, same] of Map.groupBy(outcome.differences, (one) => one.reason))
-    terminal.err(`line${same.length > 1 ? 's' : ''} ${rangesInWords(same.map(({ line }) => line))}: ${reason}`);
+    terminal.err(`line${same.length > 1 ? 's' : ''} ${formatRanges(same.map(({ line }) => line))}: ${reason}`);
   say(outcome.unknown, (reason) => `outcome unknown: ${reason}`);
   const ended = gone.filter(({ isEnded, sharedWith }) => isEnded && sharedWith === null).length;
   const paused = outcome.paused === 0 ? '' : `, ${outcome.paused} of them paused`;

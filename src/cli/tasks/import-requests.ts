@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import { NAME_CHARS_MAX } from '../../http/limits.ts';
-import { ELSEWHERE } from '../../schedule/elsewhere.ts';
+import { SCHEDULER_DIALECTS } from '../../schedule/elsewhere.ts';
 import { tagOfSet } from '../client/sets.ts';
 import { shortened } from '../terminal.ts';
 import type { Entry, ImportFile, Job } from './import-entry.ts';
@@ -42,7 +42,7 @@ export function importLines(
 ): readonly ImportLine[] {
   const { url, timeout, signature } = options;
   const tags = [tagOfSet(options.set)];
-  const dst = system === null ? undefined : ELSEWHERE[system].dst;
+  const dst = system === null ? undefined : SCHEDULER_DIALECTS[system].dst;
   const seen = new Map<string, number>();
   return entries.map((entry: Entry) => {
     const { line, job, earlierJob = job, fields, isPaused = null } = entry;

@@ -1,8 +1,8 @@
 import { realpathSync } from 'node:fs';
-import { zoneNamed } from '../../schedule/time-zone.ts';
+import { findZone } from '../../schedule/time-zone.ts';
 
 /** The time zone of crontab lines on this machine. `UTC` if Node does not know the zone. */
-export const zoneOfMachine = (): string => zoneNamed(Intl.DateTimeFormat().resolvedOptions().timeZone)?.name ?? 'UTC';
+export const zoneOfMachine = (): string => findZone(Intl.DateTimeFormat().resolvedOptions().timeZone)?.name ?? 'UTC';
 
 /**
  * The variable TZ wins over /etc/localtime. But somebody may have set it for this shell alone, and cron, which the system

@@ -1,8 +1,8 @@
 import { decodeText, plainLineEnds, UNDECODED } from '../../decoded-text.ts';
 import { parsedJson } from '../../parsed-json.ts';
 import { ok } from '../../result.ts';
-import { dateOf } from '../../schedule/calendars.ts';
-import { joinDays } from '../../schedule/days-off.ts';
+import { formatEpochDay } from '../../schedule/calendars.ts';
+import { mergeDaySpans } from '../../schedule/days-off.ts';
 import type { DaySpan } from '../../schedule/types.ts';
 import { DAY_MS, dayOf, ENTRIES_MAX, fault, type Read, shown, tooMany } from './calendar-fault.ts';
 import { readEvents } from './icalendar.ts';
@@ -33,8 +33,8 @@ export function readCalendar(bytes: Uint8Array, nowMs: number): Read<readonly Da
   if (lastDay === -Infinity) return fault('the calendar has no days: add one, such as 2027-12-24');
   // The day ends last at UTC-12.
   if ((lastDay + 1.5) * DAY_MS <= nowMs)
-    return fault(`all its days are over: the last one was ${dateOf(lastDay)}, so send a newer calendar`);
-  const days = joinDays(
+    return fault(`all its days are over: the last one was ${formatEpochDay(lastDay)}, so send a newer calendar`);
+  const days = mergeDaySpans(
     spans.value
       .filter(({ throughDay }) => throughDay >= window.fromDay)
       .map(({ fromDay, throughDay }) => ({ fromDay: Math.max(fromDay, window.fromDay), throughDay })),
@@ -142,12 +142,14 @@ function readLine(written: string, place: string): Read<DaySpan | null> {
   if (fromDay === undefined || throughDay === undefined) return ok(null);
   if (OTHER_END.test(line.slice(end))) return fault(several);
   if (throughDay < fromDay)
-    return fault(`the range in ${place} runs backwards: write ${dateOf(throughDay)}/${dateOf(fromDay)}`);
+    return fault(
+      `the range in ${place} runs backwards: write ${formatEpochDay(throughDay)}/${formatEpochDay(fromDay)}`,
+    );
   return ok({ fromDay, throughDay });
 }
 
 function yearLast(date: string, place: string, read: readonly (number | null)[]): string {
-  const days = [...new Set(read.flatMap((day) => (day === null ? [] : [dateOf(day)])))];
+  const days = [...new Set(read.flatMap((day) => (day === null ? [] : [formatEpochDay(day)])))];
   if (days.length === 0) return `${date} in ${place} does not exist: write the day as 2027-12-24`;
   if (days.length === 1) return `${date} in ${place} has the year last: write ${days[0]}`;
   return `${date} in ${place} can be two days: write ${days.join(' or ')}`;

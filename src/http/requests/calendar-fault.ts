@@ -1,5 +1,5 @@
 import { type Result, refused } from '../../result.ts';
-import { dateOf } from '../../schedule/calendars.ts';
+import { formatEpochDay } from '../../schedule/calendars.ts';
 
 /** The parts that the readers of calendars share. */
 
@@ -23,7 +23,7 @@ export const fault = (message: string) => refused<CalendarFault>({ message });
 export function dayOf(year: string, month: string, day: string): number | null {
   const date = `${year}-${month.padStart(2, '0')}-${day.padStart(2, '0')}`;
   const at = Date.parse(`${date}T00:00:00Z`) / DAY_MS;
-  return Number.isNaN(at) || dateOf(at) !== date ? null : at;
+  return Number.isNaN(at) || formatEpochDay(at) !== date ? null : at;
 }
 
 export const tooMany = (what: string) =>

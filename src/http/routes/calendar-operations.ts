@@ -2,7 +2,7 @@ import { Type } from 'typebox';
 import type { Clock } from '../../clock.ts';
 import type { ReadOutcome, SchedulerNode } from '../../node/api.ts';
 import { outside } from '../../node/restricted-node.ts';
-import { daysInText, plainName, withNamespace } from '../../schedule/calendars.ts';
+import { qualifyCalendarName, serializeCalendarDays, stripCalendarNamespace } from '../../schedule/calendars.ts';
 import type { Calendars } from '../../schedule/types.ts';
 import { CALENDAR_NAME_PATTERN, DAYS_PATTERN } from '../../tasks/fields/kinds.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
@@ -42,7 +42,7 @@ const params = {
 };
 
 const calendarJson = (whole: string, text: string) => ({
-  name: plainName(whole),
+  name: stripCalendarNamespace(whole),
   namespace: whole.includes('/') ? whole.slice(0, whole.indexOf('/')) : null,
   days: text.split(','),
   last_day: text.slice(-10),
@@ -105,8 +105,8 @@ const setCalendar: Operation = {
       return apiError('body_missing', 'Send a list of days, or an .ics file, as the body.');
     const read = readCalendar(file, clock.nowMs());
     if (!read.ok) return fieldError('validation_failed', '', read.error.message);
-    const whole = withNamespace(namespace, plain);
-    const text = daysInText(read.value);
+    const whole = qualifyCalendarName(namespace, plain);
+    const text = serializeCalendarDays(read.value);
     const outcome = await node.operate({ type: 'set-calendar', name: whole, days: text }, asked, null);
     if (outcome.outcome !== 'done') return failedOperation(outcome);
     await untilFollowed(node, clock, whole);
@@ -158,7 +158,7 @@ const readOneCalendar: Operation = {
   async handle({ params: { name: plain = '', namespace } }, { node }) {
     const known = await calendarsOf(node);
     if (isError(known)) return known;
-    const whole = [withNamespace(namespace, plain), plain].find((one) => Object.hasOwn(known, one));
+    const whole = [qualifyCalendarName(namespace, plain), plain].find((one) => Object.hasOwn(known, one));
     const text = whole === undefined ? undefined : known[whole];
     if (whole === undefined || text === undefined) return notFound(plain);
     return { status: 200, body: JSON.stringify(calendarJson(whole, text)) };
@@ -181,7 +181,7 @@ const removeCalendar: Operation = {
     const { node, asked } = context;
     const refusal = refuseChange(context, namespace);
     if (refusal !== null) return refusal;
-    const whole = withNamespace(namespace, plain);
+    const whole = qualifyCalendarName(namespace, plain);
     const known = await calendarsOf(node);
     if (isError(known)) return known;
     if (!Object.hasOwn(known, whole)) return notFound(plain);
@@ -204,7 +204,8 @@ async function refuseUsed(whole: string, known: Calendars, node: SchedulerNode):
     const user = read.value.find(({ finishedAtMs, definition: { schedule } }) => {
       const named = schedule.kind === 'once' ? undefined : schedule.within?.except?.calendars;
       return (
-        finishedAtMs === null && named?.some((one) => (Object.hasOwn(known, one) ? one : plainName(one)) === whole)
+        finishedAtMs === null &&
+        named?.some((one) => (Object.hasOwn(known, one) ? one : stripCalendarNamespace(one)) === whole)
       );
     });
     if (user !== undefined) {

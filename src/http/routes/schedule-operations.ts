@@ -2,7 +2,7 @@ import { type Static, Type } from 'typebox';
 import { invariant } from '../../invariant.ts';
 import { ok, type Result } from '../../result.ts';
 import { describeSchedule } from '../../schedule/describe.ts';
-import { dependsOnTask, describeFire, jitterNote, restrictionsInWords } from '../../schedule/preview.ts';
+import { dependsOnTaskId, describeFire, describeRestrictions, jitterNote } from '../../schedule/preview.ts';
 import type { Schedule } from '../../schedule/types.ts';
 import type { Refusal, TaskDraft } from '../../tasks/command.ts';
 import {
@@ -98,7 +98,7 @@ function previewOfNew(
   const next = plain.ok ? timesOf(plain.value, context, shownIn) : [];
   const shown = next.map((time) => ({ ...time, notes: [...time.notes, ...jitterNotes(schedule, time.atMs)] }));
   const example = 'H and ~ stand for values that depend on the id of the task: these times are an example';
-  return answerOf(shown, inWords(created.value), dependsOnTask(schedule) ? example : null);
+  return answerOf(shown, inWords(created.value), dependsOnTaskId(schedule) ? example : null);
 }
 
 function answerRefused({ code, message, errors }: Refusal, { schedule }: TaskDraft): Answer | ApiError {
@@ -220,7 +220,7 @@ function inWords({ definition: { schedule, maxRuns } }: Task): string {
     maxRuns === undefined || schedule.kind === 'once'
       ? ''
       : `, ${maxRuns === 1 ? 'one run' : `${maxRuns} runs`} in all`;
-  return `${describeSchedule(schedule)}${restrictionsInWords(schedule)}${runs}`;
+  return `${describeSchedule(schedule)}${describeRestrictions(schedule)}${runs}`;
 }
 
 function answerOf(times: readonly Shown[], text: string, note: string | null): Answer {

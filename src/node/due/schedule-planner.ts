@@ -1,9 +1,9 @@
-import { withCalendars } from '../../schedule/calendars.ts';
-import { isSameRun, latestFireMs, movedFireMs, nextFireMs, offUntilMs } from '../../schedule/next-fire.ts';
+import { inlineCalendars } from '../../schedule/calendars.ts';
+import { daysOffEndMs, isSameRun, latestFireMs, movedFireMs, nextFireMs } from '../../schedule/next-fire.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
-import { plainText } from '../../schedule/plain-text.ts';
-import { restrict } from '../../schedule/restrict.ts';
-import { zoneDataInUse } from '../../schedule/time-zone.ts';
+import { normalizeScheduleText } from '../../schedule/plain-text.ts';
+import { applyRestrictions } from '../../schedule/restrict.ts';
+import { getZoneData } from '../../schedule/time-zone.ts';
 import type { Calendars, CronSchedule, Schedule, ScheduleContext } from '../../schedule/types.ts';
 import type { SchedulePlanner } from '../../tasks/due-times.ts';
 
@@ -33,21 +33,24 @@ function remember(format: string, { timezone, dst }: ScheduleContext, schedule: 
 /** Gives the pure folder `tasks` access to the folder `schedule`. */
 export const schedulePlanner: SchedulePlanner = {
   get tzdata() {
-    return zoneDataInUse()?.version ?? process.versions.tz ?? 'unknown';
+    return getZoneData()?.version ?? process.versions.tz ?? 'unknown';
   },
   parse(format, context) {
     const known = understood.get(context.timezone)?.get(context.dst)?.get(format);
-    if (known !== undefined) return restrict(known, context);
+    if (known !== undefined) return applyRestrictions(known, context);
     const parsed = parseSchedule(format, context);
     const isShared =
-      parsed.ok && parsed.value.kind === 'cron' && context.within === undefined && !HASH.test(plainText(format));
+      parsed.ok &&
+      parsed.value.kind === 'cron' &&
+      context.within === undefined &&
+      !HASH.test(normalizeScheduleText(format));
     if (isShared) remember(format, context, parsed.value);
     return parsed;
   },
   nextFireMs,
   latestFireMs,
   movedFireMs,
-  offUntilMs,
+  offUntilMs: daysOffEndMs,
   isSameRun,
   whole: (schedule) => schedule,
 };
@@ -57,7 +60,7 @@ const NO_CALENDARS: Calendars = {};
 /** The same for a node, which knows the calendars that schedules name. */
 export function plannerWith(planner: SchedulePlanner, known: () => Calendars | undefined): SchedulePlanner {
   const calendars = (): Calendars => known() ?? NO_CALENDARS;
-  const whole = (schedule: Schedule): Schedule => withCalendars(schedule, calendars());
+  const whole = (schedule: Schedule): Schedule => inlineCalendars(schedule, calendars());
   return {
     get tzdata() {
       return planner.tzdata;

@@ -1,5 +1,5 @@
 import { type Clock, givingTurns } from '../../clock.ts';
-import { firesByMinute } from '../../schedule/fires-by-minute.ts';
+import { countFiresByMinute } from '../../schedule/fires-by-minute.ts';
 import type {
   DueMinute,
   DuePosition,
@@ -162,7 +162,9 @@ export async function foresee(projection: Source, nowMs: number, planner: Wholly
     for (const { schedule, dueAtMs, tasks } of part.rows) {
       followed += tasks;
       const firstMs = Math.max(dueAtMs, fromMs);
-      steps += firesByMinute(planner.whole(schedule), firstMs, untilMs, (atMs, fires) => count(atMs, fires * tasks));
+      steps += countFiresByMinute(planner.whole(schedule), firstMs, untilMs, (atMs, fires) =>
+        count(atMs, fires * tasks),
+      );
       await turn();
     }
     if (part.through === null) return { fromMs, minutes, isComplete: true };

@@ -2,7 +2,7 @@ import { hash } from 'node:crypto';
 import type { Clock, Timer } from '../../clock.ts';
 import type { CallbackOutcome, CallbackRequest } from '../../dispatch/callback.ts';
 import type { Sender } from '../../dispatch/sender.ts';
-import { plannedMs } from '../../schedule/next-fire.ts';
+import { nominalFireMs } from '../../schedule/next-fire.ts';
 import type { Projection, RunRef } from '../../store/state/projection.ts';
 import { isHeld } from '../../tasks/ahead.ts';
 import { asSent, ownCallback } from '../../tasks/callback-text.ts';
@@ -358,7 +358,7 @@ export class Sending {
     const url = calledUrl(task.definition);
     const { trigger, scheduledAtMs } = execution;
     const plannedAtMs =
-      trigger === 'manual' ? scheduledAtMs : plannedMs(planner.whole(task.definition.schedule), scheduledAtMs);
+      trigger === 'manual' ? scheduledAtMs : nominalFireMs(planner.whole(task.definition.schedule), scheduledAtMs);
     if (attempt === 1) this.fires += 1;
     sender.send(
       {

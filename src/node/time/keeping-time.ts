@@ -1,6 +1,6 @@
 import type { Clock } from '../../clock.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
-import { type Misread, misreadBefore } from '../../schedule/misread.ts';
+import { detectReinterpretedSchedule, type ReinterpretedSchedule } from '../../schedule/misread.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import type { SchedulePlanner } from '../../tasks/due-times.ts';
 import type { ClockJump, SetBack, StateMeta } from '../../tasks/entities.ts';
@@ -242,7 +242,7 @@ class Replanning {
     const { tzdata } = planner;
     let count = 0;
     let misread = 0;
-    const misreadFirst: (Misread & { taskId: TaskId })[] = [];
+    const misreadFirst: (ReinterpretedSchedule & { taskId: TaskId })[] = [];
     for (let after: TaskId | null = null; ; ) {
       const tasks: readonly Task[] = await projection.listTasks({}, after, REPLAN_PAGE);
       if (!this.#leads(term)) return;
@@ -255,7 +255,7 @@ class Replanning {
       for (const { taskId, state, definition } of byRules ? tasks : []) {
         const found =
           state === 'scheduled' || state === 'paused'
-            ? misreadBefore(definition.schedule, taskId, clock.nowMs())
+            ? detectReinterpretedSchedule(definition.schedule, taskId, clock.nowMs())
             : null;
         if (found === null) continue;
         misread += 1;

@@ -1,8 +1,8 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Clock, Timer } from '../../clock.ts';
-import { useZoneData, zoneDataInUse } from '../../schedule/time-zone.ts';
-import { readZoneFile } from '../../schedule/zone-file.ts';
+import { getZoneData, useZoneData } from '../../schedule/time-zone.ts';
+import { parseTzif } from '../../schedule/zone-file.ts';
 
 /**
  * The time zone data of the operating system. It is renewed with the system's packages, as for cron, while Node's own
@@ -45,7 +45,7 @@ export const isNewerThanNodes = ({ version }: SystemZones): boolean => version >
  */
 export function followSystemZones(clock: Clock): Timer {
   use(findSystemZones(process.env));
-  let seen = zoneDataInUse()?.version;
+  let seen = getZoneData()?.version;
   let timer: Timer;
   const arm = (): void => {
     timer = clock.setTimer(LOOK_EVERY_MS, () => {
@@ -62,13 +62,13 @@ export function followSystemZones(clock: Clock): Timer {
 
 function use(found: SystemZones | null): void {
   const wanted = found !== null && isNewerThanNodes(found) ? found : null;
-  if (wanted?.version === zoneDataInUse()?.version) return;
+  if (wanted?.version === getZoneData()?.version) return;
   useZoneData(wanted === null ? null : { version: wanted.version, zone: (name) => readZone(wanted, name) });
 }
 
 function readZone({ directory }: SystemZones, name: string) {
   const bytes = readStart(join(directory, name), ZONE_FILE_BYTES_MAX);
-  return bytes === null ? null : readZoneFile(bytes);
+  return bytes === null ? null : parseTzif(bytes);
 }
 
 function readStart(path: string, bytesMax: number): Buffer | null {

@@ -6,8 +6,8 @@ import { afterEach, test } from 'node:test';
 import { removeOwn } from '../../../ops/scripts/remove-own.mjs';
 import { schedulePlanner } from '../../../src/node/due/schedule-planner.ts';
 import { findSystemZones, followSystemZones } from '../../../src/node/time/system-zones.ts';
-import { useZoneData, zoneNamed } from '../../../src/schedule/time-zone.ts';
-import { zoneBytes } from '../../schedule/zone-bytes.ts';
+import { findZone, useZoneData } from '../../../src/schedule/time-zone.ts';
+import { buildTzif } from '../../schedule/zone-bytes.ts';
 import { until } from '../../whole/serving.ts';
 import { create, nodeOn } from '../running-node.ts';
 import { steppedClock } from '../stepped-clock.ts';
@@ -19,7 +19,7 @@ function systemWith(directory: string): (version: string, hours: number) => void
   mkdirSync(join(directory, 'Europe'), { recursive: true });
   process.env.TZDIR = directory;
   return (version, hours) => {
-    writeFileSync(join(directory, 'Europe/Berlin'), zoneBytes(hours * 3_600, [], `<+0${hours}>-${hours}`));
+    writeFileSync(join(directory, 'Europe/Berlin'), buildTzif(hours * 3_600, [], `<+0${hours}>-${hours}`));
     writeFileSync(join(directory, 'tzdata.zi'), `# version ${version}\n`);
   };
 }
@@ -31,7 +31,7 @@ afterEach(() => {
   removeOwn(directory);
 });
 
-const hoursInBerlin = (): number => (zoneNamed('Europe/Berlin')?.offsetSecAt(1_800_000_000) ?? 0) / 3_600;
+const hoursInBerlin = (): number => (findZone('Europe/Berlin')?.offsetSecAt(1_800_000_000) ?? 0) / 3_600;
 
 test('the data of the system is used if it is newer, and again when it was renewed', () => {
   const write = systemWith(directory);
@@ -45,7 +45,7 @@ test('the data of the system is used if it is newer, and again when it was renew
   assert.equal(hoursInBerlin(), 1, 'its package may still be unpacked');
   clock.pass(MINUTE_MS);
   assert.deepEqual([schedulePlanner.tzdata, hoursInBerlin()], ['2098a', 8]);
-  assert.equal(zoneNamed('America/Lima')?.offsetSecAt(0), -18_000, 'Node knows what the system has not');
+  assert.equal(findZone('America/Lima')?.offsetSecAt(0), -18_000, 'Node knows what the system has not');
   write('2098b', 9);
   clock.pass(2 * MINUTE_MS);
   assert.deepEqual([schedulePlanner.tzdata, hoursInBerlin()], ['2098b', 9]);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 import type { TaskDraft } from '../../../src/tasks/command.ts';
 import { startMemoryCluster } from '../../node/memory-cluster.ts';
-import { meaningOf, naiveFires, stretchesOf } from '../../schedule/naive-line.ts';
+import { naiveFires, parseNaiveCron, sampleOffsetPeriods } from '../../schedule/naive-line.ts';
 import { draft } from '../../tasks/scenario.ts';
 import { createManualClock } from './leaping-clock.ts';
 import { type ExcludedPeriod, modelSentRuns, type TimelineEvent } from './naive-runs.ts';
@@ -52,13 +52,13 @@ function planTask(random: Random, days: number): PlannedTask {
   const endsAtMs = random.chance(0.2) ? START_MS + random.between(days / 2, days) * DAY_MS : null;
   const exceptFrom = Math.floor(START_MS / DAY_MS + random.between(1, days));
   const except = random.chance(0.3) ? [{ fromDay: exceptFrom, throughDay: exceptFrom + 6 }] : null;
-  const stretches = stretchesOf(timezone, START_MS - 3 * DAY_MS, START_MS + (days + 3) * DAY_MS);
+  const stretches = sampleOffsetPeriods(timezone, START_MS - 3 * DAY_MS, START_MS + (days + 3) * DAY_MS);
   const dayOf = (atMs: number): number =>
     Math.floor((atMs + (stretches.findLast(({ startMs }) => startMs <= atMs)?.offsetMs ?? 0)) / DAY_MS);
   const isOff = (atMs: number): boolean =>
     except?.some(({ fromDay, throughDay }) => fromDay <= dayOf(atMs) && dayOf(atMs) <= throughDay) === true;
   const offMs = Array.from({ length: (days + 9) * 48 }, (_, step) => START_MS + step * GRID_MS).filter(isOff);
-  const dueMs = naiveFires(meaningOf(fields), stretches, START_MS, START_MS + (days + 1) * DAY_MS, dst).filter(
+  const dueMs = naiveFires(parseNaiveCron(fields), stretches, START_MS, START_MS + (days + 1) * DAY_MS, dst).filter(
     (atMs) => atMs >= (startsAtMs ?? 0) && atMs <= (endsAtMs ?? Number.POSITIVE_INFINITY) && !isOff(atMs),
   );
   return {
