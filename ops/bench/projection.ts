@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util';
 import { systemClock } from '../../src/clock.ts';
 import { openProjection, type SqliteProjection } from '../../src/store/state/sqlite-projection.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
-import { applyEntry, type EntryContent, needsOf, type Pair } from '../../src/tasks/entry.ts';
+import { applyEntry, type EntryContent, entityRefsOf, type LogDecision } from '../../src/tasks/entry.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import { scheduledExecutionId } from '../../src/tasks/execution.ts';
 import type { TaskDefinition, TaskId } from '../../src/tasks/task.ts';
@@ -48,9 +48,9 @@ const definitionOf = (nth: number): TaskDefinition => ({
   delivery: 'at_least_once',
 });
 
-async function apply(projection: SqliteProjection, pairs: readonly Pair[]): Promise<void> {
+async function apply(projection: SqliteProjection, pairs: readonly LogDecision[]): Promise<void> {
   const content: EntryContent = { v: ENTRY_VERSION, atMs: START_MS, pairs };
-  const needs = needsOf(content);
+  const needs = entityRefsOf(content);
   while (projection.findMissing(needs).length > 0) await projection.load(needs);
   applyEntry(projection.entities, content);
   projection.markApplied(projection.appliedIndex + 1);
@@ -185,7 +185,7 @@ try {
     for (let nth = 0; nth < TASKS; nth += PAIRS_PER_ENTRY) {
       const nths = Array.from({ length: Math.min(PAIRS_PER_ENTRY, TASKS - nth) }, (_, at) => nth + at);
       const pairs = nths.map(
-        (task): Pair => ({
+        (task): LogDecision => ({
           requires: [],
           events: [
             {

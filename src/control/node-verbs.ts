@@ -1,7 +1,7 @@
 import { type TObject, type TProperties, type TSchema, Type } from 'typebox';
 import type { SchedulerNode } from '../node/api.ts';
 import type { CommandId } from '../tasks/command.ts';
-import type { ClusterOperation, OperationEnd } from '../tasks/operation.ts';
+import type { AdminOperationOutcome, ClusterOperation } from '../tasks/operation.ts';
 import { NODE_REQUESTS_KEPT } from './limits.ts';
 import {
   type ControlContext,
@@ -76,7 +76,7 @@ function nodeVerb({ name, summary, input = {}, output = {}, errors = [], operati
   };
 }
 
-const endOf = (outcome: VerbOutcome): OperationEnd =>
+const endOf = (outcome: VerbOutcome): AdminOperationOutcome =>
   outcome.ok ? { kind: 'done' } : { kind: 'refused', reason: outcome.error.detail };
 
 /**

@@ -3,9 +3,9 @@ import type { OperationOutcome } from '../node/api.ts';
 import { ok, type Result, refused } from '../result.ts';
 import { HEALTH_CHECK_URL_CHARS_MAX, parseHealthCheckPrefix, parseHealthCheckUrl } from '../tasks/health-checks.ts';
 import { LIMIT_NAME_PATTERN } from '../tasks/limits.ts';
-import { readRate, TARGET_CONCURRENCY_MAX } from '../tasks/named-limits.ts';
+import { parseRate, TARGET_CONCURRENCY_MAX } from '../tasks/named-limits.ts';
 import type { ClusterOperation, HealthCheckChange, NamedLimit } from '../tasks/operation.ts';
-import { nameInWords, parseTaskName } from '../tasks/task-name.ts';
+import { describeTaskName, parseTaskName } from '../tasks/task-name.ts';
 import {
   type ControlContext,
   type ControlError,
@@ -110,7 +110,7 @@ const runTask: Verb = {
     const read = name === null || typeof name === 'string' ? null : await node.readTask(name);
     if (read?.ok === false) return unavailable(read);
     const taskId = typeof name === 'string' ? name : read?.value?.taskId;
-    if (taskId === undefined) return failed('task_not_found', `no task has ${nameInWords(name)}`);
+    if (taskId === undefined) return failed('task_not_found', `no task has ${describeTaskName(name)}`);
     const outcome = await node.submit({ type: 'RunTask', taskId, version: null }, { ...asked, requestId });
     switch (outcome.outcome) {
       case 'committed':
@@ -304,7 +304,7 @@ export const operatingVerbs: readonly Verb[] = [
       name: text(input.name),
       limit: {
         ...(input.concurrency === undefined ? {} : { concurrency: Number(input.concurrency) }),
-        ...(input.rate === undefined ? {} : { rate: readRate(text(input.rate)) as NonNullable<NamedLimit['rate']> }),
+        ...(input.rate === undefined ? {} : { rate: parseRate(text(input.rate)) as NonNullable<NamedLimit['rate']> }),
       },
     }),
   }),

@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
 import type { ClusterStatus, SchedulerNode } from '../node/api.ts';
 import { TRACE_PAGE_MAX, TRACE_WATCH_MS_MAX } from '../node/limits.ts';
-import { limitInWords } from '../tasks/named-limits.ts';
+import { toLimitJson } from '../tasks/named-limits.ts';
 import type { OperationRecord } from '../tasks/operation.ts';
 import { TRACE_FORMAT, TRACE_VERSION, type TraceHeader } from '../trace/format.ts';
 import { historyVerb } from './history-verb.ts';
@@ -80,7 +80,7 @@ export function statusJson(node: SchedulerNode, host: HostControls): Readonly<Re
     commit_index: status.commitIndex,
     applied_index: status.appliedIndex,
     scheduling: status.schedulingPaused ? 'paused' : 'running',
-    limits: Object.fromEntries(Object.entries(status.limits ?? {}).map(([name, limit]) => [name, limitInWords(limit)])),
+    limits: Object.fromEntries(Object.entries(status.limits ?? {}).map(([name, limit]) => [name, toLimitJson(limit)])),
     members: status.members.map(memberJson),
     join_command: host.joinCommand ?? null,
   };

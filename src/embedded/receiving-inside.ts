@@ -1,6 +1,6 @@
 import { duplexPair } from 'node:stream';
 import { answerCallbacks, type Handler } from '../client/receive.ts';
-import { type Receivers, receiverWithin } from '../node/start-node.ts';
+import { qualifyReceiverName, type Receivers } from '../node/start-node.ts';
 
 /** As many callbacks at a time as by URL. */
 const PLACES = 64;
@@ -16,7 +16,7 @@ export async function receiveInside(
     for (let place = 0; place < PLACES; place += 1) {
       const [ofNode, ofHandler] = duplexPair();
       void serve(ofHandler);
-      receivers.join(receiverWithin(namespace, name), ofNode);
+      receivers.join(qualifyReceiverName(namespace, name), ofNode);
     }
   }
 }

@@ -1,5 +1,5 @@
 import { outside, restrictedNode } from '../node/restricted-node.ts';
-import { mayAct, type Role } from '../tasks/grant.ts';
+import { hasRole, type Role } from '../tasks/grant.ts';
 import type { Caller } from './admission.ts';
 import type { Answering } from './answers/answering.ts';
 import { type ApiError, apiError, fieldError, refusalError } from './answers/api-error.ts';
@@ -42,7 +42,7 @@ export function refuseCaller(
 ): ApiError | null {
   const named = params.namespace;
   const needed = roleFor(operation);
-  if (!mayAct(role, needed)) return apiError('forbidden', `this needs the role ${needed}, and your token has ${role}`);
+  if (!hasRole(role, needed)) return apiError('forbidden', `this needs the role ${needed}, and your token has ${role}`);
   if (named !== undefined && !isNamespace(named))
     return fieldError('validation_failed', '/namespace', NAMESPACE_IN_WORDS);
   // The query was not checked yet, and may have a list in place of a text.

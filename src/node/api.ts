@@ -20,7 +20,7 @@ import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type { Execution } from '../tasks/execution.ts';
 import type { JobReport } from '../tasks/job.ts';
 import type { TargetState } from '../tasks/lifecycle.ts';
-import type { ClusterOperation, NamedLimit, OperationEnd, OperationRecord } from '../tasks/operation.ts';
+import type { AdminOperationOutcome, ClusterOperation, NamedLimit, OperationRecord } from '../tasks/operation.ts';
 import type { TaskField } from '../tasks/put.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import type { TaskName } from '../tasks/task-name.ts';
@@ -339,7 +339,7 @@ export type OperationOutcome =
 /** The result of an operation that concerns only one node, and the outcome that is reported. */
 export interface DoneHere<T> {
   readonly result: T;
-  readonly end: OperationEnd;
+  readonly end: AdminOperationOutcome;
 }
 export interface OperatedHere<T> {
   /** Whether it is in the audit. */

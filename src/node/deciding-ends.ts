@@ -3,12 +3,12 @@ import type { RaftCore } from '../raft/core.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import type { EndedRun } from '../tasks/ending-unsent.ts';
 import type { StateMeta } from '../tasks/entities.ts';
-import type { Pair } from '../tasks/entry.ts';
+import type { LogDecision } from '../tasks/entry.ts';
 import { OUTAGES_LEVEL, RUNS_LEVEL } from '../tasks/entry-version.ts';
 import type { Execution } from '../tasks/execution.ts';
-import type { NoticeFormat } from '../tasks/fields/choices.ts';
+import type { NotificationFormat } from '../tasks/fields/choices.ts';
 import { decideJob, type JobOutcome } from '../tasks/job.ts';
-import { withNotice } from '../tasks/notice.ts';
+import { addNotifications } from '../tasks/notice.ts';
 import { type AttemptOutcome, decideOutcome } from '../tasks/outcome.ts';
 import { isLaterTaskId, nextTaskId, type Task, type TaskId, timeOfTaskId } from '../tasks/task.ts';
 import type { TargetHealth } from './due/target-health.ts';
@@ -21,7 +21,7 @@ interface DecidingOptions {
   readonly group: number;
   readonly onFailureUrl?: string | null;
   readonly onTargetUrl?: string | null;
-  readonly noticeFormat?: NoticeFormat;
+  readonly noticeFormat?: NotificationFormat;
   readonly health: TargetHealth;
 }
 
@@ -29,10 +29,14 @@ interface DecidingOptions {
  * Decides, as the leader, what follows from the result of an attempt. The decisions must be proposed at once, because
  * each new task id must be higher than all earlier ones.
  */
-export type DecideEnd = (task: Task, execution: Execution, outcome: AttemptOutcome | JobOutcome) => readonly Pair[];
+export type DecideEnd = (
+  task: Task,
+  execution: Execution,
+  outcome: AttemptOutcome | JobOutcome,
+) => readonly LogDecision[];
 
 /** Adds the notice that a run has ended, if somebody wants to be told. */
-export type WithNotices = (pair: Pair, task: Task, run: EndedRun) => Pair;
+export type WithNotices = (pair: LogDecision, task: Task, run: EndedRun) => LogDecision;
 
 /** More ids than any leader has under way. */
 const PASSED_OVER_MS = 1_000;
@@ -62,7 +66,7 @@ export function createWithNotices(
     if (featureLevelOf(core.configuration) < RUNS_LEVEL) return pair;
     const nowMs = clock.nowMs();
     const common = { url: onFailureUrl, format: noticeFormat };
-    return withNotice(pair, task, run, { nowMs, common, nextTaskId: () => taskIdAt(nowMs) });
+    return addNotifications(pair, task, run, { nowMs, common, nextTaskId: () => taskIdAt(nowMs) });
   };
 }
 

@@ -24,8 +24,8 @@ import type { LostTasks } from '../store/state/projection-repair.ts';
 import type { GroupPaths } from '../store/store-layout.ts';
 import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type { ClockJump } from '../tasks/entities.ts';
-import type { NoticeFormat } from '../tasks/fields/choices.ts';
-import type { ClusterOperation, OperationEnd } from '../tasks/operation.ts';
+import type { NotificationFormat } from '../tasks/fields/choices.ts';
+import type { AdminOperationOutcome, ClusterOperation } from '../tasks/operation.ts';
 import type { TargetChanges } from '../tasks/outage.ts';
 import type { TaskId } from '../tasks/task.ts';
 import type { Transport } from '../transport/transport.ts';
@@ -78,7 +78,7 @@ export interface NodeParts {
   /** The URL to call each minute while callbacks can be sent. */
   readonly heartbeatUrl?: string | null;
   /** The format of the calls of `onFailureUrl` and `onTargetUrl`. */
-  readonly noticeFormat?: NoticeFormat;
+  readonly noticeFormat?: NotificationFormat;
   readonly log: LogStore;
   readonly write: LogWriter;
   readonly projection: Projection;
@@ -180,7 +180,11 @@ export interface NodeEvents {
   /** The leader has written an operation to the audit and is carrying it out. */
   operating(asked: { readonly operation: ClusterOperation; readonly by: string }): void;
   /** This node has carried out an operation, as the leader or because it concerns this node. */
-  operated(done: { readonly operation: ClusterOperation; readonly by: string; readonly end: OperationEnd }): void;
+  operated(done: {
+    readonly operation: ClusterOperation;
+    readonly by: string;
+    readonly end: AdminOperationOutcome;
+  }): void;
   /** The leader reports that the members have changed for good. */
   membersChanged(configuration: Configuration): void;
   /** The leader has made a node with an empty data directory a member. */

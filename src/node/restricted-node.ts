@@ -1,6 +1,6 @@
 import { ok, refused } from '../result.ts';
-import { type Command, type Reach, type Refusal, refusal } from '../tasks/command.ts';
-import { isWithin, reachOf, takenBeyond } from '../tasks/reach.ts';
+import { type AccessScope, type Command, type Refusal, refusal } from '../tasks/command.ts';
+import { accessScopeOf, isInScope, keyTakenOutOfScope } from '../tasks/reach.ts';
 import type { TaskId } from '../tasks/task.ts';
 import type { TaskName } from '../tasks/task-name.ts';
 import type { Consistency, ProjectionPage, ReadOutcome, SchedulerNode, SubmitOutcome, TaskFilter } from './api.ts';
@@ -14,12 +14,12 @@ import { asOneOfMany, refusedFor } from './requests/submitting.ts';
  *
  * Questions about all tasks together (statistics, traces, operations) are passed on: the API refuses them before.
  */
-export function restrictedNode(node: SchedulerNode, reach: Reach, named?: string): SchedulerNode {
+export function restrictedNode(node: SchedulerNode, reach: AccessScope, named?: string): SchedulerNode {
   const { within: tags, namespace } = reach;
 
   const readTask: SchedulerNode['readTask'] = async (name, consistency) => {
     const read = await node.readTask(isById(name) ? name : { ...name, ...namedBy(named) }, consistency);
-    return read.ok && read.value !== undefined && !isWithin(read.value, reach) ? ok(undefined) : read;
+    return read.ok && read.value !== undefined && !isInScope(read.value, reach) ? ok(undefined) : read;
   };
 
   /** Resolves to what `read` returns, or to undefined if the task is out of reach. */
@@ -47,7 +47,7 @@ export function restrictedNode(node: SchedulerNode, reach: Reach, named?: string
 
   /** A new task gets the tags, unless it has one of them. */
   function restricted<C extends Command>(command: C): C {
-    const mine = { ...command, ...reachOf(reach), ...idempotencyIn(namespace, command) };
+    const mine = { ...command, ...accessScopeOf(reach), ...idempotencyIn(namespace, command) };
     if (!('draft' in mine)) return mine;
     const draft = { ...mine.draft, ...namedBy(named) };
     const isTagged = tags === undefined || draft.tags.some((tag) => tags.includes(tag));
@@ -61,11 +61,11 @@ export function restrictedNode(node: SchedulerNode, reach: Reach, named?: string
   async function withoutHolder(command: Command, refusal: Refusal): Promise<Refusal> {
     if (refusal.taskId === undefined) return refusal;
     const task = await readTask(refusal.taskId, 'stale');
-    return task.ok && task.value !== undefined ? refusal : takenBeyond(keyOf(command));
+    return task.ok && task.value !== undefined ? refusal : keyTakenOutOfScope(keyOf(command));
   }
 
   async function withoutOthers(command: Command, outcome: SubmitOutcome): Promise<SubmitOutcome> {
-    if (outcome.outcome === 'committed' && !isWithin(outcome.task, reach))
+    if (outcome.outcome === 'committed' && !isInScope(outcome.task, reach))
       return refusedFor(refusal('idempotency_key_reused', 'this Idempotency-Key came with another request before'));
     return outcome.outcome === 'refused' ? refusedFor(await withoutHolder(command, outcome.refusal)) : outcome;
   }
@@ -114,7 +114,7 @@ export function restrictedNode(node: SchedulerNode, reach: Reach, named?: string
         limit,
         (from) => node.listDeadLetters(from, Math.max(limit, LOOKED_AT_ONCE), consistency),
         ({ execution: { taskId, run, endedAtMs } }) => ({ taskId, run, endedAtMs: endedAtMs ?? 0 }),
-        ({ task }) => isWithin(task, reach),
+        ({ task }) => isInScope(task, reach),
       ),
     listMissed: (below, limit, consistency) =>
       fill(
@@ -122,7 +122,7 @@ export function restrictedNode(node: SchedulerNode, reach: Reach, named?: string
         limit,
         (from) => node.listMissed(from, Math.max(limit, LOOKED_AT_ONCE), consistency),
         ({ missed }) => missed,
-        ({ task }) => isWithin(task, reach),
+        ({ task }) => isInScope(task, reach),
       ),
     overview: {
       failing: (filter, ...about) => node.overview.failing(restrictedFilter(filter), ...about),
@@ -132,7 +132,7 @@ export function restrictedNode(node: SchedulerNode, reach: Reach, named?: string
       async running(limit, consistency) {
         const read = await node.overview.running(Number.MAX_SAFE_INTEGER, consistency);
         if (!read.ok) return read;
-        const seen = read.value.runs.filter(({ task }) => isWithin(task, reach));
+        const seen = read.value.runs.filter(({ task }) => isInScope(task, reach));
         return ok({ runs: seen.slice(0, limit), isCut: read.value.isCut || seen.length > limit });
       },
       forecast: (consistency) => node.overview.forecast(consistency),

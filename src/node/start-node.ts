@@ -13,7 +13,7 @@ import { createFileSnapshotStore } from '../store/snapshots/file-snapshot-store.
 import { snapshotPath } from '../store/state/projection-repair.ts';
 import { groupPaths } from '../store/store-layout.ts';
 import { ENTRY_VERSION } from '../tasks/entry-version.ts';
-import type { NoticeFormat } from '../tasks/fields/choices.ts';
+import type { NotificationFormat } from '../tasks/fields/choices.ts';
 import type { NatsAccess, NatsCredential } from '../transport/nats-access.ts';
 import type { NatsEvents } from '../transport/nats-transport.ts';
 import { noopTransport, type Transport } from '../transport/transport.ts';
@@ -39,7 +39,7 @@ import { createStateMender } from './state/mending.ts';
 import { createOnlineBackup } from './state/online-backup.ts';
 import { followSystemZones } from './time/system-zones.ts';
 
-export { receiverWithin } from '../tasks/receiver.ts';
+export { qualifyReceiverName } from '../tasks/receiver.ts';
 export type { NatsAccess, NatsCredential, NatsEvents, Peering };
 export { Receivers };
 
@@ -78,7 +78,7 @@ export interface StartNodeOptions extends OpenStoresOptions {
   /** The URL to call each minute while callbacks can be sent. */
   readonly heartbeatUrl?: string | null;
   /** The format of the calls of `onFailureUrl` and `onTargetUrl`. */
-  readonly noticeFormat?: NoticeFormat;
+  readonly noticeFormat?: NotificationFormat;
 }
 
 /**

@@ -6,7 +6,7 @@ import type { Result } from '../result.ts';
 import { writeFileDurably } from '../store/durable-file.ts';
 import { migratedTasksPath } from '../store/store-layout.ts';
 import type { TaskDraft } from '../tasks/command.ts';
-import { FINISHED_TASKS_KEPT_MS } from '../tasks/limits.ts';
+import { FINISHED_TASK_RETENTION_MS } from '../tasks/limits.ts';
 import { operationsOf, userOf, versionOf } from './original-directory.ts';
 import { type OriginalTask, taskOf } from './original-task.ts';
 import { emptySurvey, type Fate, fateOf, type Survey, survey } from './survey.ts';
@@ -146,7 +146,7 @@ async function takeAll(all: Survey, options: TakingOverOptions, signal: AbortSig
     await giveTurn();
     signal.throwIfAborted();
     const task = found.kind === 'damage' ? null : taskOf(found);
-    const fate = task === null ? null : fateOf(task, all, clock.nowMs(), FINISHED_TASKS_KEPT_MS);
+    const fate = task === null ? null : fateOf(task, all, clock.nowMs(), FINISHED_TASK_RETENTION_MS);
     if (task === null || fate === null) continue;
     all.states.delete(task.taskId);
     if (fate === 'old') counts.old += 1;

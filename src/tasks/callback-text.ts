@@ -1,9 +1,9 @@
-import type { Callback, OwnBody } from './task.ts';
+import type { BodyOverride, Callback } from './task.ts';
 
 /**
- * The body of a callback is JSON and is stored as it was written. If it is a JSON string, most people mean its text:
- * `a=1&b=2` and not `"a=1&b=2"`. The content-type header decides this, and the task remembers whether the body was
- * meant as text.
+ * A callback body is JSON and is stored verbatim. When the body is a JSON string, most users mean its text: `a=1&b=2`,
+ * not `"a=1&b=2"`. The content-type header decides between the two, and the task records whether the body is meant as
+ * text.
  */
 const TEXT_TYPE = 'text/plain; charset=utf-8';
 /** Matches `application/json` and types that are based on it, such as `application/problem+json` (RFC 6839 §3.1). */
@@ -11,40 +11,40 @@ const JSON_TYPE = /[/+]json\s*(;|$)/i;
 
 type Headers = Callback['headers'];
 
-function typeIn(headers: Headers): string | undefined {
+function contentTypeOf(headers: Headers): string | undefined {
   for (const name in headers) if (name.toLowerCase() === 'content-type') return headers[name];
   return undefined;
 }
 
-/** The callback of a run that may have a body of its own. */
-export const ownCallback = (callback: Callback, own: OwnBody | undefined): Callback => {
+/** Returns the callback of a run, with the run's body override if it has one. */
+export const overrideCallbackBody = (callback: Callback, own: BodyOverride | undefined): Callback => {
   const { url, method, headers } = callback;
   return own === undefined ? callback : { url, method, headers, ...own };
 };
 
-/** The headers and the body that are actually sent. */
-export function asSent(callback: Callback): Pick<Callback, 'headers' | 'body'> {
+/** Returns the headers and body as they are sent to the target. */
+export function toWirePayload(callback: Callback): Pick<Callback, 'headers' | 'body'> {
   const { headers, body, isText } = callback;
   if (body === null || !body.startsWith('"')) return callback;
-  const type = typeIn(headers);
-  // Tasks from version 0.1.0 do not have `isText`, so they are sent as before.
+  const type = contentTypeOf(headers);
+  // Tasks created by version 0.1.0 have no `isText`, so their body is sent unchanged.
   if (isText !== true || (type !== undefined && JSON_TYPE.test(type))) return callback;
   const text = JSON.parse(body) as string;
   return { headers: type === undefined ? { ...headers, 'content-type': TEXT_TYPE } : headers, body: text };
 }
 
 /**
- * The body that a task stores for a JSON string. If the string itself contains a JSON object or list, it was probably
- * encoded twice, so the inner JSON is stored.
+ * Returns the body that a task stores for a JSON string. If the string contains a JSON object or array, it was probably
+ * double-encoded, so the inner JSON is stored.
  */
-export function asGiven(text: string, written: string, headers: Headers): Pick<Callback, 'body' | 'isText'> {
-  const type = typeIn(headers);
+export function toStoredBody(text: string, written: string, headers: Headers): Pick<Callback, 'body' | 'isText'> {
+  const type = contentTypeOf(headers);
   const isJsonWanted = type === undefined || JSON_TYPE.test(type);
-  if (isJsonWanted && isObjectOrList(text)) return { body: text };
+  if (isJsonWanted && isJsonObjectOrArray(text)) return { body: text };
   return { body: written, isText: true };
 }
 
-function isObjectOrList(text: string): boolean {
+function isJsonObjectOrArray(text: string): boolean {
   if (!/^\s*[[{]/.test(text)) return false;
   try {
     JSON.parse(text);
@@ -54,5 +54,5 @@ function isObjectOrList(text: string): boolean {
   }
 }
 
-/** The same JSON on one line without whitespace between its parts. Strings and numbers stay as they are written. */
-export const withoutBlanks = (text: string): string => text.replace(/("(?:[^"\\]|\\.)*")|[ \t\r\n]+/g, '$1');
+/** Removes the whitespace between JSON tokens. Strings and numbers are preserved exactly as written. */
+export const minifyJson = (text: string): string => text.replace(/("(?:[^"\\]|\\.)*")|[ \t\r\n]+/g, '$1');

@@ -1,17 +1,17 @@
 import type { ClockJump, StateMeta } from './entities.ts';
-import { CLOCK_JUMPS_KEPT, DEAD_LETTERS_KEPT_MS } from './limits.ts';
+import { CLOCK_JUMPS_KEPT, DEAD_LETTER_RETENTION_MS } from './limits.ts';
 
-/** The record in the state of clocks that were wrong, or that were corrected. */
+/** Tracks clock steps in the replicated state, both those of a wrong clock and those that correct one. */
 
-/** Records a jump of the log time. `toMs` is the new time. */
-export function withJump(meta: StateMeta, { fromMs, toMs }: ClockJump): StateMeta {
+/** Records a step of the log time, forwards or backwards. `toMs` is the new time. */
+export function recordClockJump(meta: StateMeta, { fromMs, toMs }: ClockJump): StateMeta {
   const { leaps = [], ...rest } = meta;
-  if (toMs >= fromMs) return { ...rest, ...kept([...leaps, { fromMs, toMs }], toMs) };
+  if (toMs >= fromMs) return { ...rest, ...pruneJumps([...leaps, { fromMs, toMs }], toMs) };
   const byMs = fromMs - toMs;
-  // When the wrong clock started to be ahead, log time jumped forward. The jump back cancels that, except for time that
-  // really passed while no node was running.
+  // Log time jumped forward when the wrong clock first ran ahead. The backward step cancels that jump, except for time
+  // that really passed while no node was running.
   const undone = leaps.filter((leap) => leap.toMs > toMs);
-  const left = leaps.flatMap((leap) => {
+  const remaining = leaps.flatMap((leap) => {
     if (!undone.includes(leap)) return [leap];
     return leap.toMs - byMs > leap.fromMs ? [{ fromMs: leap.fromMs, toMs: leap.toMs - byMs }] : [];
   });
@@ -19,7 +19,7 @@ export function withJump(meta: StateMeta, { fromMs, toMs }: ClockJump): StateMet
   const shown = [...undone.map((leap) => leap.toMs), ...before.map(({ shownMs }) => shownMs)];
   return {
     ...rest,
-    ...kept(left, toMs),
+    ...pruneJumps(remaining, toMs),
     logTimeMs: toMs,
     setBack: {
       fromMs: Math.max(fromMs, ...before.map((one) => one.fromMs)),
@@ -32,23 +32,23 @@ export function withJump(meta: StateMeta, { fromMs, toMs }: ClockJump): StateMet
 }
 
 /**
- * Keeps only the jumps that still matter for the age of something. If there are too many, the shortest one is dropped.
+ * Retains only the forward jumps that still affect retention ages. If there are too many, the shortest one is dropped.
  */
-function kept(leaps: readonly ClockJump[], nowMs: number): Pick<StateMeta, 'leaps'> {
-  const oldestMs = oldEnoughMs(nowMs, DEAD_LETTERS_KEPT_MS, leaps);
-  const counting = leaps.filter(({ toMs }) => toMs > oldestMs);
-  if (counting.length > CLOCK_JUMPS_KEPT) {
+function pruneJumps(leaps: readonly ClockJump[], nowMs: number): Pick<StateMeta, 'leaps'> {
+  const oldestMs = ageCutoffMs(nowMs, DEAD_LETTER_RETENTION_MS, leaps);
+  const relevant = leaps.filter(({ toMs }) => toMs > oldestMs);
+  if (relevant.length > CLOCK_JUMPS_KEPT) {
     const lengthOf = (leap: ClockJump): number => leap.toMs - leap.fromMs;
-    counting.splice(counting.indexOf(counting.reduce((a, b) => (lengthOf(b) < lengthOf(a) ? b : a))), 1);
+    relevant.splice(relevant.indexOf(relevant.reduce((a, b) => (lengthOf(b) < lengthOf(a) ? b : a))), 1);
   }
-  return counting.length === 0 ? {} : { leaps: counting };
+  return relevant.length === 0 ? {} : { leaps: relevant };
 }
 
 /**
- * Everything before this time is older than `ageMs`. Time that the clock jumped over does not count, because it may
- * never have passed.
+ * Returns the time before which everything is older than `ageMs`. Time that the clock jumped over is not counted,
+ * because it may never have passed.
  */
-export function oldEnoughMs(nowMs: number, ageMs: number, leaps: readonly ClockJump[] = []): number {
+export function ageCutoffMs(nowMs: number, ageMs: number, leaps: readonly ClockJump[] = []): number {
   let beforeMs = nowMs - ageMs;
   for (const { fromMs, toMs } of leaps.toReversed()) if (toMs > beforeMs) beforeMs -= toMs - fromMs;
   return beforeMs;

@@ -1,6 +1,6 @@
 /**
- * The history of the cluster: who led it, which nodes were started, and who was a member, so that somebody can find out
- * the next morning what happened at night. The log itself forgets this when it is compacted.
+ * One record of the cluster history: a leader election, a node start or a membership change. The history lets an
+ * operator investigate an incident after log compaction has discarded the entries.
  */
 export type ClusterRecord =
   | ({ readonly type: 'leader'; readonly atMs: number; readonly nodeId: string; readonly term: number } & Election)
@@ -8,19 +8,19 @@ export type ClusterRecord =
   | ({ readonly type: 'member'; readonly atMs: number } & MemberChange);
 
 export interface Election {
-  /** The leader before, as far as the new one knew it. */
+  /** The previous leader, as far as the new leader knew. */
   readonly before: string | null;
   readonly cause: LeadershipCause;
-  /** How long that one had not been heard before the election. Nothing fires without a leader. */
+  /** How long the previous leader had been unresponsive before the election. No task fires without a leader. */
   readonly silentMs: number;
-  /** The operator who asked for it. Null if nobody did. */
+  /** The operator who requested the leadership change. Null if no operator did. */
   readonly by: string | null;
 }
 
 /**
- * Why the leader changed: the one before handed over, because somebody asked for it or because it could not go on; it
- * was drained, stopped or removed; its process had ended; it was silent for too long; or this node had heard of no
- * leader since its own start.
+ * Why the leader changed. The previous leader transferred leadership, on request or because it could not continue; it
+ * was drained, stopped or removed; its process ended; it was unresponsive for too long; or this node had known no
+ * leader since it started.
  */
 export const LEADERSHIP_CAUSES = [
   'handed_over',
@@ -35,24 +35,28 @@ type LeadershipCause = (typeof LEADERSHIP_CAUSES)[number];
 
 export interface MemberChange {
   readonly nodeId: string;
-  /** Its kind since then, or before it was removed. */
-  readonly kind: KnownMember['kind'];
+  /** The member's kind after the change, or its last kind if it was removed. */
+  readonly kind: RecordedMember['kind'];
   /**
-   * - `known`: it was a member when the history began
-   * - `returned`: it came back with an empty data directory
-   * - `stopped`, `silent`: it does not answer the leader any more, after it said that it stops, or without a word
-   * - `answers`: it answers again, and was not restarted
+   * The type of the membership change:
+   * - `known`: the node was already a member when the history began
+   * - `returned`: the node came back with an empty data directory
+   * - `stopped`, `silent`: the node no longer responds to the leader, with or without announcing a shutdown
+   * - `answers`: the node responds again without having restarted
    */
   readonly change: 'known' | 'joined' | 'returned' | 'promoted' | 'removed' | 'stopped' | 'silent' | 'answers';
-  /** The operator who asked for it. Null if nobody did. */
+  /** The operator who requested the change. Null if no operator did. */
   readonly by: string | null;
 }
 
-/** A member as the history last saw it. While a voter comes back with new data, both of its instances are members. */
-export interface KnownMember {
+/**
+ * A member as last recorded in the cluster history. While a voter rejoins with a new data directory, both of its
+ * instances are members.
+ */
+export interface RecordedMember {
   readonly nodeId: string;
   readonly instance: string;
   readonly kind: 'voter' | 'learner' | 'worker';
-  /** Since it does not answer the leader. */
+  /** Set while the member does not respond to the leader. */
   readonly away?: 'stopped' | 'silent';
 }

@@ -1,26 +1,30 @@
-import { type Conditions, type PutTask, type Refusal, refusal } from './command.ts';
+import { type PutTask, type Refusal, type RequestConditions, refusal } from './command.ts';
 import type { Task } from './task.ts';
 
-/** Refuses a command whose owner expects another task, or another version of it. */
-export function refuseUnexpected(expected: PutTask['version'], task: Task | undefined): Refusal | null {
-  const { match, noneMatch = [] } = conditionsIn(expected);
-  if (match !== undefined && !isOneOf(match, task)) return mismatch(task);
-  // A cancelled task can still be read, but it must not keep anybody from creating the next one.
-  const isExcluded = noneMatch === 'any' ? task !== undefined && task.state !== 'cancelled' : isOneOf(noneMatch, task);
-  return isExcluded ? mismatch(task) : null;
+/**
+ * Evaluates a command's If-Match and If-None-Match conditions. Returns a refusal if the task or its version does not
+ * match.
+ */
+export function checkConditions(expected: PutTask['version'], task: Task | undefined): Refusal | null {
+  const { match, noneMatch = [] } = toConditions(expected);
+  if (match !== undefined && !matchesAny(match, task)) return createMismatchRefusal(task);
+  // A cancelled task can still be read, but it must not prevent a client from creating its successor.
+  const isExcluded =
+    noneMatch === 'any' ? task !== undefined && task.state !== 'cancelled' : matchesAny(noneMatch, task);
+  return isExcluded ? createMismatchRefusal(task) : null;
 }
 
-function conditionsIn(expected: PutTask['version']): Conditions {
+function toConditions(expected: PutTask['version']): RequestConditions {
   if (typeof expected === 'number') return { match: [{ version: expected }] };
   return expected === 'any' ? { match: 'any' } : (expected ?? {});
 }
 
-const isOneOf = (versions: NonNullable<Conditions['match']>, task: Task | undefined): boolean =>
+const matchesAny = (versions: NonNullable<RequestConditions['match']>, task: Task | undefined): boolean =>
   task !== undefined &&
   (versions === 'any' ||
     versions.some(({ taskId = task.taskId, version }) => taskId === task.taskId && version === task.version));
 
-const mismatch = (task: Task | undefined): Refusal =>
+const createMismatchRefusal = (task: Task | undefined): Refusal =>
   refusal(
     'version_mismatch',
     task === undefined

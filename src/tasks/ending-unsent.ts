@@ -1,50 +1,50 @@
 import { type ClaimContext, decideAttempt, decideClaim } from './claim.ts';
-import type { Pair } from './entry.ts';
+import type { LogDecision } from './entry.ts';
 import type { ExecutionFailed } from './event.ts';
 import type { Execution } from './execution.ts';
 import type { Task } from './task.ts';
 
-/** Runs that fail without being sent, because it is too late for them. */
+/** Fails expired runs without sending them. */
 
-/** The run that has ended. It may never have begun. */
+/** Identifies a run that has ended. The run may never have started. */
 export type EndedRun = Pick<Execution, 'executionId' | 'run' | 'scheduledAtMs'>;
 
-export interface Ended {
-  readonly pair: Pair;
+export interface RunEndDecision {
+  readonly pair: LogDecision;
   readonly run: EndedRun;
 }
 
-interface Cause {
+interface ExpiryCause {
   readonly error: 'target_down' | 'given_up';
   readonly detail: string;
 }
 
 /**
- * Without an execution, it ends the next due time of the task, which is claimed for that. Null if the run may not end
- * now.
+ * Fails a run without sending it. Without an execution, claims the task's next due time and fails that run. Returns
+ * null if the run cannot be claimed now.
  */
-export function endUnsent(
+export function failUnsentRun(
   task: Task,
   execution: Execution | undefined,
   context: ClaimContext,
-  cause: Cause,
-): Ended | null {
+  cause: ExpiryCause,
+): RunEndDecision | null {
   if (execution === undefined) {
     const claim = decideClaim(task, context);
-    return claim.ok ? ended(claim.value.pair, claim.value.claimed, claim.value.claimed, context, cause) : null;
+    return claim.ok ? appendFailure(claim.value.pair, claim.value.claimed, claim.value.claimed, context, cause) : null;
   }
-  const claim = decideAttempt(task, execution, { ...context, isAwaited: true });
+  const claim = decideAttempt(task, execution, { ...context, isWaitingForTarget: true });
   const attempt = (execution.attempts.at(-1)?.number ?? 0) + 1;
-  return claim.ok ? ended(claim.value, execution, { ...execution, attempt }, context, cause) : null;
+  return claim.ok ? appendFailure(claim.value, execution, { ...execution, attempt }, context, cause) : null;
 }
 
-function ended(
-  pair: Pair,
+function appendFailure(
+  pair: LogDecision,
   run: EndedRun,
   { taskId, run: number, attempt }: Pick<ExecutionFailed, 'taskId' | 'run' | 'attempt'>,
   { nowMs }: ClaimContext,
-  { error, detail }: Cause,
-): Ended {
+  { error, detail }: ExpiryCause,
+): RunEndDecision {
   const measured = { startedAtMs: null, endedAtMs: nowMs, status: null, error, excerpt: detail };
   return {
     run,

@@ -1,12 +1,12 @@
 import type { Calendars } from '../schedule/types.ts';
-import type { ClusterRecord, KnownMember } from './cluster-history.ts';
+import type { ClusterRecord, RecordedMember } from './cluster-history.ts';
 import type { Execution } from './execution.ts';
 import type { StoredToken } from './grant.ts';
 import type { NamedLimit, OperationRecord, TargetSettings } from './operation.ts';
 import type { Outage } from './outage.ts';
 import type { Task, TaskId } from './task.ts';
 
-/** A create request with an Idempotency-Key. It is kept for one day of log time. */
+/** The record of a create request with an Idempotency-Key. It is retained for one day of log time. */
 export interface IdempotencyRecord {
   readonly key: string;
   readonly fingerprint: string;
@@ -19,11 +19,11 @@ export interface ClockJump {
   readonly toMs: number;
 }
 
-/** The clocks went back. All tasks are then checked and corrected. */
-export interface SetBack extends ClockJump {
+/** A backward clock step, after which all tasks are checked and corrected. */
+export interface BackwardClockStep extends ClockJump {
   /** Due times after this instant may have been handled with a wrong clock. */
   readonly sinceMs: number;
-  /** The first time that the wrong clock showed, if that was noticed; otherwise `toMs`. */
+  /** The first time that the wrong clock showed, if its forward jump was detected; otherwise `toMs`. */
   readonly shownMs: number;
   /** Whether all tasks have been checked. */
   readonly isOver: boolean;
@@ -31,72 +31,82 @@ export interface SetBack extends ClockJump {
 
 /** The part of the state that does not belong to a task. */
 export interface StateMeta {
-  /** '0' before the first task. */
+  /** The highest assigned task id, or '0' before the first task. */
   readonly lastTaskId: TaskId;
   /** Log time. Only `ClockJumped` can set it back. */
   readonly logTimeMs: number;
   readonly nodes: Readonly<
     Record<string, { readonly instance: string; readonly incarnation: number; readonly startedAtMs: number }>
   >;
-  /** Present while an operator has paused all scheduling. Nothing is claimed then. */
+  /** Present while an operator has paused all scheduling. No run is claimed during the pause. */
   readonly schedulingPaused?: true;
-  /** The secret from which the tokens of reports are derived. Absent until the first task needs one. */
+  /** The secret from which report tokens are derived. Absent until the first task needs one. */
   readonly reportKey?: string;
   /** Limits that tasks can share, sorted by name. Absent if there are none. */
   readonly limits?: Readonly<Record<string, NamedLimit>>;
-  /** Days off that tasks can name (src/schedule/calendars.ts), sorted by name. Absent if there are none. */
+  /**
+   * Calendars of days off that tasks can reference (src/schedule/calendars.ts), sorted by name. Absent if there are
+   * none.
+   */
   readonly calendars?: Calendars;
-  /** Calendars that have changed, with the log time: the tasks that name them may still be due by the old days. */
+  /**
+   * Changed calendars with the log time of the change. Tasks that reference them may still have due times based on the
+   * old days.
+   */
   readonly calendarsChanged?: Readonly<Record<string, number>>;
-  /** Targets with a concurrency of their own, sorted by origin. Absent if there are none. */
+  /** Per-target concurrency overrides, sorted by origin. Absent if there are none. */
   readonly targets?: Readonly<Record<string, TargetSettings>>;
   /**
    * Health check URLs by URL prefix, sorted by prefix. Absent if there are none. A prefix is an origin and a path
    * without a trailing slash (health-checks.ts), and covers the URLs below it at segment boundaries.
    */
   readonly healthChecks?: Readonly<Record<string, string>>;
-  /** Targets that have been away for a while, sorted by name. Absent if there are none. */
-  readonly outages?: readonly ToldOutage[];
-  /** Tokens of the API, sorted by name. Absent if there are none. */
+  /** Targets that have been down long enough to be recorded, sorted by name. Absent if there are none. */
+  readonly outages?: readonly RecordedOutage[];
+  /** API tokens, sorted by name. Absent if there are none. */
   readonly tokens?: Readonly<Record<string, StoredToken>>;
   /** Names of the drained nodes, sorted. They get no claims and cannot be the leader. */
   readonly drained?: readonly string[];
-  /** The operations that were requested, newest last. At most OPERATIONS_KEPT are kept. */
+  /** The audit log of admin operations, newest last. At most OPERATIONS_KEPT are retained. */
   readonly operations?: readonly OperationRecord[];
-  /** Leaders, starts of nodes and changes of members, newest last. Absent before the first one. */
+  /**
+   * The cluster history (elections, node starts and membership changes), newest last. Absent before the first record.
+   */
   readonly history?: readonly ClusterRecord[];
-  /** The members as the history last saw them. */
-  readonly members?: readonly KnownMember[];
-  /** Jumps of log time into the future, oldest first. The time in between may never have passed. */
+  /** The members as last recorded in the cluster history. */
+  readonly members?: readonly RecordedMember[];
+  /** Forward jumps of log time, oldest first. The skipped time may never have passed. */
   readonly leaps?: readonly ClockJump[];
-  /** The last time that the clocks went back. */
-  readonly setBack?: SetBack;
-  /** How many tasks have left their number of runs under their key (`task-key.ts`). Absent before the first one. */
+  /** The most recent backward clock step. */
+  readonly setBack?: BackwardClockStep;
+  /**
+   * The number of purged tasks whose run count was saved under their key (`task-key.ts`). Absent before the first one.
+   */
   readonly runsRemembered?: number;
   /** The version of the time zone rules that all next due times are based on. */
   readonly tzdata?: string;
 }
 
-export interface ToldOutage extends Outage {
-  /** Where the owners of runs that have waited for long were told. */
+export interface RecordedOutage extends Outage {
+  /** The URLs that were notified about runs that have waited a long time for this target. */
   readonly waitingTold?: readonly string[];
 }
 
 export const EMPTY_META: StateMeta = { lastTaskId: '0' as TaskId, logTimeMs: 0, nodes: {} };
 
 /**
- * The state as the code that applies entries sees it: collections of immutable entities. `undefined` means that an
- * entity does not exist. If an implementation has not loaded an entity, it must throw, because guessing would make the
- * nodes differ (I4).
+ * The state as seen by the code that applies entries: collections of immutable entities. `undefined` means that an
+ * entity does not exist. An implementation must throw for an entity that it has not loaded, because guessing would make
+ * the nodes diverge (I4).
  */
 export interface Entities {
   task(taskId: TaskId): Task | undefined;
-  /** Adds a new task. The entry that is being applied contains everything about it. */
+  /** Adds a new task. The entry being applied contains all of the task's data. */
   addTask(task: Task): void;
   putTask(task: Task): void;
   removeTask(taskId: TaskId): void;
   execution(taskId: TaskId, run: number): Execution | undefined;
-  /** `isNew` says that the state has never had this execution, so that nobody looks for it. */
+  /** `isNew` guarantees that the state has never contained this execution, so the store can skip the lookup. */
   putExecution(execution: Execution, isNew?: boolean): void;
   removeExecution(taskId: TaskId, run: number): void;
   key(key: string): IdempotencyRecord | undefined;

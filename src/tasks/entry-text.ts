@@ -1,88 +1,87 @@
 import { ok, type Result, refused } from '../result.ts';
-import type { EntryContent, Pair } from './entry.ts';
-import { ENTRY_VERSION, RUNS_LEVEL, SHORT_EXCERPTS_LEVEL } from './entry-version.ts';
+import type { EntryContent, LogDecision } from './entry.ts';
+import { COMPACT_EXCERPTS_LEVEL, ENTRY_VERSION, RUNS_LEVEL } from './entry-version.ts';
 import type { ExecutionClaimed, ExecutionSucceeded, TaskCreated } from './event.ts';
 import { scheduledExecutionId } from './execution.ts';
-import { copyFields } from './fields/stored-fields.ts';
+import { copyStoredFields } from './fields/stored-fields.ts';
 import { createTask } from './new-task.ts';
 import type { Callback, RetryPolicy, Task, TaskDefinition } from './task.ts';
 
 /**
- * The text of an entry in the log: JSON in which each pair is encoded when it is decided. Most of a log consists of
- * simple new tasks and successful fires. These have a short form, which makes the log, the messages to other nodes and
- * the reading faster (0020).
+ * Log entry codec. An entry is JSON, and each decision is encoded when it is made. Most of a log consists of simple
+ * task creations and successful fires, so these have a compact encoding that speeds up the log, replication and
+ * decoding (0020).
  */
-type ShortPair = ShortCreation | ShortClaim | ShortSuccess;
+type CompactDecision = CompactCreation | CompactClaim | CompactSuccess;
 
-export const encodePair = (pair: Pair, version: number): string => JSON.stringify(inShort(pair, version) ?? pair);
+export const encodeDecision = (decision: LogDecision, version: number): string =>
+  JSON.stringify(toCompact(decision, version) ?? decision);
 
-/** Null if the pair cannot be written in the short form. */
-function inShort(pair: Pair, version: number): ShortPair | null {
-  switch (pair.events[0]?.type) {
+/** Returns the compact form of a decision, or null if it has none. */
+function toCompact(decision: LogDecision, version: number): CompactDecision | null {
+  switch (decision.events[0]?.type) {
     case 'TaskCreated':
-      return shortCreation(pair, version);
+      return compactCreation(decision, version);
     case 'ExecutionClaimed':
-      return shortClaim(pair);
+      return compactClaim(decision);
     case 'ExecutionSucceeded':
-      return shortSuccess(pair, version);
+      return compactSuccess(decision, version);
     default:
       return null;
   }
 }
 
-export const joinPairs = (v: number, atMs: number, encoded: readonly string[]): string =>
+export const joinEncodedDecisions = (v: number, atMs: number, encoded: readonly string[]): string =>
   `{"v":${v},"atMs":${atMs},"pairs":[${encoded.join(',')}]}`;
 
 export const encodeEntry = ({ v, atMs, pairs }: EntryContent): string =>
-  joinPairs(
+  joinEncodedDecisions(
     v,
     atMs,
-    pairs.map((pair) => encodePair(pair, v)),
+    pairs.map((decision) => encodeDecision(decision, v)),
   );
 
-type WrittenEntry = Omit<EntryContent, 'pairs'> & { readonly pairs: (Pair | ShortPair)[] };
+type EncodedEntry = Omit<EntryContent, 'pairs'> & { readonly pairs: (LogDecision | CompactDecision)[] };
 
 export function decodeEntry(text: string): Result<EntryContent, string> {
-  const written = JSON.parse(text) as WrittenEntry;
-  if (typeof written.v !== 'number' || written.v > ENTRY_VERSION) {
-    return refused(
-      `an entry of version ${String(written.v)}, and this xcron only reads up to version ${ENTRY_VERSION}`,
-    );
+  const parsed = JSON.parse(text) as EncodedEntry;
+  if (typeof parsed.v !== 'number' || parsed.v > ENTRY_VERSION) {
+    return refused(`an entry of version ${String(parsed.v)}, and this xcron only reads up to version ${ENTRY_VERSION}`);
   }
-  return ok(atLength(written));
+  return ok(expandEntry(parsed));
 }
 
-/** Reads an entry that was applied earlier, so its version is known to be readable. */
-const readEntry = (text: string): EntryContent => atLength(JSON.parse(text) as WrittenEntry);
+/** Decodes an entry that was applied earlier, so its version is known to be supported. */
+const readEntry = (text: string): EntryContent => expandEntry(JSON.parse(text) as EncodedEntry);
 
-/** Changes the entry in place, because it may have a thousand pairs and nothing else uses it yet. */
-function atLength(written: WrittenEntry): EntryContent {
-  const { pairs } = written;
-  for (const [at, pair] of pairs.entries()) pairs[at] = pairAtLength(pair, written.v);
-  return written as EntryContent;
+/** Expands the entry in place, because it may hold a thousand decisions and nothing else references it yet. */
+function expandEntry(parsed: EncodedEntry): EntryContent {
+  const { pairs } = parsed;
+  for (const [at, decision] of pairs.entries()) pairs[at] = expandDecision(decision, parsed.v);
+  return parsed as EntryContent;
 }
 
-/** Checks the fields, because a trace file may contain anything. */
-function pairAtLength(pair: Pair | ShortPair | null, version: number): Pair {
-  const { created, claimed, succeeded } = (pair ?? {}) as Partial<ShortCreation & ShortClaim & ShortSuccess>;
-  if (created?.definition?.callback !== undefined) return creationAtLength(pair as ShortCreation, version);
-  if (claimed?.taskId !== undefined) return claimAtLength(claimed);
-  return succeeded?.taskId === undefined ? (pair as Pair) : successAtLength(succeeded);
+/** Checks the fields defensively, because a trace file may contain anything. */
+function expandDecision(decision: LogDecision | CompactDecision | null, version: number): LogDecision {
+  const { created, claimed, succeeded } = (decision ?? {}) as Partial<CompactCreation & CompactClaim & CompactSuccess>;
+  if (created?.definition?.callback !== undefined) return expandCreation(decision as CompactCreation, version);
+  if (claimed?.taskId !== undefined) return expandClaim(claimed);
+  return succeeded?.taskId === undefined ? (decision as LogDecision) : expandSuccess(succeeded);
 }
 
 /**
- * The short form of a simple new task. It only has the fields without default values, and its only condition is that
+ * The compact form of a simple task creation. It holds only the non-default fields, and its only precondition is that
  * the id is new (0020).
  */
-interface ShortCreation {
+interface CompactCreation {
   readonly created: {
     readonly taskId: TaskCreated['taskId'];
     readonly nextAtMs: number;
-    readonly definition: Unusual;
+    readonly definition: NonDefaultFields;
   };
   readonly by: string;
 }
-type Unusual = Pick<TaskDefinition, 'schedule'> & {
+type NonDefaultFields = Pick<TaskDefinition, 'schedule'> & {
   readonly callback: Pick<Callback, 'url' | 'body'> & Partial<Callback>;
 } & Partial<Omit<TaskDefinition, 'schedule' | 'callback'>>;
 
@@ -90,20 +89,24 @@ type Unusual = Pick<TaskDefinition, 'schedule'> & {
  * These defaults must never change. Old entries without these fields rely on them, even if new tasks get other
  * defaults.
  */
-const FIRST_USUAL_RETRY: RetryPolicy = { attempts: 5, backoffMs: 1_000, backoffMaxMs: 300_000 };
-const USUAL_RETRY: RetryPolicy = { attempts: 16, backoffMs: 1_000, backoffMaxMs: 1_200_000 };
-const usualRetry = (version: number): RetryPolicy => (version < RUNS_LEVEL ? FIRST_USUAL_RETRY : USUAL_RETRY);
+const FIRST_IMPLICIT_RETRY: RetryPolicy = { attempts: 5, backoffMs: 1_000, backoffMaxMs: 300_000 };
+const IMPLICIT_RETRY: RetryPolicy = { attempts: 16, backoffMs: 1_000, backoffMaxMs: 1_200_000 };
+const implicitRetryFor = (version: number): RetryPolicy =>
+  version < RUNS_LEVEL ? FIRST_IMPLICIT_RETRY : IMPLICIT_RETRY;
 const NO_TAGS: readonly string[] = [];
 const NO_HEADERS: Callback['headers'] = {};
 
-function shortCreation(pair: Pair, version: number): ShortCreation | null {
-  const created = plainCreation(pair);
+function compactCreation(decision: LogDecision, version: number): CompactCreation | null {
+  const created = simpleCreationOf(decision);
   if (created === null) return null;
   const { taskId, nextAtMs, definition } = created;
-  return { created: { taskId, nextAtMs, definition: unusualOf(definition, usualRetry(version)) }, by: pair.by };
+  return {
+    created: { taskId, nextAtMs, definition: omitDefaults(definition, implicitRetryFor(version)) },
+    by: decision.by,
+  };
 }
 
-function plainCreation({ requires, events }: Pair): TaskCreated | null {
+function simpleCreationOf({ requires, events }: LogDecision): TaskCreated | null {
   const [event] = events;
   const [required] = requires;
   if (event?.type !== 'TaskCreated' || events.length > 1 || (event.idempotency ?? event.trace) !== undefined)
@@ -111,28 +114,28 @@ function plainCreation({ requires, events }: Pair): TaskCreated | null {
   return requires.length === 1 && required?.type === 'task-is-new' && required.taskId === event.taskId ? event : null;
 }
 
-/** JSON leaves out members that are undefined. */
-const unless = <T>(isUsual: boolean, value: T): T => (isUsual ? (undefined as T) : value);
+/** Returns undefined for a default value, so that JSON.stringify omits the property. */
+const omitIf = <T>(isDefault: boolean, value: T): T => (isDefault ? (undefined as T) : value);
 
-function unusualOf(definition: TaskDefinition, usual: RetryPolicy): Unusual {
+function omitDefaults(definition: TaskDefinition, defaultRetry: RetryPolicy): NonDefaultFields {
   const { namespace, name, tags, schedule, callback, retry, misfire, overlap, delivery } = definition;
   const { url, method, headers, body, isText } = callback;
-  return copyFields(definition, {
+  return copyStoredFields(definition, {
     namespace: namespace as string,
-    name: unless(name === null, name),
-    tags: unless(tags.length === 0, tags),
+    name: omitIf(name === null, name),
+    tags: omitIf(tags.length === 0, tags),
     schedule,
     callback: {
       url,
-      method: unless(method === 'POST', method),
-      headers: unless(isEmpty(headers), headers),
+      method: omitIf(method === 'POST', method),
+      headers: omitIf(isEmpty(headers), headers),
       body,
       isText: isText as true,
     },
-    retry: unless(isSameRetry(retry, usual), retry),
-    misfire: unless(misfire === 'latest', misfire),
-    overlap: unless(overlap === 'allow', overlap),
-    delivery: unless(delivery === 'at_least_once', delivery),
+    retry: omitIf(isSameRetry(retry, defaultRetry), retry),
+    misfire: omitIf(misfire === 'latest', misfire),
+    overlap: omitIf(overlap === 'allow', overlap),
+    delivery: omitIf(delivery === 'at_least_once', delivery),
   });
 }
 
@@ -144,13 +147,13 @@ function isEmpty(record: object): boolean {
 const isSameRetry = (one: RetryPolicy, other: RetryPolicy): boolean =>
   one.attempts === other.attempts && one.backoffMs === other.backoffMs && one.backoffMaxMs === other.backoffMaxMs;
 
-function creationAtLength({ created, by }: ShortCreation, version: number): Pair {
+function expandCreation({ created, by }: CompactCreation, version: number): LogDecision {
   const { taskId, nextAtMs, definition } = created;
-  const { name = null, tags = NO_TAGS, schedule, retry = usualRetry(version) } = definition;
+  const { name = null, tags = NO_TAGS, schedule, retry = implicitRetryFor(version) } = definition;
   const { misfire = 'latest', overlap = 'allow', delivery = 'at_least_once' } = definition;
   const { url, method = 'POST', headers = NO_HEADERS, body, isText } = definition.callback;
   const callback = isText === undefined ? { url, method, headers, body } : { url, method, headers, body, isText };
-  const whole = { name, tags, schedule, callback, retry, misfire, overlap, delivery };
+  const fields = { name, tags, schedule, callback, retry, misfire, overlap, delivery };
   const { namespace } = definition;
   return {
     requires: [{ type: 'task-is-new', taskId }],
@@ -158,7 +161,7 @@ function creationAtLength({ created, by }: ShortCreation, version: number): Pair
       {
         type: 'TaskCreated',
         taskId,
-        definition: copyFields(definition, namespace === undefined ? whole : { namespace, ...whole }),
+        definition: copyStoredFields(definition, namespace === undefined ? fields : { namespace, ...fields }),
         nextAtMs,
       },
     ],
@@ -167,13 +170,13 @@ function creationAtLength({ created, by }: ShortCreation, version: number): Pair
 }
 
 /**
- * A successful fire consists of two pairs, and most of their content follows from the rest (0020). The short forms
- * contain everything else. The types make sure of this: if an event gets a new field, this file does not compile until
- * the field is written, too. Otherwise the reader of the log would apply another event than the writer (I4).
+ * A successful fire consists of two decisions, and most of their fields can be derived (0020). The compact forms hold
+ * the rest. The types enforce this: if an event gets a new field, this file does not compile until the field is encoded
+ * too. Otherwise a reader of the log would apply a different event than the writer (I4).
  */
 
-/** The first attempt at a due time, claimed by the schedule. */
-interface ShortClaim {
+/** The compact form of the scheduler's claim of the first attempt at a due time. */
+interface CompactClaim {
   readonly claimed: Omit<ExecutionClaimed, 'type' | 'executionId' | 'scheduledAtMs' | 'attempt'> & {
     /** The version of the task that the decision was based on. */
     readonly version: number;
@@ -181,12 +184,12 @@ interface ShortClaim {
   };
 }
 
-/** A response of 2xx to an open attempt. */
-interface ShortSuccess {
+/** The compact form of a 2xx response to an open attempt. */
+interface CompactSuccess {
   readonly succeeded: Omit<ExecutionSucceeded, 'type' | 'error' | 'excerpt'> & { readonly excerpt?: string };
 }
 
-function shortClaim({ requires, events, by }: Pair): ShortClaim | null {
+function compactClaim({ requires, events, by }: LogDecision): CompactClaim | null {
   const [claim] = events;
   const [due, next, known] = requires;
   if (claim?.type !== 'ExecutionClaimed' || events.length > 1 || by !== 'schedule' || requires.length !== 3)
@@ -196,7 +199,7 @@ function shortClaim({ requires, events, by }: Pair): ShortClaim | null {
   const isOfTask = due.taskId === taskId && next.taskId === taskId && known.taskId === taskId;
   if (!isOfTask || next.run !== run || due.dueAtMs !== scheduledAtMs || attempt !== 1) return null;
   if (executionId !== scheduledExecutionId(taskId, scheduledAtMs)) return null;
-  const claimed: Required<ShortClaim['claimed']> = {
+  const claimed: Required<CompactClaim['claimed']> = {
     taskId,
     run,
     version: known.version,
@@ -204,13 +207,13 @@ function shortClaim({ requires, events, by }: Pair): ShortClaim | null {
     nextAtMs,
     nodeId,
     incarnation,
-    // JSON leaves out members that are undefined.
+    // JSON.stringify omits undefined properties.
     instance: instance as string,
   };
   return { claimed };
 }
 
-function claimAtLength({ version, dueAtMs, ...claimed }: ShortClaim['claimed']): Pair {
+function expandClaim({ version, dueAtMs, ...claimed }: CompactClaim['claimed']): LogDecision {
   const { taskId, run, nextAtMs, ...sender } = claimed;
   return {
     requires: [
@@ -234,29 +237,29 @@ function claimAtLength({ version, dueAtMs, ...claimed }: ShortClaim['claimed']):
   };
 }
 
-function shortSuccess({ requires, events, by }: Pair, version: number): ShortSuccess | null {
+function compactSuccess({ requires, events, by }: LogDecision, version: number): CompactSuccess | null {
   const [end] = events;
   const [open] = requires;
   if (end?.type !== 'ExecutionSucceeded' || events.length > 1 || by !== 'dispatch') return null;
   if (requires.length !== 1 || open?.type !== 'attempt-open') return null;
   const { taskId, run, attempt, startedAtMs, endedAtMs, status, error, excerpt } = end;
   if (open.taskId !== taskId || open.run !== run || open.attempt !== attempt) return null;
-  // Members of version 7 know an excerpt only from the long form.
-  if (error !== null || (excerpt !== null && version < SHORT_EXCERPTS_LEVEL)) return null;
-  const succeeded: Required<ShortSuccess['succeeded']> = {
+  // Members with entry version 7 only read an excerpt from the full form.
+  if (error !== null || (excerpt !== null && version < COMPACT_EXCERPTS_LEVEL)) return null;
+  const succeeded: Required<CompactSuccess['succeeded']> = {
     taskId,
     run,
     attempt,
     startedAtMs,
     endedAtMs,
     status,
-    // Most targets answer with an empty body, and JSON leaves out members that are undefined.
+    // Most targets respond with an empty body, and JSON.stringify omits undefined properties.
     excerpt: (excerpt ?? undefined) as string,
   };
   return { succeeded };
 }
 
-function successAtLength(succeeded: ShortSuccess['succeeded']): Pair {
+function expandSuccess(succeeded: CompactSuccess['succeeded']): LogDecision {
   const { taskId, run, attempt, excerpt = null } = succeeded;
   return {
     requires: [{ type: 'attempt-open', taskId, run, attempt }],
@@ -266,10 +269,10 @@ function successAtLength(succeeded: ShortSuccess['succeeded']): Pair {
 }
 
 /**
- * All tasks that an entry creates. The entry was applied earlier, so this does not check whether its pairs were
- * accepted.
+ * Yields all tasks that an entry creates. The entry was applied earlier, and this function does not check whether its
+ * decisions were accepted.
  */
-export function* creationsIn(entryText: string): Generator<Task> {
+export function* decodeCreatedTasks(entryText: string): Generator<Task> {
   const { atMs, pairs } = readEntry(entryText);
   for (const { events, by } of pairs) {
     for (const event of events) if (event.type === 'TaskCreated') yield createTask(event, by, atMs);

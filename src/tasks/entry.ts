@@ -3,15 +3,17 @@ import type { CommandId } from './command.ts';
 import type { Entities } from './entities.ts';
 import { CLOCK_JUMPS_LEVEL } from './entry-version.ts';
 import type { TaskEvent } from './event.ts';
-import { evolve, openOperation } from './evolve.ts';
+import { evolve, findOpenOperation } from './evolve.ts';
 import { hasOpenAttempt } from './execution.ts';
 import { isLaterTaskId, type TaskId } from './task.ts';
 import { rowOfTaskKey } from './task-key.ts';
 import { outageOf } from './told-outages.ts';
-import type { WholeKey } from './whole-key.ts';
+import type { NamespacedKey } from './whole-key.ts';
 
-/** One decision: events, and the conditions that the state must meet. Either all events are applied, or none. */
-export interface Pair {
+/**
+ * A conditional write: events, and the preconditions that the state must meet. Either all events are applied, or none.
+ */
+export interface LogDecision {
   readonly requires: readonly Precondition[];
   readonly events: readonly TaskEvent[];
   /** The author of the decision, such as `schedule`, `dispatch` or the name of a token. */
@@ -26,58 +28,58 @@ export interface EntryContent {
    * wrong (0028).
    */
   readonly atMs: number;
-  readonly pairs: readonly Pair[];
+  readonly pairs: readonly LogDecision[];
 }
 
-export type PairResult = { readonly applied: true } | { readonly applied: false; readonly failed: Precondition };
+export type ApplyResult = { readonly applied: true } | { readonly applied: false; readonly failed: Precondition };
 
 const NONE: readonly number[] = [];
 
-/** The positions of the pairs that were not applied. */
-export function refusedPlaces(results: readonly PairResult[]): readonly number[] {
+/** Returns the indexes of the decisions that were rejected. */
+export function rejectedIndexes(results: readonly ApplyResult[]): readonly number[] {
   if (results.every(({ applied }) => applied)) return NONE;
-  return results.flatMap(({ applied }, place) => (applied ? [] : [place]));
+  return results.flatMap(({ applied }, index) => (applied ? [] : [index]));
 }
 
-const APPLIED: PairResult = { applied: true };
+const APPLIED: ApplyResult = { applied: true };
 
-/** Applies the pairs in order. Each pair sees the effects of the earlier ones (I5). */
-export function applyEntry(state: Entities, content: EntryContent): readonly PairResult[] {
+/** Applies an entry's decisions in order. Each decision sees the effects of the earlier ones (I5). */
+export function applyEntry(state: Entities, content: EntryContent): readonly ApplyResult[] {
   const meta = state.meta();
   const isInOrder = content.v >= CLOCK_JUMPS_LEVEL || content.atMs >= meta.logTimeMs;
   invariant(isInOrder, 'I4', `log time went back from ${meta.logTimeMs} to ${content.atMs}`);
   state.putMeta({ ...meta, logTimeMs: Math.max(content.atMs, meta.logTimeMs) });
-  return content.pairs.map((pair) => {
-    for (const precondition of pair.requires) {
-      if (!holds(precondition, state)) return { applied: false, failed: precondition };
+  return content.pairs.map((decision) => {
+    for (const precondition of decision.requires) {
+      if (!isSatisfied(precondition, state)) return { applied: false, failed: precondition };
     }
     const { logTimeMs } = state.meta();
-    for (const event of pair.events) evolve(state, event, pair.by, logTimeMs, content.v);
+    for (const event of decision.events) evolve(state, event, decision.by, logTimeMs, content.v);
     return APPLIED;
   });
 }
 
 /**
- * The conditions that a pair requires of the state, and no more than necessary (I5). The leader decided with the state
- * that it had applied, and other pairs may have been written since. If a condition is not met, no node applies the
- * pair.
+ * A condition that a decision requires of the state, and no stricter than necessary (I5). The leader decides against
+ * its applied state, and other decisions may have been written since. If a precondition fails, every node rejects the
+ * decision.
  */
 export type Precondition =
   /** Ids always increase, so this needs no lookup in the store. */
   | { readonly type: 'task-is-new'; readonly taskId: TaskId }
   | { readonly type: 'key-is-free'; readonly key: string }
-  /** `former` is the finished task that last had the key. Null if no task has had it. */
-  | { readonly type: 'task-key-is-free'; readonly key: WholeKey; readonly former: TaskId | null }
-  /** No later task has taken over the key of this task. */
-  | { readonly type: 'has-task-key'; readonly key: WholeKey; readonly taskId: TaskId }
+  /** The task key is available. `former` is the finished task that last held it, or null if no task has held it. */
+  | { readonly type: 'task-key-is-free'; readonly key: NamespacedKey; readonly former: TaskId | null }
+  /** The task still holds its key: no later task has taken it. */
+  | { readonly type: 'has-task-key'; readonly key: NamespacedKey; readonly taskId: TaskId }
   | { readonly type: 'task-exists'; readonly taskId: TaskId }
   | { readonly type: 'task-scheduled'; readonly taskId: TaskId }
   /**
-   * The task is not finished, and its owner has not changed it. A fire does not change the version, but the last fire
-   * may finish the task.
+   * The task is not finished, and no client has changed it. A fire does not change the version, but the last fire may
+   * finish the task.
    */
   | { readonly type: 'task-version'; readonly taskId: TaskId; readonly version: number }
-  /** The task is not paused, and this is its next due time. The claim then moves it on. */
+  /** The task is not paused, and this is its next due time. The claim then advances the due time. */
   | { readonly type: 'task-due'; readonly taskId: TaskId; readonly dueAtMs: number }
   /** The task is paused, and this is its next due time. Since entry version 8. */
   | { readonly type: 'paused-due'; readonly taskId: TaskId; readonly dueAtMs: number | null }
@@ -89,20 +91,20 @@ export type Precondition =
   /** The task is not paused, and this is the next attempt of a waiting execution. */
   | { readonly type: 'attempt-due'; readonly taskId: TaskId; readonly run: number; readonly attempt: number }
   | { readonly type: 'attempt-open'; readonly taskId: TaskId; readonly run: number; readonly attempt: number }
-  /** The target has accepted this attempt and works on it. Since entry version 8. */
+  /** The target has accepted this attempt and is working on it. Since entry version 8. */
   | { readonly type: 'job-open'; readonly taskId: TaskId; readonly run: number; readonly attempt: number }
   | { readonly type: 'executions-open'; readonly taskId: TaskId; readonly runs: readonly number[] }
-  /** With a version, nobody has changed it since. Since entry version 9. */
+  /** The task is finished. If a version is given (since entry version 9), the task must still have it. */
   | { readonly type: 'task-finished'; readonly taskId: TaskId; readonly version?: number }
-  /** No notice of a failure was sent since the last success of the task. Since entry version 8. */
+  /** No failure notification was sent since the task's last success. Since entry version 8. */
   | { readonly type: 'failure-untold'; readonly taskId: TaskId }
-  /** A failure was told, and no run has succeeded since. Since entry version 9. */
+  /** A failure notification was sent, and no run has succeeded since. Since entry version 9. */
   | { readonly type: 'failure-told'; readonly taskId: TaskId }
-  /** The run has failed for good, and nobody has retried it yet. */
+  /** The run has failed permanently and has not been retried. */
   | { readonly type: 'run-failed'; readonly taskId: TaskId; readonly run: number }
-  /** Whether the state has this target as one that is away. Since entry version 9. */
+  /** An outage of this target is recorded in the state, or is not, as `isKnown` specifies. Since entry version 9. */
   | { readonly type: 'outage-known'; readonly target: string; readonly isKnown: boolean }
-  /** The operation is in the audit, but its outcome is not. */
+  /** The operation is in the audit log, but its outcome is not. */
   | { readonly type: 'operation-open'; readonly requestId: CommandId }
   /** The incarnation is later than the one in the state. */
   | {
@@ -112,7 +114,7 @@ export type Precondition =
       readonly incarnation: number;
     };
 
-function holds(precondition: Precondition, state: Entities): boolean {
+function isSatisfied(precondition: Precondition, state: Entities): boolean {
   switch (precondition.type) {
     case 'task-is-new':
       return isLaterTaskId(precondition.taskId, state.meta().lastTaskId);
@@ -121,7 +123,7 @@ function holds(precondition: Precondition, state: Entities): boolean {
     case 'task-key-is-free': {
       const { key, former } = precondition;
       if ((state.key(rowOfTaskKey(key))?.taskId ?? null) !== former) return false;
-      // The task may be missing after a damaged state was repaired.
+      // The task may be missing after a corrupt state was repaired.
       return former === null || state.task(former)?.finishedAtMs !== null;
     }
     case 'has-task-key':
@@ -176,7 +178,7 @@ function holds(precondition: Precondition, state: Entities): boolean {
     case 'outage-known':
       return (outageOf(state.meta(), precondition.target) !== undefined) === precondition.isKnown;
     case 'operation-open':
-      return openOperation(state.meta(), precondition.requestId) !== undefined;
+      return findOpenOperation(state.meta(), precondition.requestId) !== undefined;
     case 'incarnation-is-new': {
       const known = state.meta().nodes[precondition.nodeId];
       return known?.instance !== precondition.instance || known.incarnation < precondition.incarnation;
@@ -187,8 +189,8 @@ function holds(precondition: Precondition, state: Entities): boolean {
 }
 
 /**
- * The entities that must be in memory before an entry can be applied. They are loaded first, so that applying the entry
- * needs no I/O (I3).
+ * References an entity that must be in memory before an entry can be applied. Entities are preloaded, so that applying
+ * the entry needs no I/O (I3).
  */
 export type EntityRef =
   | { readonly kind: 'task'; readonly taskId: TaskId }
@@ -203,36 +205,39 @@ export const refsOfRun = (taskId: TaskId, run: number): readonly EntityRef[] => 
   { kind: 'execution', taskId, run },
 ];
 
-type AboutRun = Extract<Precondition, { readonly type: 'attempt-due' | 'attempt-open' | 'job-open' | 'run-failed' }>;
-const isAboutRun = (one: Precondition): one is AboutRun =>
+type RunPrecondition = Extract<
+  Precondition,
+  { readonly type: 'attempt-due' | 'attempt-open' | 'job-open' | 'run-failed' }
+>;
+const isRunPrecondition = (one: Precondition): one is RunPrecondition =>
   one.type === 'attempt-due' || one.type === 'attempt-open' || one.type === 'job-open' || one.type === 'run-failed';
 
-export function needsOf(content: EntryContent): readonly EntityRef[] {
-  const needs: EntityRef[] = [];
-  for (const pair of content.pairs) {
-    for (const requirement of pair.requires) {
-      if (requirement.type === 'key-is-free') needs.push({ kind: 'key', key: requirement.key });
+export function entityRefsOf(content: EntryContent): readonly EntityRef[] {
+  const refs: EntityRef[] = [];
+  for (const decision of content.pairs) {
+    for (const requirement of decision.requires) {
+      if (requirement.type === 'key-is-free') refs.push({ kind: 'key', key: requirement.key });
       else if (requirement.type === 'task-key-is-free') {
         const { key, former } = requirement;
-        needs.push({ kind: 'key', key: rowOfTaskKey(key) });
-        if (former !== null) needs.push({ kind: 'task', taskId: former });
-      } else if (requirement.type === 'has-task-key') needs.push({ kind: 'key', key: rowOfTaskKey(requirement.key) });
-      else if (isAboutRun(requirement)) {
+        refs.push({ kind: 'key', key: rowOfTaskKey(key) });
+        if (former !== null) refs.push({ kind: 'task', taskId: former });
+      } else if (requirement.type === 'has-task-key') refs.push({ kind: 'key', key: rowOfTaskKey(requirement.key) });
+      else if (isRunPrecondition(requirement)) {
         const { taskId, run } = requirement;
-        needs.push(...refsOfRun(taskId, run));
+        refs.push(...refsOfRun(taskId, run));
       } else if ('taskId' in requirement && requirement.type !== 'task-is-new') {
-        needs.push({ kind: 'task', taskId: requirement.taskId });
+        refs.push({ kind: 'task', taskId: requirement.taskId });
       }
     }
-    for (const event of pair.events) {
+    for (const event of decision.events) {
       if (event.type === 'TaskReplanned')
-        needs.push(...(event.setRight?.runs ?? []).flatMap((run) => refsOfRun(event.taskId, run)));
+        refs.push(...(event.setRight?.runs ?? []).flatMap((run) => refsOfRun(event.taskId, run)));
       if (event.type === 'ExecutionsWithdrawn' || event.type === 'RunsReplaced')
-        needs.push(...event.runs.flatMap((run) => refsOfRun(event.taskId, run)));
-      // The run may not have begun. Whoever follows the log looks for it all the same.
-      if (event.type === 'SuccessMissed') needs.push(...refsOfRun(event.taskId, event.run));
-      if (event.type === 'TaskCancelled') needs.push({ kind: 'open-executions', taskId: event.taskId });
+        refs.push(...event.runs.flatMap((run) => refsOfRun(event.taskId, run)));
+      // The run may not have started, but consumers of the log still look it up.
+      if (event.type === 'SuccessMissed') refs.push(...refsOfRun(event.taskId, event.run));
+      if (event.type === 'TaskCancelled') refs.push({ kind: 'open-executions', taskId: event.taskId });
     }
   }
-  return needs;
+  return refs;
 }

@@ -1,12 +1,12 @@
 import type { Schedule } from '../schedule/types.ts';
-import type { Election, KnownMember, MemberChange } from './cluster-history.ts';
+import type { Election, MemberChange, RecordedMember } from './cluster-history.ts';
 import type { CommandId } from './command.ts';
-import type { BackfillPlan, ExecutionId, JobWord } from './execution.ts';
+import type { BackfillPlan, ExecutionId, JobProgress } from './execution.ts';
 import type { TokenGrant } from './grant.ts';
-import type { ClusterOperation, HealthCheckChange, NamedLimit, OperationEnd } from './operation.ts';
+import type { AdminOperationOutcome, ClusterOperation, HealthCheckChange, NamedLimit } from './operation.ts';
 import type { TargetChanges } from './outage.ts';
-import type { DueSpan, OwnBody, SkipReason, TaskDefinition, TaskId } from './task.ts';
-import type { WholeKey } from './whole-key.ts';
+import type { BodyOverride, DueSpan, SkipReason, TaskDefinition, TaskId } from './task.ts';
+import type { NamespacedKey } from './whole-key.ts';
 
 /**
  * Events are facts and are named in the past tense. The leader has already computed everything that needs a clock,
@@ -20,9 +20,11 @@ export interface TaskCreated {
   readonly definition: TaskDefinition;
   readonly nextAtMs: number;
   readonly idempotency?: { readonly key: string; readonly fingerprint: string };
-  /** How often an earlier task with the same key and schedule has run. Since entry version 9. */
+  /** The run count of an earlier task with the same key and schedule. Since entry version 9. */
   readonly scheduledRuns?: number;
-  /** The `traceparent` of the request, for a single instant. Since entry version 9, in all three events. */
+  /**
+   * The request's `traceparent`, for a one-time task. Since entry version 9, in all three events that have this field.
+   */
   readonly trace?: string;
 }
 export interface TaskUpdated {
@@ -30,16 +32,16 @@ export interface TaskUpdated {
   readonly taskId: TaskId;
   readonly definition: TaskDefinition;
   readonly nextAtMs: number | null;
-  /** The fields that the owner has set. Since entry version 8. */
+  /** The names of the fields that the client set. Since entry version 8. */
   readonly changed?: readonly string[];
   readonly trace?: string;
-  /** The task remembers what it has sent until now (sent-then.ts). Since entry version 9. */
+  /** The task's history retains the previous callback (callback-history.ts). Since entry version 9. */
   readonly keepsSent?: true;
 }
 export interface TaskPaused {
   readonly type: 'TaskPaused';
   readonly taskId: TaskId;
-  /** `gone` means that the target answered 410. */
+  /** `gone` means that the target responded with 410. */
   readonly reason: 'asked' | 'gone';
 }
 export interface TaskResumed {
@@ -57,15 +59,15 @@ export interface ExecutionRequested {
   readonly taskId: TaskId;
   readonly run: number;
   readonly executionId: ExecutionId;
-  readonly own?: OwnBody;
+  readonly own?: BodyOverride;
   readonly trace?: string;
   readonly idempotency?: { readonly key: string; readonly fingerprint: string };
-  /** For a due time in the past. It waits until it is its turn. */
+  /** Set for a run at a past due time. The run is queued behind earlier backfill runs. */
   readonly backfill?: BackfillPlan & { readonly scheduledAtMs: number };
 }
 /**
- * A manual retry of a run that failed for good, since entry version 8, or of one that waits for its next attempt or for
- * its target, since version 9.
+ * A manual retry of a run that failed permanently (since entry version 8), or of a run that is waiting for its next
+ * attempt or for its target (since version 9).
  */
 export interface ExecutionRevived {
   readonly type: 'ExecutionRevived';
@@ -73,8 +75,8 @@ export interface ExecutionRevived {
   readonly run: number;
 }
 /**
- * The task is for another instant now. Of these runs, those that wait are cancelled, and the others are not tried again.
- * Since entry version 9.
+ * A one-time task was moved to another instant. The listed runs are cancelled if they are waiting, and otherwise are
+ * not retried. Since entry version 9.
  */
 export interface RunsReplaced {
   readonly type: 'RunsReplaced';
@@ -82,19 +84,19 @@ export interface RunsReplaced {
   readonly runs: readonly number[];
 }
 /**
- * A task that has had all of its runs is removed. Its key remembers them, so that they do not begin anew if the task is
- * put again. Since entry version 9.
+ * A task that reached its maximum number of runs is being purged. The run count is saved under its key, so that it does
+ * not restart from zero if the task is upserted again. Since entry version 9.
  */
 export interface RunsRemembered {
   readonly type: 'RunsRemembered';
   readonly taskId: TaskId;
-  readonly key: WholeKey;
+  readonly key: NamespacedKey;
   readonly schedule: Schedule;
   readonly scheduledRuns: number;
 }
 /**
- * A run was missed, and today is a day off for its task. It waits until the days off are over. Without a run, this is
- * about the next due time of the task. Since entry version 9.
+ * A missed run is postponed until the task's days off are over. Without `run`, the event applies to the task's next due
+ * time. Since entry version 9.
  */
 export interface RunPutOff {
   readonly type: 'RunPutOff';
@@ -103,15 +105,15 @@ export interface RunPutOff {
   readonly untilMs: number;
 }
 /**
- * A node had the run ahead of its time, and was there when it fell due. From now on, it is like a run that was claimed at
- * that time. Since entry version 9.
+ * A preclaimed run became due while its node was up. From now on it is treated as a run that was claimed at its due
+ * time. Since entry version 9.
  */
 export interface ExecutionFellDue {
   readonly type: 'ExecutionFellDue';
   readonly taskId: TaskId;
   readonly run: number;
 }
-/** The task is due and waits for its target, and somebody wants it to be sent now. Since entry version 9. */
+/** A client forces a due task that is waiting for its target to be sent now. Since entry version 9. */
 export interface DueTimeHurried {
   readonly type: 'DueTimeHurried';
   readonly taskId: TaskId;
@@ -125,14 +127,14 @@ export interface DueTimesSkipped {
   readonly taskId: TaskId;
   readonly fromMs: number;
   readonly throughMs: number;
-  /** The next due time, if no callback is sent in place of the skipped ones. Since entry version 8. */
+  /** The next due time, if no callback is sent instead of the skipped ones. Since entry version 8. */
   readonly nextAtMs?: number | null;
   /** Since entry version 9, like the next field. */
   readonly reason?: SkipReason;
-  /** Since when the target is away. What it misses in one outage is one line in the history of the task. */
+  /** When the target's outage began. All due times missed in one outage share one record in the task's history. */
   readonly awaySinceMs?: number;
 }
-/** One start of a node. Claims are made for a specific start. */
+/** The node incarnation (one run of its process) that holds a claim. */
 export interface ClaimHolder {
   readonly nodeId: string;
   readonly incarnation: number;
@@ -145,19 +147,22 @@ interface Claim extends ClaimHolder {
   readonly attempt: number;
 }
 /**
- * When somebody expects the next success of a task, and through which due time that was looked at. Null if nothing is
- * expected any more. Since entry version 9, like the next event.
+ * Sets when the task's success deadline is checked next, and through which due time it has been checked. `watch` is
+ * null if no deadline remains. Since entry version 9, like the next event.
  */
 export interface SuccessExpected {
   readonly type: 'SuccessExpected';
   readonly taskId: TaskId;
   readonly watch: { readonly sinceMs: number; readonly checkAtMs: number } | null;
 }
-/** No run has succeeded in time. This one should have. It may still be under way, or was never begun. */
-export interface SuccessMissed extends Outcome, Told {
+/**
+ * No run succeeded before the success deadline. The event names the run that should have, which may be in flight or may
+ * never have started.
+ */
+export interface SuccessMissed extends AttemptRef, NotifiedFlag {
   readonly type: 'SuccessMissed';
 }
-/** Uses a due time: starts an execution, claims its first attempt, and sets the next due time of the task. */
+/** Consumes a due time: starts an execution, claims its first attempt, and sets the task's next due time. */
 export interface ExecutionClaimed extends Claim {
   readonly type: 'ExecutionClaimed';
   readonly executionId: ExecutionId;
@@ -169,99 +174,96 @@ export interface AttemptClaimed extends Claim {
   readonly type: 'AttemptClaimed';
 }
 
-interface Outcome {
+interface AttemptRef {
   readonly taskId: TaskId;
   readonly run: number;
   readonly attempt: number;
 }
-/** The measurements of the sender. */
-export interface AttemptMeasured extends Outcome {
+/** The timing and result of an attempt, as measured by its sender. */
+export interface AttemptMeasurement extends AttemptRef {
   readonly startedAtMs: number;
   readonly endedAtMs: number;
   readonly status: number | null;
   readonly error: string | null;
   readonly excerpt: string | null;
 }
-interface Told {
-  /** A notice was created together with this end. Since entry version 8. */
+interface NotifiedFlag {
+  /** A notification was created together with this event. Since entry version 8. */
   readonly isTold?: true;
 }
-interface OfTarget {
-  /** The failure speaks of the target and not of the run (outage.ts). Since entry version 9. */
+interface TargetFailureFlag {
+  /** The failure is attributed to the target, not to the run (outage.ts). Since entry version 9. */
   readonly isAway?: true;
 }
-export interface ExecutionSucceeded extends AttemptMeasured {
+export interface ExecutionSucceeded extends AttemptMeasurement {
   readonly type: 'ExecutionSucceeded';
 }
-export interface AttemptFailed extends AttemptMeasured, OfTarget {
+export interface AttemptFailed extends AttemptMeasurement, TargetFailureFlag {
   readonly type: 'AttemptFailed';
   readonly nextAttemptAtMs: number;
-  /** The run waits for its target, which costs it no attempt. Since entry version 9. */
+  /** The run is waiting for its target, so this failure does not use up an attempt. Since entry version 9. */
   readonly isFree?: true;
 }
-/** The execution has failed for good. */
-export interface ExecutionFailed extends Omit<AttemptMeasured, 'startedAtMs'>, Told, OfTarget {
+/** The execution has failed permanently. */
+export interface ExecutionFailed extends Omit<AttemptMeasurement, 'startedAtMs'>, NotifiedFlag, TargetFailureFlag {
   readonly type: 'ExecutionFailed';
-  /** Null if the last attempt was never sent, because the target was away for too long. */
+  /** Null if the last attempt was never sent, because the target was down for too long. */
   readonly startedAtMs: number | null;
 }
 /** For at-most-once delivery: it is unknown whether the target received the request. */
-export interface ExecutionDoubted extends Outcome, Told, OfTarget {
+export interface ExecutionDoubted extends AttemptRef, NotifiedFlag, TargetFailureFlag {
   readonly type: 'ExecutionDoubted';
   readonly error: string;
 }
 /**
- * The target works on the run and reports later how it ends. Repeated when it reports its progress, or when it could
- * not report for a while because there was no leader. Since entry version 8.
+ * The target is working on the run and will report the result later. The event is repeated when the target reports
+ * progress, or when it could not report because there was no leader. Since entry version 8.
  */
-export interface JobAwaited extends Outcome {
+export interface JobAwaited extends AttemptRef {
   readonly type: 'JobAwaited';
-  /** If there is no report by then, the attempt has failed. */
+  /** The report deadline. The attempt fails if no report arrives by this time. */
   readonly silentAtMs: number;
-  /** The answer with which the target accepted the run. */
+  /** The response with which the target accepted the run. */
   readonly accepted?: { readonly startedAtMs: number; readonly status: number };
-  readonly word?: Omit<JobWord, 'atMs'>;
+  readonly word?: Omit<JobProgress, 'atMs'>;
 }
-/** The start of the node that held the claim is over. */
-export interface AttemptLost extends Outcome {
+/** The node incarnation that held the claim has ended. */
+export interface AttemptLost extends AttemptRef {
   readonly type: 'AttemptLost';
   readonly nextAttemptAtMs: number;
 }
 /** The request was not sent, for example because the task had changed since the claim. */
-export interface AttemptWithheld extends Outcome {
+export interface AttemptWithheld extends AttemptRef {
   readonly type: 'AttemptWithheld';
   readonly nextAttemptAtMs: number;
 }
 
 /**
- * Executions that were claimed early, for due times that the task no longer has. Its schedule was replaced, or it was
- * paused over that time. They end as cancelled.
+ * Cancels preclaimed executions whose due times the task no longer has, because its schedule was replaced or it was
+ * paused at that time.
  */
 export interface ExecutionsWithdrawn {
   readonly type: 'ExecutionsWithdrawn';
   readonly taskId: TaskId;
   readonly runs: readonly number[];
-  /** After a new schedule: due times only count as used up to this time. */
+  /** Set after a schedule change: only due times up to this time count as used. */
   readonly takenThroughMs: number | null;
-  /** The misfire policy left them out, so they end as skipped. Since entry version 9. */
+  /** The misfire policy excluded the runs, so they end as skipped instead of cancelled. Since entry version 9. */
   readonly isSkipped?: true;
 }
 
-/**
- * The clock of the cluster does not show the time that it should show. It was wrong before, or it is wrong now. Since
- * entry version 8.
- */
+/** The cluster clock stepped: either it was wrong before, or it is wrong now. Since entry version 8. */
 export interface ClockJumped {
   readonly type: 'ClockJumped';
   readonly fromMs: number;
   readonly toMs: number;
 }
-/** Corrections after a clock was wrong. */
-export interface SetRight {
+/** The corrections to apply to one task after a clock error. */
+export interface ClockCorrection {
   /** Due times after this no longer count as used, except for those in `sentEarly`. */
   readonly takenThroughMs: number;
   readonly sentEarly: readonly DueSpan[];
-  /** Executions with timestamps in the future, and how far these were ahead. */
+  /** Executions with timestamps in the future. `byMs` is how far the timestamps were ahead. */
   readonly runs: readonly number[];
   readonly byMs: number;
   /** The new start of an interval, if it would have started in the future. */
@@ -275,11 +277,11 @@ export interface TaskReplanned {
   readonly type: 'TaskReplanned';
   readonly taskId: TaskId;
   readonly nextAtMs: number | null;
-  readonly setRight?: SetRight;
+  readonly setRight?: ClockCorrection;
 }
 /**
- * All tasks were checked and are due by these time zone rules. If `setBackToMs` is that of the last correction, they
- * are also due by the correct clock.
+ * All tasks were scanned, and their due times follow this time zone database. If `setBackToMs` matches the last
+ * backward clock step, their due times also follow the corrected clock.
  */
 export interface TasksLookedThrough {
   readonly type: 'TasksLookedThrough';
@@ -292,23 +294,23 @@ export interface NodeStarted {
   readonly nodeId: string;
   readonly instance: string;
   readonly incarnation: number;
-  /** It is added to the history of the cluster. Since entry version 8. */
+  /** Adds the start to the cluster history. Since entry version 8. */
   readonly isRecorded?: true;
 }
-/** A member leads from now on. Since entry version 8. */
+/** A member became the leader. Since entry version 8. */
 export interface LeaderElected extends Election {
   readonly type: 'LeaderElected';
   readonly nodeId: string;
   readonly term: number;
 }
-/** The leader has seen who the members are now, and what has changed since the last time. Since entry version 8. */
+/** The leader records the current members and the changes since the last record. Since entry version 8. */
 export interface MembersRecorded {
   readonly type: 'MembersRecorded';
-  readonly members: readonly KnownMember[];
+  readonly members: readonly RecordedMember[];
   readonly changes: readonly MemberChange[];
 }
 
-/** Retention. Each deletion is an event, in batches of limited size. */
+/** Retention deletes old executions of a task. Every deletion is an event, in batches of limited size. */
 export interface HistoryPruned {
   readonly type: 'HistoryPruned';
   readonly taskId: TaskId;
@@ -327,8 +329,8 @@ export interface IdempotencyKeysExpired {
 }
 
 /**
- * The result of a command. If the command is repeated after an election, it is answered from here and not carried out
- * again. Since entry version 2.
+ * The result of a command. A command that is retried after a failover gets this result and is not executed again. Since
+ * entry version 2.
  */
 export interface CommandDone {
   readonly type: 'CommandDone';
@@ -339,22 +341,22 @@ export interface CommandDone {
 }
 
 /**
- * The audit record of an operation. It is committed before the operation is carried out. Since entry version 3, like
- * the effects of operations.
+ * The audit record of an admin operation, committed before the operation is executed. Since entry version 3, like the
+ * effects of operations.
  */
 export interface OperationRequested {
   readonly type: 'OperationRequested';
   readonly requestId: CommandId;
   readonly operation: ClusterOperation;
 }
-/** The outcome of an operation in the audit. Since entry version 5. */
+/** Records the outcome of an admin operation in the audit log. Since entry version 5. */
 export interface OperationEnded {
   readonly type: 'OperationEnded';
   readonly requestId: CommandId;
   readonly operation: ClusterOperation;
-  readonly end: OperationEnd;
+  readonly end: AdminOperationOutcome;
 }
-/** The secret from which the tokens of reports are derived. It is chosen once. Since entry version 8. */
+/** Sets the secret from which report tokens are derived. It is generated once. Since entry version 8. */
 export interface ReportKeyChosen {
   readonly type: 'ReportKeyChosen';
   readonly reportKey: string;
@@ -369,20 +371,23 @@ export interface LimitRemoved {
   readonly type: 'LimitRemoved';
   readonly name: string;
 }
-/** How many requests a target gets at a time. Null for the usual number. Since entry version 9. */
+/**
+ * Sets a target's maximum number of concurrent requests. A null `concurrency` restores the default. Since entry version
+ * 9.
+ */
 export interface TargetSet {
   readonly type: 'TargetSet';
-  /** Its scheme, host and port, such as `https://api.example`. */
+  /** The target's origin, such as `https://api.example`. */
   readonly target: string;
   /** The value after the event, even if only the health check changes. */
   readonly concurrency: number | null;
   /** Absent if no health check changes. Since entry version 10. */
   readonly healthCheck?: HealthCheckChange;
 }
-/** The days off of a calendar, as the state keeps them. Since entry version 9, like the next two events. */
+/** Sets the days off of a calendar, in their stored form. Since entry version 9, like the next two events. */
 export interface CalendarSet {
   readonly type: 'CalendarSet';
-  /** With the namespace in front of it, if it has one. */
+  /** The calendar's name, prefixed with its namespace if it has one. */
   readonly name: string;
   readonly days: string;
 }
@@ -390,7 +395,7 @@ export interface CalendarRemoved {
   readonly type: 'CalendarRemoved';
   readonly name: string;
 }
-/** All tasks that name the calendar are due by the days that it got at `changedAtMs`. */
+/** All tasks that reference the calendar were replanned for the change made at `changedAtMs`. */
 export interface CalendarFollowed {
   readonly type: 'CalendarFollowed';
   readonly name: string;
@@ -407,15 +412,15 @@ export interface TokenRevoked {
   readonly name: string;
 }
 /**
- * Targets that have been away for a while, or answer again. Those that change at about the same time share an event.
- * Since entry version 9.
+ * Records targets that have been down for a while or have recovered. Targets that change at about the same time share
+ * one event. Since entry version 9.
  */
 export interface TargetsChanged extends TargetChanges {
   readonly type: 'TargetsChanged';
-  /** Nothing calls these any more, so nobody knows whether they are back. */
+  /** Abandoned targets: no task calls them any more, so it is unknown whether they have recovered. */
   readonly forsaken?: readonly string[];
 }
-/** Runs have waited for this target for so long that their owners were told, at these URLs. Since entry version 9. */
+/** These URLs were notified that runs have waited a long time for this target. Since entry version 9. */
 export interface WaitingTold {
   readonly type: 'WaitingTold';
   readonly target: string;

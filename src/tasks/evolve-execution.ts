@@ -1,23 +1,31 @@
 import { produce } from 'immer';
-import { beginsAnew } from './ahead.ts';
-import { HELD_LEVEL, OUTAGES_LEVEL } from './entry-version.ts';
+import { isUnsentPreclaim } from './ahead.ts';
+import { OUTAGES_LEVEL, PRECLAIM_STATE_LEVEL } from './entry-version.ts';
 import type {
   AttemptFailed,
-  AttemptMeasured,
+  AttemptMeasurement,
   ClaimHolder,
   ExecutionFailed,
   ExecutionRequested,
   JobAwaited,
 } from './event.ts';
 import type { Attempt, BackfillPlan, Execution, ExecutionId, ExecutionState } from './execution.ts';
-import { moveExecution } from './lifecycle.ts';
+import { transitionExecution } from './lifecycle.ts';
 import { ATTEMPTS_KEPT, LATE_AFTER_MS } from './limits.ts';
 import type { Task } from './task.ts';
 
-/** The changes of a single execution. Every new state comes from the transition table of the machine. */
+/**
+ * State transitions of a single execution. Every new state comes from the transition table of the execution machine.
+ */
 
-const FINAL: ReadonlySet<ExecutionState> = new Set(['succeeded', 'failed', 'skipped', 'cancelled', 'unknown']);
-export const isEnded = (execution: Execution): boolean => FINAL.has(execution.state);
+const TERMINAL_STATES: ReadonlySet<ExecutionState> = new Set([
+  'succeeded',
+  'failed',
+  'skipped',
+  'cancelled',
+  'unknown',
+]);
+export const isEnded = (execution: Execution): boolean => TERMINAL_STATES.has(execution.state);
 
 const openAttempt = (task: Task, number: number, sender: ClaimHolder, atMs: number): Attempt => ({
   number,
@@ -39,7 +47,7 @@ export function beginExecution(
   begin: { run: number; executionId: ExecutionId; scheduledAtMs: number; sender: ClaimHolder; atMs: number },
   version: number,
 ): Execution {
-  const isAhead = begin.atMs < begin.scheduledAtMs && version >= HELD_LEVEL;
+  const isPreclaim = begin.atMs < begin.scheduledAtMs && version >= PRECLAIM_STATE_LEVEL;
   return {
     executionId: begin.executionId,
     taskId: task.taskId,
@@ -47,7 +55,7 @@ export function beginExecution(
     trigger: 'schedule',
     scheduledAtMs: begin.scheduledAtMs,
     late: begin.atMs - begin.scheduledAtMs > LATE_AFTER_MS || begin.scheduledAtMs < task.createdAtMs,
-    state: moveExecution('due', isAhead ? 'HOLD' : 'CLAIM'),
+    state: transitionExecution('due', isPreclaim ? 'HOLD' : 'CLAIM'),
     attempts: [openAttempt(task, 1, begin.sender, begin.atMs)],
     failures: 0,
     nextAttemptAtMs: null,
@@ -56,13 +64,13 @@ export function beginExecution(
   };
 }
 
-/** A held run becomes what it would be if it had been claimed at its due time. */
-export function fallDue(execution: Execution): Execution {
+/** Turns a preclaimed run into what it would be if it had been claimed at its due time. */
+export function markPreclaimDue(execution: Execution): Execution {
   const { state, scheduledAtMs, attempts } = execution;
   if (state !== 'held') return execution;
   return {
     ...execution,
-    state: moveExecution(state, 'FALL_DUE'),
+    state: transitionExecution(state, 'FALL_DUE'),
     attempts: attempts.map((attempt) => ({ ...attempt, claimedAtMs: scheduledAtMs })),
     createdAtMs: scheduledAtMs,
   };
@@ -77,7 +85,7 @@ export function requestExecution(task: Task, requested: ExecutionRequested, atMs
     trigger: backfill === undefined ? 'manual' : 'backfill',
     scheduledAtMs: backfill?.scheduledAtMs ?? atMs,
     late: false,
-    state: moveExecution('due', 'REQUEST'),
+    state: transitionExecution('due', 'REQUEST'),
     attempts: [],
     failures: 0,
     nextAttemptAtMs: atMs,
@@ -100,54 +108,64 @@ export function claimAttempt(
   atMs: number,
 ): Execution {
   return produce(execution, (draft) => {
-    draft.state = moveExecution(execution.state, 'CLAIM');
+    draft.state = transitionExecution(execution.state, 'CLAIM');
     draft.nextAttemptAtMs = null;
     delete draft.backfill;
-    if (beginsAnew(execution) && atMs - execution.scheduledAtMs > LATE_AFTER_MS) draft.late = true;
+    if (isUnsentPreclaim(execution) && atMs - execution.scheduledAtMs > LATE_AFTER_MS) draft.late = true;
     draft.attempts.push(openAttempt(task, number, sender, atMs));
     if (draft.attempts.length > ATTEMPTS_KEPT) draft.attempts.shift();
   });
 }
 
-/** The execution gets all of its attempts again. Their numbers continue, so that the target can tell them apart. */
-export const reviveExecution = (execution: Execution, atMs: number, version: number): Execution => ({
+/**
+ * Resets the execution's failure count for a manual retry. Attempt numbers keep increasing, so that the target can
+ * distinguish the attempts.
+ */
+export const resetForRetry = (execution: Execution, atMs: number, version: number): Execution => ({
   ...execution,
-  state: moveExecution(execution.state, 'REVIVE'),
+  state: transitionExecution(execution.state, 'REVIVE'),
   failures: 0,
   nextAttemptAtMs: atMs,
   endedAtMs: null,
   ...(version < OUTAGES_LEVEL ? {} : { revivedAtMs: atMs }),
 });
 
-type Ending = 'SUCCEED' | 'FAIL';
-type Measured = AttemptMeasured | AttemptFailed | ExecutionFailed;
+type TerminalTransition = 'SUCCEED' | 'FAIL';
+type MeasuredEvent = AttemptMeasurement | AttemptFailed | ExecutionFailed;
 
-export function endAttempt(execution: Execution, measured: Measured, move: Ending | 'RETRY', next: number): Execution {
-  // Copied without immer for speed because this happens at each fire.
+export function endAttempt(
+  execution: Execution,
+  measured: MeasuredEvent,
+  transition: TerminalTransition | 'RETRY',
+  next: number,
+): Execution {
+  // Copies without Immer for speed, because this runs on every fire.
   const { startedAtMs, endedAtMs, status, error, excerpt } = measured;
   const isFree = 'isFree' in measured;
-  const away = 'isAway' in measured ? ({ isAway: true } as const) : {};
-  const result = move === 'SUCCEED' ? 'succeeded' : 'failed';
+  const targetFailure = 'isAway' in measured ? ({ isAway: true } as const) : {};
+  const result = transition === 'SUCCEED' ? 'succeeded' : 'failed';
   const attempt = execution.attempts.at(-1);
   const ended: Execution = {
     ...execution,
-    state: moveExecution(execution.state, move),
+    state: transitionExecution(execution.state, transition),
     attempts:
       attempt === undefined
         ? []
         : [
             ...execution.attempts.slice(0, -1),
-            { ...attempt, result, startedAtMs, endedAtMs, status, error, excerpt, ...away },
+            { ...attempt, result, startedAtMs, endedAtMs, status, error, excerpt, ...targetFailure },
           ],
-    failures: execution.failures + (move === 'SUCCEED' || isFree ? 0 : 1),
+    failures: execution.failures + (transition === 'SUCCEED' || isFree ? 0 : 1),
   };
-  return move === 'RETRY' ? { ...ended, nextAttemptAtMs: next } : { ...ended, nextAttemptAtMs: null, endedAtMs: next };
+  return transition === 'RETRY'
+    ? { ...ended, nextAttemptAtMs: next }
+    : { ...ended, nextAttemptAtMs: null, endedAtMs: next };
 }
 
-/** The target works on the run. */
+/** Marks the execution as running at its target, which reports the result later. */
 export function awaitJob(execution: Execution, { silentAtMs, accepted, word }: JobAwaited, atMs: number): Execution {
   return produce(execution, (draft) => {
-    draft.state = moveExecution(execution.state, 'AWAIT');
+    draft.state = transitionExecution(execution.state, 'AWAIT');
     draft.nextAttemptAtMs = silentAtMs;
     const attempt = draft.attempts.at(-1);
     if (attempt === undefined) return;
@@ -156,31 +174,31 @@ export function awaitJob(execution: Execution, { silentAtMs, accepted, word }: J
   });
 }
 
-/** The attempt failed, but not because of the target. Another one follows. */
-export function reopen(
+/** Requeues the execution after an attempt was lost or released, which is not the target's fault. */
+export function requeueExecution(
   execution: Execution,
-  move: 'LOSE' | 'RELEASE',
+  transition: 'LOSE' | 'RELEASE',
   nextAttemptAtMs: number,
   atMs: number,
 ): Execution {
   return produce(execution, (draft) => {
-    draft.state = moveExecution(execution.state, move);
+    draft.state = transitionExecution(execution.state, transition);
     draft.nextAttemptAtMs = nextAttemptAtMs;
     const attempt = draft.attempts.at(-1);
     if (attempt !== undefined) {
-      attempt.result = move === 'LOSE' ? 'lost' : 'withheld';
+      attempt.result = transition === 'LOSE' ? 'lost' : 'withheld';
       attempt.endedAtMs = atMs;
     }
   });
 }
 
-/** Corrects timestamps in the future. They come from a clock that was ahead by `byMs` and showed `shownMs` at last. */
-export function setExecutionRight(execution: Execution, byMs: number, shownMs: number, atMs: number): Execution {
+/** Corrects timestamps in the future. They came from a clock that was ahead by `byMs` and last showed `shownMs`. */
+export function correctExecutionTimes(execution: Execution, byMs: number, shownMs: number, atMs: number): Execution {
   const { state, scheduledAtMs, attempts, createdAtMs, endedAtMs, nextAttemptAtMs } = execution;
   return {
     ...execution,
-    state: state === 'held' && scheduledAtMs <= shownMs ? moveExecution(state, 'FALL_DUE') : state,
-    attempts: attempts.map((attempt) => setAttemptRight(attempt, atMs)),
+    state: state === 'held' && scheduledAtMs <= shownMs ? transitionExecution(state, 'FALL_DUE') : state,
+    attempts: attempts.map((attempt) => correctAttemptTimes(attempt, atMs)),
     createdAtMs: Math.min(createdAtMs, atMs),
     endedAtMs: endedAtMs === null ? null : Math.min(endedAtMs, atMs),
     nextAttemptAtMs:
@@ -188,7 +206,7 @@ export function setExecutionRight(execution: Execution, byMs: number, shownMs: n
   };
 }
 
-function setAttemptRight(attempt: Attempt, atMs: number): Attempt {
+function correctAttemptTimes(attempt: Attempt, atMs: number): Attempt {
   const { endedAtMs, word } = attempt;
   return {
     ...attempt,
@@ -199,12 +217,12 @@ function setAttemptRight(attempt: Attempt, atMs: number): Attempt {
 
 export function closeExecution(
   execution: Execution,
-  move: 'CANCEL' | 'DOUBT' | 'SKIP',
+  transition: 'CANCEL' | 'DOUBT' | 'SKIP',
   error: string | null,
   atMs: number,
 ): Execution {
   return produce(execution, (draft) => {
-    draft.state = moveExecution(execution.state, move);
+    draft.state = transitionExecution(execution.state, transition);
     draft.nextAttemptAtMs = null;
     draft.endedAtMs = atMs;
     delete draft.backfill;

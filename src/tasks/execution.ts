@@ -1,7 +1,7 @@
 import type { Brand } from '../brand.ts';
-import type { DueSpan, OwnBody, TaskId } from './task.ts';
+import type { BodyOverride, DueSpan, TaskId } from './task.ts';
 
-/** The target gets it as `webhook-id`. It is the same for every attempt. */
+/** Identifies an execution. The target receives it as `webhook-id`, and it is the same for every attempt. */
 export type ExecutionId = Brand<string, 'ExecutionId'>;
 
 export type ExecutionState =
@@ -15,10 +15,10 @@ export type ExecutionState =
   | 'cancelled'
   | 'unknown';
 
-/** The last report of a target that still works on a run. */
-export interface JobWord {
+/** The latest progress report from a target that is still working on a run. */
+export interface JobProgress {
   readonly atMs: number;
-  /** From 0 to 100. */
+  /** Percentage from 0 to 100. */
   readonly progress: number | null;
   readonly message: string | null;
 }
@@ -42,27 +42,27 @@ export interface Attempt {
   readonly error: string | null;
   /** Up to 1 KB of the body of a failed response, or the last message of a job. */
   readonly excerpt: string | null;
-  readonly word?: JobWord;
-  /** The target was away, so the failure says nothing about the run. */
+  readonly word?: JobProgress;
+  /** The target was down, so the failure is not attributed to the run. */
   readonly isAway?: true;
 }
 
-/** The rest of a backfill after this run (backfill.ts). */
+/** The remainder of a backfill after this run (backfill.ts). */
 export interface BackfillPlan {
-  /** Everything from here up to this due time has run by now. */
+  /** Start of the range that the backfill has covered once this run starts. The range ends at this run's due time. */
   readonly sinceMs: number;
-  /** The due times that follow. */
+  /** The remaining due times. */
   readonly left: readonly DueSpan[];
-  /** They run although they may have run before, so they need other execution ids. */
+  /** The due times run even if they have run before, so they need different execution ids. */
   readonly again?: true;
 }
 
-/** `backfill` is a run by hand as well, but for a due time in the past. */
+/** What started an execution. `backfill` is also a manual run, but for a past due time. */
 type Trigger = 'schedule' | 'manual' | 'backfill';
 
 /**
- * One firing of a task. It is identified by its task and its scheduled time, or by its run number if it was started by
- * hand.
+ * One run of a task. It is identified by its task and its scheduled time, or by its run number if it was triggered
+ * manually.
  */
 export interface Execution {
   readonly executionId: ExecutionId;
@@ -70,7 +70,7 @@ export interface Execution {
   readonly run: number;
   readonly trigger: Trigger;
   readonly scheduledAtMs: number;
-  /** Whether it started more than LATE_AFTER_MS after its due time. */
+  /** Whether the execution started more than LATE_AFTER_MS after its due time. */
   readonly late: boolean;
   readonly state: ExecutionState;
   /** The newest attempts, at most ATTEMPTS_KEPT. */
@@ -80,19 +80,19 @@ export interface Execution {
    * do not count.
    */
   readonly failures: number;
-  /** While the target works on the run: when its attempt is given up, unless it reports before. */
+  /** When the next attempt is due. While the target is working on the run, this is the deadline for its next report. */
   readonly nextAttemptAtMs: number | null;
   readonly createdAtMs: number;
   readonly endedAtMs: number | null;
-  /** Absent if the run has the body of its task. */
-  readonly own?: OwnBody;
-  /** The `traceparent` of the request that started it by hand. */
+  /** Overrides the task's body for this run. Absent if the run uses the task's body. */
+  readonly own?: BodyOverride;
+  /** The `traceparent` of the request that triggered the run manually. */
   readonly trace?: string;
-  /** When somebody last had it tried again. */
+  /** When the run was last retried manually. */
   readonly revivedAtMs?: number;
-  /** Its task was given another instant, so it is not tried again. */
+  /** The task was moved to another instant, so this run is not retried. */
   readonly isReplaced?: true;
-  /** Only while a run of a backfill waits to begin. */
+  /** Present only while a backfill run is waiting to start. */
   readonly backfill?: BackfillPlan;
 }
 
@@ -101,7 +101,7 @@ export const scheduledExecutionId = (taskId: TaskId, scheduledAtMs: number): Exe
 
 export const manualExecutionId = (taskId: TaskId, run: number): ExecutionId => `${taskId}-run-${run}` as ExecutionId;
 
-/** Whether a node has the run: it waits for the due time, or sends the request. */
+/** Whether a node holds a claim on the run, and is either waiting for the due time or sending the request. */
 export const hasOpenAttempt = (
   execution: Execution | undefined,
 ): execution is Execution & { readonly state: 'attempting' | 'held' } =>

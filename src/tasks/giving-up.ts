@@ -1,31 +1,32 @@
 import { printDuration } from '../duration.ts';
 import type { ClaimContext } from './claim.ts';
-import { dueGivenUpAtMs, givenUpAtMs } from './due-times.ts';
-import { type Ended, endUnsent } from './ending-unsent.ts';
+import { nextDueExpiresAtMs, runExpiresAtMs } from './due-times.ts';
+import { failUnsentRun, type RunEndDecision } from './ending-unsent.ts';
 import type { Execution } from './execution.ts';
 import type { Task } from './task.ts';
 
-/** `give_up_after`: runs that are worth nothing if they come late. */
+/** Run expiry (`give_up_after`), for runs that are useless if they are late. */
 
 /**
- * Null if it is not too late. Without an execution, this is about the next due time of the task. With `keptUntilMs`, days
- * off keep it from being sent before that, and nobody has to wait for them to end.
+ * Fails a run that has expired, or returns null if it has not. Without an execution, checks the task's next due time.
+ * If days off postpone the run until `postponedUntilMs` and it would expire before then, it fails immediately.
  */
-export function decideGivingUp(
+export function decideExpiry(
   task: Task,
   execution: Execution | undefined,
   context: ClaimContext,
-  keptUntilMs: number | null = null,
-): Ended | null {
+  postponedUntilMs: number | null = null,
+): RunEndDecision | null {
   const { giveUpAfterMs } = task.definition;
   if (giveUpAfterMs === undefined) return null;
-  // The days off do not keep a run that is due when they end.
-  const nowMs = keptUntilMs === null ? context.nowMs : keptUntilMs - 1;
-  const atMs = execution === undefined ? dueGivenUpAtMs(task, { ...context, nowMs }) : givenUpAtMs(task, execution);
-  const inWords = printDuration(giveUpAfterMs);
+  // Days off do not delay a run that is due exactly when they end.
+  const nowMs = postponedUntilMs === null ? context.nowMs : postponedUntilMs - 1;
+  const atMs =
+    execution === undefined ? nextDueExpiresAtMs(task, { ...context, nowMs }) : runExpiresAtMs(task, execution);
+  const duration = printDuration(giveUpAfterMs);
   const detail =
     context.nowMs < atMs
-      ? `days off keep it for longer than ${inWords} after its due time`
-      : `it had not succeeded ${inWords} after its due time`;
-  return nowMs < atMs ? null : endUnsent(task, execution, context, { error: 'given_up', detail });
+      ? `days off keep it for longer than ${duration} after its due time`
+      : `it had not succeeded ${duration} after its due time`;
+  return nowMs < atMs ? null : failUnsentRun(task, execution, context, { error: 'given_up', detail });
 }

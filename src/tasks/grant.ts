@@ -1,26 +1,29 @@
-/** The permissions of a token of the cluster. */
+/** The permissions of an API token. */
 
-/** Each role may do everything that the roles before it may do. Only a `receiver` itself gets callbacks. */
+/**
+ * Roles in ascending order: each role includes the permissions of those before it. The exception is receiving
+ * callbacks, which only the `receiver` role may do.
+ */
 export const ROLES = ['receiver', 'viewer', 'editor', 'operator', 'admin'] as const;
 export type Role = (typeof ROLES)[number];
 
-export const mayAct = (role: Role, needed: Role): boolean => ROLES.indexOf(role) >= ROLES.indexOf(needed);
+export const hasRole = (role: Role, needed: Role): boolean => ROLES.indexOf(role) >= ROLES.indexOf(needed);
 
 export interface TokenGrant {
   readonly role: Role;
-  /** If set, the token only reaches tasks with at least one of these tags. */
+  /** If set, the token can only access tasks with at least one of these tags. */
   readonly tags?: readonly string[];
-  /** If set, the token only reaches tasks in this namespace. Since entry version 9. */
+  /** If set, the token can only access tasks in this namespace. Since entry version 9. */
   readonly namespace?: string;
-  /** Encrypts the cursors of a token with a namespace. Only nodes know it. */
+  /** The key that encrypts the pagination cursors of a namespaced token. Only the nodes know it. */
   readonly cursorKey?: string;
-  /** The names under which a program may get callbacks. Only for the role `receiver`. Since entry version 9. */
+  /** The receiver names that the token may connect as. Only for the role `receiver`. Since entry version 9. */
   readonly receivers?: readonly string[];
   readonly expiresAtMs?: number;
 }
 
 export interface StoredToken extends TokenGrant {
-  /** SHA-256 in hexadecimal digits. The token is random, so nobody can guess it from its hash. */
+  /** The token's SHA-256 hash in hex. The token is random, so it cannot be guessed from its hash. */
   readonly hash: string;
   readonly createdBy: string;
   readonly createdAtMs: number;

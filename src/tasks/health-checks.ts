@@ -1,5 +1,5 @@
 import { ok, type Result, refused } from '../result.ts';
-import { typedUrl } from './typed-url.ts';
+import { normalizeUrl } from './typed-url.ts';
 
 /** Health checks are limited in number and length, because all of them are stored in one row of the state. */
 export const HEALTH_CHECKS_MAX = 100;
@@ -11,7 +11,7 @@ export const HEALTH_CHECK_URL_CHARS_MAX = 512;
  * `/*` is dropped, because `xcron target list` prints targets in that form. Errors never repeat the input (I11).
  */
 export function parseHealthCheckPrefix(text: string): Result<string, string> {
-  const typed = typedUrl(text);
+  const typed = normalizeUrl(text);
   const parsed = typed.ok ? parseHttpUrl(typed.value) : typed;
   if (!parsed.ok) return parsed;
   const { origin, pathname, search } = parsed.value;
@@ -29,7 +29,7 @@ export function parseHealthCheckUrl(
   prefix: string,
   guard: { refuseUrl(url: string): string | null },
 ): Result<string, string> {
-  const typed = typedUrl(text);
+  const typed = normalizeUrl(text);
   if (!typed.ok) return typed;
   const isPath = /^\/(?![/\\])/.test(typed.value);
   const parsed = parseHttpUrl(isPath ? new URL(prefix).origin + typed.value : typed.value);

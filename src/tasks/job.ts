@@ -1,115 +1,128 @@
 import { unreachable } from '../invariant.ts';
-import type { Pair, Precondition } from './entry.ts';
+import type { LogDecision, Precondition } from './entry.ts';
 import type { JobAwaited } from './event.ts';
-import { type Attempt, type Execution, hasOpenAttempt, type JobWord } from './execution.ts';
-import { DEFAULT_DEADLINE_MS, JOB_HEARD_AGAIN_MS, PROGRESS_PAUSE_MAX_MS } from './limits.ts';
-import { withEndOfReplaced } from './replaced-runs.ts';
-import { type OutcomeContext, retried } from './retrying.ts';
+import { type Attempt, type Execution, hasOpenAttempt, type JobProgress } from './execution.ts';
+import { DEFAULT_DEADLINE_MS, JOB_REPORT_GRACE_MS, PROGRESS_INTERVAL_MAX_MS } from './limits.ts';
+import { withdrawIfReplaced } from './replaced-runs.ts';
+import { decideRetry, type OutcomeContext } from './retrying.ts';
 import type { Task, TaskDefinition } from './task.ts';
 
 /**
- * Runs that their target only accepts, and whose end it reports later. No node has anything to do with such a run while
- * the target works on it. So the run survives every node, and nothing is sent again unless the target is silent.
+ * Asynchronous jobs: the target accepts a run and reports its result later. No node is involved while the target works,
+ * so the run survives the loss of any node, and is only sent again if the target misses its report deadline.
  */
-export interface JobReport extends Omit<JobWord, 'atMs'> {
+export interface JobReport extends Omit<JobProgress, 'atMs'> {
   readonly kind: 'job';
   readonly status: 'running' | 'succeeded' | 'failed';
 }
 
 export type JobOutcome =
   | JobReport
-  /** The target has not reported for as long as the task allows. */
+  /** The target did not report within the task's deadline. */
   | { readonly kind: 'silent' };
 
 export const JOB_ERRORS = { failed: 'job_failed', silent: 'job_silent' } as const;
 
-export const deadlineOf = ({ deadlineMs = DEFAULT_DEADLINE_MS }: TaskDefinition): number => deadlineMs;
+export const jobDeadlineOf = ({ deadlineMs = DEFAULT_DEADLINE_MS }: TaskDefinition): number => deadlineMs;
 
-/** Decides what follows from a report, or from the lack of one. */
-export function decideJob(task: Task, execution: Execution, outcome: JobOutcome, context: OutcomeContext): Pair {
+/** Decides the consequence of a job report, or of a missed report deadline. */
+export function decideJob(task: Task, execution: Execution, outcome: JobOutcome, context: OutcomeContext): LogDecision {
   const { nowMs } = context;
   const { taskId, run, state } = execution;
-  const held = execution.attempts.at(-1);
-  const attempt = held?.number ?? 0;
-  const where = { taskId, run, attempt };
-  const times = { startedAtMs: held?.startedAtMs ?? held?.claimedAtMs ?? nowMs, endedAtMs: nowMs };
-  const decided = (event: Pair['events'][number]): Pair => ({
-    requires: [openJob(execution)],
-    events: withEndOfReplaced(execution, event),
+  const lastAttempt = execution.attempts.at(-1);
+  const attempt = lastAttempt?.number ?? 0;
+  const attemptRef = { taskId, run, attempt };
+  const times = { startedAtMs: lastAttempt?.startedAtMs ?? lastAttempt?.claimedAtMs ?? nowMs, endedAtMs: nowMs };
+  const toDecision = (event: LogDecision['events'][number]): LogDecision => ({
+    requires: [requireOpenJob(execution)],
+    events: withdrawIfReplaced(execution, event),
     by: 'job',
   });
   if (outcome.kind === 'silent') {
     if (task.definition.delivery === 'at_most_once')
-      return decided({ type: 'ExecutionDoubted', ...where, error: JOB_ERRORS.silent });
-    const excerpt = `no report for ${Math.round(deadlineOf(task.definition) / 1_000)} s`;
-    const measured = { ...where, ...times, status: null, error: JOB_ERRORS.silent, excerpt };
-    return decided(retried(task, execution, measured, context));
+      return toDecision({ type: 'ExecutionDoubted', ...attemptRef, error: JOB_ERRORS.silent });
+    const excerpt = `no report for ${Math.round(jobDeadlineOf(task.definition) / 1_000)} s`;
+    const measured = { ...attemptRef, ...times, status: null, error: JOB_ERRORS.silent, excerpt };
+    return toDecision(decideRetry(task, execution, measured, context));
   }
   const { status, progress, message } = outcome;
   switch (status) {
     case 'running':
-      return decided(awaited(task, execution, nowMs, { word: { progress, message } }));
+      return toDecision(createJobAwaited(task, execution, nowMs, { word: { progress, message } }));
     case 'succeeded': {
-      // The target may report before its answer was read.
-      const answer = state === 'running' ? (held?.status ?? null) : null;
-      return decided({ type: 'ExecutionSucceeded', ...where, ...times, status: answer, error: null, excerpt: message });
+      // The target may report its result before its HTTP response has been read.
+      const responseStatus = state === 'running' ? (lastAttempt?.status ?? null) : null;
+      return toDecision({
+        type: 'ExecutionSucceeded',
+        ...attemptRef,
+        ...times,
+        status: responseStatus,
+        error: null,
+        excerpt: message,
+      });
     }
     case 'failed': {
-      const measured = { ...where, ...times, status: null, error: JOB_ERRORS.failed, excerpt: message };
-      if (task.definition.delivery === 'at_most_once') return decided({ type: 'ExecutionFailed', ...measured });
-      return decided(retried(task, execution, measured, context));
+      const measured = { ...attemptRef, ...times, status: null, error: JOB_ERRORS.failed, excerpt: message };
+      if (task.definition.delivery === 'at_most_once') return toDecision({ type: 'ExecutionFailed', ...measured });
+      return toDecision(decideRetry(task, execution, measured, context));
     }
     default:
       return unreachable(status);
   }
 }
 
-/** The target goes on working, and has its whole deadline again. */
-export const awaited = (
+/** Creates the event for a job that is still running, which restarts its report deadline. */
+export const createJobAwaited = (
   { definition }: Task,
   { taskId, run, attempts }: Execution,
   nowMs: number,
-  more: Pick<JobAwaited, 'accepted' | 'word'>,
+  details: Pick<JobAwaited, 'accepted' | 'word'>,
 ): JobAwaited => ({
   type: 'JobAwaited',
   taskId,
   run,
   attempt: attempts.at(-1)?.number ?? 0,
-  silentAtMs: nowMs + deadlineOf(definition),
-  ...more,
+  silentAtMs: nowMs + jobDeadlineOf(definition),
+  ...details,
 });
 
-function openJob({ taskId, run, state, attempts }: Execution): Precondition {
+function requireOpenJob({ taskId, run, state, attempts }: Execution): Precondition {
   const type = state === 'running' ? 'job-open' : 'attempt-open';
   return { type, taskId, run, attempt: attempts.at(-1)?.number ?? 0 };
 }
 
 /**
- * While there was no leader, nobody could report. So a run whose deadline has passed gets some more time first. Null if
- * it had that time.
+ * Extends the deadline of an overdue job, because it could not report while there was no leader. Returns null if the
+ * grace period is over.
  */
-export function decideMoreTime(task: Task, execution: Execution, presentSinceMs: number, nowMs: number): Pair | null {
-  const silentAtMs = presentSinceMs + Math.min(deadlineOf(task.definition), JOB_HEARD_AGAIN_MS);
-  // A clock that is moved by hand, as in the tests of a program, stops at each deadline. So nobody was away.
-  const isMoved = execution.nextAttemptAtMs === presentSinceMs;
-  if (silentAtMs <= nowMs || isMoved) return null;
-  const event = { ...awaited(task, execution, nowMs, {}), silentAtMs };
-  return { requires: [openJob(execution)], events: [event], by: 'job' };
+export function decideDeadlineExtension(
+  task: Task,
+  execution: Execution,
+  schedulingSinceMs: number,
+  nowMs: number,
+): LogDecision | null {
+  const silentAtMs = schedulingSinceMs + Math.min(jobDeadlineOf(task.definition), JOB_REPORT_GRACE_MS);
+  // A manually advanced clock, as in an application's tests, stops at each deadline. That is not a period without a
+  // leader.
+  const isManualClock = execution.nextAttemptAtMs === schedulingSinceMs;
+  if (silentAtMs <= nowMs || isManualClock) return null;
+  const event = { ...createJobAwaited(task, execution, nowMs, {}), silentAtMs };
+  return { requires: [requireOpenJob(execution)], events: [event], by: 'job' };
 }
 
-/** How long the log can do without the next report of progress. */
-export function pauseOfWordMs({ definition }: Task, execution: Execution, nowMs: number): number {
+/** Returns how long the next progress report may be delayed before it is written to the log. */
+export function progressThrottleMs({ definition }: Task, execution: Execution, nowMs: number): number {
   const word = execution.state === 'running' ? execution.attempts.at(-1)?.word : undefined;
   if (word === undefined) return 0;
-  const pauseMs = Math.min(PROGRESS_PAUSE_MAX_MS, deadlineOf(definition) / 4);
+  const pauseMs = Math.min(PROGRESS_INTERVAL_MAX_MS, jobDeadlineOf(definition) / 4);
   return Math.min(pauseMs, word.atMs + pauseMs - nowMs);
 }
 
 /**
- * The state in which a report finds its run. `known` means that the same was reported before. Otherwise the text says
- * why the report comes too late.
+ * Classifies a job report by the state of its run: `open` if it can be applied, `known` if it is a duplicate, or
+ * otherwise a text that explains why it is too late.
  */
-export function judgeReport(
+export function classifyReport(
   execution: Execution | undefined,
   number: number,
   status: JobReport['status'],
@@ -119,7 +132,7 @@ export function judgeReport(
   const last = attempts.at(-1);
   if (last?.number === number && (hasOpenAttempt(execution) || state === 'running')) return 'open';
   const attempt = attempts.find((one) => one.number === number);
-  if (attempt !== undefined && isAsReported(attempt, status)) return 'known';
+  if (attempt !== undefined && matchesReport(attempt, status)) return 'known';
   if (state === 'cancelled') return { late: 'the run was cancelled' };
   if (last !== undefined && last.number > number) return { late: `attempt ${last.number} has taken its place` };
   if (attempt?.error === JOB_ERRORS.silent)
@@ -127,5 +140,5 @@ export function judgeReport(
   return { late: `the attempt has ended, and the run is ${state}` };
 }
 
-const isAsReported = ({ result, error }: Attempt, status: JobReport['status']): boolean =>
+const matchesReport = ({ result, error }: Attempt, status: JobReport['status']): boolean =>
   status === 'succeeded' ? result === 'succeeded' : status === 'failed' && error === JOB_ERRORS.failed;

@@ -9,11 +9,11 @@ import type { ExecutionState } from './execution.ts';
 import type { TaskState } from './task.ts';
 
 /**
- * The allowed transitions, read once from the state machines. Running a machine costs microseconds, and a million tasks
- * cannot have an actor each. So the new state is looked up in this table. A test compares the table with every path of
+ * A transition table, extracted once from a state machine. Running a machine costs microseconds, and a million tasks
+ * cannot have an actor each, so new states are looked up in the table. A test compares the tables with every path of
  * both machines.
  */
-type Table = Readonly<Record<string, Readonly<Record<string, string>>>>;
+type TransitionTable = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
 interface ReadableState {
   readonly key: string;
@@ -22,40 +22,43 @@ interface ReadableState {
   >;
 }
 
-function transitionTable(states: Readonly<Record<string, ReadableState>>): Table {
+function buildTransitionTable(states: Readonly<Record<string, ReadableState>>): TransitionTable {
   const table: Record<string, Record<string, string>> = {};
   for (const state of Object.values(states)) {
-    const moves: Record<string, string> = {};
+    const targets: Record<string, string> = {};
     for (const [event, transitions] of Object.entries(state.on))
-      moves[event] = transitions[0]?.target?.[0]?.key ?? state.key;
-    table[state.key] = moves;
+      targets[event] = transitions[0]?.target?.[0]?.key ?? state.key;
+    table[state.key] = targets;
   }
   return table;
 }
 
-const taskMoves = transitionTable(taskMachine.root.states as never);
-const executionMoves = transitionTable(executionMachine.root.states as never);
-const targetMoves = transitionTable(targetMachine.root.states as never);
+const taskTransitions = buildTransitionTable(taskMachine.root.states as never);
+const executionTransitions = buildTransitionTable(executionMachine.root.states as never);
+const targetTransitions = buildTransitionTable(targetMachine.root.states as never);
 
-export const mayMoveTask = (from: TaskState, event: TaskLifecycleEvent['type']): boolean =>
-  taskMoves[from]?.[event] !== undefined;
+export const canTransitionTask = (from: TaskState, event: TaskLifecycleEvent['type']): boolean =>
+  taskTransitions[from]?.[event] !== undefined;
 
-export function moveTask(from: TaskState, event: TaskLifecycleEvent['type']): TaskState {
-  const to = taskMoves[from]?.[event];
+export function transitionTask(from: TaskState, event: TaskLifecycleEvent['type']): TaskState {
+  const to = taskTransitions[from]?.[event];
   invariant(to !== undefined, 'I7', `a ${from} task cannot ${event}`);
   return to as TaskState;
 }
 
-export function moveExecution(from: ExecutionState | 'due', event: ExecutionLifecycleEvent['type']): ExecutionState {
-  const to = executionMoves[from]?.[event];
+export function transitionExecution(
+  from: ExecutionState | 'due',
+  event: ExecutionLifecycleEvent['type'],
+): ExecutionState {
+  const to = executionTransitions[from]?.[event];
   invariant(to !== undefined, 'I7', `an execution that is ${from} cannot ${event}`);
   return to as ExecutionState;
 }
 
 export type TargetState = 'up' | 'down' | 'returning';
 
-export function moveTarget(from: TargetState, event: TargetLifecycleEvent['type']): TargetState {
-  const to = targetMoves[from]?.[event];
+export function transitionTarget(from: TargetState, event: TargetLifecycleEvent['type']): TargetState {
+  const to = targetTransitions[from]?.[event];
   invariant(to !== undefined, 'I7', `a target that is ${from} cannot ${event}`);
   return to as TargetState;
 }

@@ -2,7 +2,7 @@ import type { TaskCreated } from './event.ts';
 import type { Task } from './task.ts';
 
 /**
- * Builds a new task. This file does not import the state machines and immer, because the worker of the state uses it,
+ * Builds a new task. This file does not import the state machines or Immer, because the state's worker thread uses it
  * too.
  */
 export function createTask(event: TaskCreated, by: string, atMs: number): Task {

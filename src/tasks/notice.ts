@@ -1,6 +1,6 @@
-import type { Reach } from './command.ts';
+import type { AccessScope } from './command.ts';
 import type { EndedRun } from './ending-unsent.ts';
-import type { Pair, Precondition } from './entry.ts';
+import type { LogDecision, Precondition } from './entry.ts';
 import type {
   ExecutionDoubted,
   ExecutionFailed,
@@ -9,125 +9,143 @@ import type {
   TaskCreated,
   TaskEvent,
 } from './event.ts';
-import type { NoticeFormat } from './fields/choices.ts';
-import type { NoticeCall } from './fields/notice-kind.ts';
+import type { NotificationFormat } from './fields/choices.ts';
+import type { NotificationConfig } from './fields/notice-kind.ts';
 import { TASK_FIELDS } from './fields/task-fields.ts';
 import { DEFAULT_RETRY } from './limits.ts';
 import type { Callback, Task, TaskDefinition, TaskId } from './task.ts';
 
 /**
- * Creates a notice when an execution has ended for good. The notice is a normal task that is due at once, and it is
- * created together with the end that it reports. So it is just as durable, it is sent again if it fails, and there is
- * exactly one.
+ * Notifications about executions that have ended. A notification is an ordinary task that is due immediately, and is
+ * created in the same decision as the event that it reports (a transactional outbox). It is therefore as durable as
+ * that event, is retried on failure, and is created exactly once.
  */
-interface NoticeContext {
+interface NotificationContext {
   readonly nowMs: number;
-  /** The call for tasks without an `on_failure`. */
-  readonly common: NoticeCall;
+  /** The default notification for tasks without an `on_failure`. */
+  readonly common: NotificationConfig;
   readonly nextTaskId: () => TaskId;
 }
 
-type End = ExecutionSucceeded | ExecutionFailed | ExecutionDoubted | SuccessMissed;
+type RunEndEvent = ExecutionSucceeded | ExecutionFailed | ExecutionDoubted | SuccessMissed;
 
-/** The tag of all notices, by which they can be listed. */
-export const NOTICE_TAG = 'xcron:notice';
+/** The tag that every notification task has, so that notifications can be listed. */
+export const NOTIFICATION_TAG = 'xcron:notice';
 /**
- * A notice has the tags of its task as well, because whoever may see the task may see it too. But those who look for one
- * of these tags mean the tasks themselves, for example to pause or to cancel them.
+ * Whether a tag filter matches a task. A notification inherits its task's tags, so that any caller who can see the task
+ * can see the notification. However, a filter by such a tag means the tasks themselves, for example to pause or cancel
+ * them, so it does not match notifications.
  */
-export const isFoundBy = (tag: string, tags: readonly string[]): boolean =>
-  tags.includes(tag) && (tag === NOTICE_TAG || !tags.includes(NOTICE_TAG));
-/** The same for lists: adds to a filter by tags or a namespace that it leaves out notices. */
-export const withoutNotices = <F extends Reach & { readonly tag?: string }>(filter: F) =>
-  (filter.tag ?? filter.within ?? filter.namespace) === undefined || filter.tag === NOTICE_TAG
+export const matchesTagFilter = (tag: string, tags: readonly string[]): boolean =>
+  tags.includes(tag) && (tag === NOTIFICATION_TAG || !tags.includes(NOTIFICATION_TAG));
+/** Extends a list filter by tags or namespace so that it excludes notification tasks. */
+export const excludeNotifications = <F extends AccessScope & { readonly tag?: string }>(filter: F) =>
+  (filter.tag ?? filter.within ?? filter.namespace) === undefined || filter.tag === NOTIFICATION_TAG
     ? filter
-    : { ...filter, without: NOTICE_TAG };
-const STATES = {
+    : { ...filter, without: NOTIFICATION_TAG };
+const STATE_BY_EVENT = {
   ExecutionSucceeded: 'succeeded',
   ExecutionFailed: 'failed',
   ExecutionDoubted: 'unknown',
   SuccessMissed: 'failed',
 } as const;
 
-export function withNotice(pair: Pair, task: Task, execution: EndedRun, context: NoticeContext): Pair {
-  const end = pair.events.find(isEnd);
-  if (end === undefined) return pair;
+export function addNotifications(
+  decision: LogDecision,
+  task: Task,
+  execution: EndedRun,
+  context: NotificationContext,
+): LogDecision {
+  const end = decision.events.find(isRunEndEvent);
+  if (end === undefined) return decision;
   const isFailure = end.type !== 'ExecutionSucceeded';
-  const { calls, requires } = isFailure ? callAfterFailure(task, context) : callsAfterSuccess(task);
-  if (calls.length + requires.length === 0) return pair;
-  const notices = calls.map((call): TaskCreated => {
-    const definition = noticeOf(task, execution, end, call, context.nowMs);
+  const { calls, requires } = isFailure ? planFailureNotification(task, context) : planSuccessNotifications(task);
+  if (calls.length + requires.length === 0) return decision;
+  const notifications = calls.map((call): TaskCreated => {
+    const definition = buildRunNotification(task, execution, end, call, context.nowMs);
     return { type: 'TaskCreated', taskId: context.nextTaskId(), definition, nextAtMs: context.nowMs };
   });
   return {
-    ...pair,
+    ...decision,
     requires: [
-      ...pair.requires,
-      ...notices.map(({ taskId }): Precondition => ({ type: 'task-is-new', taskId })),
+      ...decision.requires,
+      ...notifications.map(({ taskId }): Precondition => ({ type: 'task-is-new', taskId })),
       ...requires,
     ],
     events: [
-      ...pair.events.map((event): TaskEvent => (event === end && isFailure ? { ...end, isTold: true } : event)),
-      ...notices,
+      ...decision.events.map((event): TaskEvent => (event === end && isFailure ? { ...end, isTold: true } : event)),
+      ...notifications,
     ],
   };
 }
 
-const isEnd = (event: TaskEvent): event is End => event.type in STATES;
+const isRunEndEvent = (event: TaskEvent): event is RunEndEvent => event.type in STATE_BY_EVENT;
 
-interface Call extends Receiver {
+interface NotificationRequest extends NotificationRecipient {
   readonly isRecovery?: true;
 }
 
-interface Calls {
-  readonly calls: readonly Call[];
+interface NotificationPlan {
+  readonly calls: readonly NotificationRequest[];
   readonly requires: readonly Precondition[];
 }
 
-const NO_CALLS: Calls = { calls: [], requires: [] };
+const NO_NOTIFICATIONS: NotificationPlan = { calls: [], requires: [] };
 
-/** A task that fails all night causes only one notice. */
-function callAfterFailure({ taskId, definition, failureTold }: Task, { common }: NoticeContext): Calls {
-  const { url, ...how } = definition.onFailure ?? common;
-  if (url === null || failureTold === true) return NO_CALLS;
-  return { calls: [{ ...how, url }], requires: [{ type: 'failure-untold', taskId }] };
+/** Only the first of consecutive failures creates a notification. */
+function planFailureNotification(
+  { taskId, definition, failureTold }: Task,
+  { common }: NotificationContext,
+): NotificationPlan {
+  const { url, ...options } = definition.onFailure ?? common;
+  if (url === null || failureTold === true) return NO_NOTIFICATIONS;
+  return { calls: [{ ...options, url }], requires: [{ type: 'failure-untold', taskId }] };
 }
 
-function callsAfterSuccess({ taskId, definition, failureTold, recoveryOwed }: Task): Calls {
+function planSuccessNotifications({ taskId, definition, failureTold, recoveryOwed }: Task): NotificationPlan {
   const { onSuccess, onFailure } = definition;
-  const calls: readonly Call[] = onSuccess === undefined ? [] : [onSuccess];
+  const calls: readonly NotificationRequest[] = onSuccess === undefined ? [] : [onSuccess];
   if (onFailure?.recovered !== true || onFailure.url === null)
-    return calls.length === 0 ? NO_CALLS : { calls, requires: [] };
-  // Another run may end at the same time. Then this one is decided again.
+    return calls.length === 0 ? NO_NOTIFICATIONS : { calls, requires: [] };
+  // Another run may end concurrently. The precondition then fails, and this result is decided again.
   if ((failureTold ?? recoveryOwed) !== true) return { calls, requires: [{ type: 'failure-untold', taskId }] };
-  const recovery: Call = { ...onFailure, url: onFailure.url, isRecovery: true };
+  const recovery: NotificationRequest = { ...onFailure, url: onFailure.url, isRecovery: true };
   return { calls: [...calls, recovery], requires: [{ type: 'failure-told', taskId }] };
 }
 
-const receiverOf = (call: Receiver, { signature }: TaskDefinition): Receiver =>
+const toRecipient = (call: NotificationRecipient, { signature }: TaskDefinition): NotificationRecipient =>
   signature === undefined ? call : { ...call, signature };
 
-/** Who wants to know that runs of a task have waited for long. */
-export interface Alarm {
-  readonly receiver: Receiver;
-  readonly labels: Labels;
+/** The recipient to notify when a task's runs have waited a long time for their target. */
+export interface BacklogAlert {
+  readonly receiver: NotificationRecipient;
+  readonly labels: NotificationLabels;
 }
 
-/** If the due times of a task are skipped meanwhile, one of them fails after an hour. That needs no other alarm. */
-export function alarmOfWaiting(definition: TaskDefinition, hasBegun: boolean): Alarm | null {
+/**
+ * Returns null for a task whose due times are skipped during an outage: one of its runs fails after an hour, so no
+ * separate alert is needed.
+ */
+export function backlogAlertOf(definition: TaskDefinition, hasStarted: boolean): BacklogAlert | null {
   const { onFailure, schedule, misfire } = definition;
   if (
     onFailure?.waiting !== true ||
     onFailure.url === null ||
-    (!hasBegun && schedule.kind !== 'once' && misfire !== 'all')
+    (!hasStarted && schedule.kind !== 'once' && misfire !== 'all')
   )
     return null;
-  return { receiver: receiverOf({ ...onFailure, url: onFailure.url }, definition), labels: labelsOf(definition) };
+  return { receiver: toRecipient({ ...onFailure, url: onFailure.url }, definition), labels: labelsOf(definition) };
 }
 
-function noticeOf(task: Task, execution: EndedRun, end: End, call: Call, atMs: number): TaskDefinition {
+function buildRunNotification(
+  task: Task,
+  execution: EndedRun,
+  end: RunEndEvent,
+  call: NotificationRequest,
+  atMs: number,
+): TaskDefinition {
   const what = call.isRecovery === true ? 'recovery' : end.type === 'ExecutionSucceeded' ? 'success' : 'failure';
-  return noticeTask(receiverOf(call, task.definition), {
+  return buildNotificationTask(toRecipient(call, task.definition), {
     name: `${what} of ${nameOf(task)}`,
     ...labelsOf(task.definition),
     body: bodyOf(task, execution, end, call),
@@ -136,40 +154,46 @@ function noticeOf(task: Task, execution: EndedRun, end: End, call: Call, atMs: n
   });
 }
 
-/** A notice has a name, too, which must not become too long. */
+/** Limits the task name inside a notification's name, which has a length limit too. */
 const TASK_NAME_CHARS_MAX = 180;
 const nameOf = ({ taskId, definition: { name, key } }: Task): string =>
   (name ?? key ?? `task ${taskId}`).slice(0, TASK_NAME_CHARS_MAX).toWellFormed();
 
-/** The receiver of a notice. */
-export interface Receiver {
+/** Where and how a notification is sent. */
+export interface NotificationRecipient {
   readonly url: string;
   readonly headers?: Callback['headers'];
-  readonly format?: NoticeFormat;
-  /** The name of the secret that signs the notice. */
+  readonly format?: NotificationFormat;
+  /** The name of the secret that signs the notification. */
   readonly signature?: string;
 }
 
-/** A notice has the labels of its task, because whoever may see the task may see it too. */
-export type Labels = Pick<TaskDefinition, 'namespace' | 'tags'>;
+/**
+ * A notification inherits its task's namespace and tags, so that any caller who can see the task can see the
+ * notification.
+ */
+export type NotificationLabels = Pick<TaskDefinition, 'namespace' | 'tags'>;
 
-const labelsOf = ({ namespace, tags }: TaskDefinition): Labels =>
+const labelsOf = ({ namespace, tags }: TaskDefinition): NotificationLabels =>
   namespace === undefined ? { tags } : { namespace, tags };
 
-interface Content extends Labels {
+interface NotificationContent extends NotificationLabels {
   readonly name: string;
   readonly body: object;
-  /** The same as the body, for people. */
+  /** A human-readable version of the body. */
   readonly text: string;
   readonly atMs: number;
 }
 
-export function noticeTask(receiver: Receiver, { namespace, name, tags, body, text, atMs }: Content): TaskDefinition {
+export function buildNotificationTask(
+  receiver: NotificationRecipient,
+  { namespace, name, tags, body, text, atMs }: NotificationContent,
+): TaskDefinition {
   const { url, headers = {}, format, signature } = receiver;
   return {
     ...(namespace === undefined ? {} : { namespace }),
     name,
-    tags: [NOTICE_TAG, ...tags],
+    tags: [NOTIFICATION_TAG, ...tags],
     schedule: { kind: 'once', format: new Date(atMs).toISOString(), atMs },
     callback: { url, method: 'POST', headers, body: JSON.stringify(format === 'chat' ? { text } : body) },
     retry: DEFAULT_RETRY,
@@ -177,13 +201,18 @@ export function noticeTask(receiver: Receiver, { namespace, name, tags, body, te
     overlap: 'allow',
     delivery: 'at_least_once',
     ...(signature === undefined ? {} : { signature }),
-    // A notice that fails causes no other notice, because that could go on for ever.
+    // A failed notification creates no further notification, which could loop forever.
     onFailure: { url: null },
   };
 }
 
-function bodyOf({ taskId, definition }: Task, execution: EndedRun, end: End, { isRecovery }: Call): object {
-  const state = STATES[end.type];
+function bodyOf(
+  { taskId, definition }: Task,
+  execution: EndedRun,
+  end: RunEndEvent,
+  { isRecovery }: NotificationRequest,
+): object {
+  const state = STATE_BY_EVENT[end.type];
   const { namespace, key = null, name, tags } = definition;
   const { executionId, run, scheduledAtMs } = execution;
   const scheduled = new Date(scheduledAtMs).toISOString();
@@ -196,21 +225,21 @@ function bodyOf({ taskId, definition }: Task, execution: EndedRun, end: End, { i
   };
 }
 
-function textOf({ taskId, definition, state }: Task, end: End, { isRecovery }: Call): string {
+function textOf({ taskId, definition, state }: Task, end: RunEndEvent, { isRecovery }: NotificationRequest): string {
   const task = `Task ${definition.name ?? definition.key ?? taskId}`;
   if (end.type === 'ExecutionSucceeded') return `${task} ${isRecovery === true ? 'works again' : 'has succeeded'}`;
   if (end.type === 'SuccessMissed')
-    return `${task} has not succeeded ${expectedInWords(definition.expect)}${state === 'paused' ? ': it is paused' : ''}`;
+    return `${task} has not succeeded ${formatSuccessDeadline(definition.expect)}${state === 'paused' ? ': it is paused' : ''}`;
   const ended = end.type === 'ExecutionFailed' ? 'has failed' : 'may have failed';
   return `${task} ${ended}${end.attempt > 1 ? ` after ${end.attempt} attempts` : ''}: ${reasonOf(end)}`;
 }
 
-function expectedInWords(expected: TaskDefinition['expect']): string {
+function formatSuccessDeadline(expected: TaskDefinition['expect']): string {
   const { succeeded_by: by, within } = TASK_FIELDS.expect.show(expected) ?? {};
   return by === undefined ? `within ${within} after it was due` : `by ${by}`;
 }
 
-function reasonOf(end: End): string | null {
+function reasonOf(end: RunEndEvent): string | null {
   if (end.type === 'ExecutionSucceeded') return null;
   if (end.type === 'SuccessMissed') return 'not_in_time';
   if (end.type === 'ExecutionDoubted') return `it is unknown whether the target received the request: ${end.error}`;

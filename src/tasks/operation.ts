@@ -3,15 +3,15 @@ import type { TokenGrant } from './grant.ts';
 
 /** A limit that several tasks share. At least one of the two fields is set. */
 export interface NamedLimit {
-  /** How many callbacks may be in progress at the same time. */
+  /** The maximum number of callbacks in flight. */
   readonly concurrency?: number;
-  /** How many callbacks may start in each span of `perMs` milliseconds. */
+  /** The maximum number of callbacks that may start per `perMs` milliseconds. */
   readonly rate?: { readonly count: number; readonly perMs: number };
 }
 
-/** The settings of a target (scheme, host and port) that an operator has changed. */
+/** An operator's overrides for one target (scheme, host and port). */
 export interface TargetSettings {
-  /** How many requests it gets at a time, from all nodes together. */
+  /** The maximum number of concurrent requests to the target, across all nodes. */
   readonly concurrency: number;
 }
 
@@ -23,8 +23,8 @@ export interface HealthCheckChange {
 }
 
 /**
- * The operations on the cluster. Each one is committed together with who requested it before it is carried out. So the
- * log is the audit, and the state has the newest operations.
+ * An admin operation on the cluster. Each operation is committed with its requester before it is executed, so the log
+ * is the audit trail. The state holds the newest operations.
  */
 export type ClusterOperation =
   | {
@@ -56,22 +56,22 @@ export type ClusterOperation =
   | { readonly type: 'resume-scheduling' }
   | { readonly type: 'set-limit'; readonly name: string; readonly limit: NamedLimit }
   | { readonly type: 'remove-limit'; readonly name: string }
-  /** An absent setting stays unchanged. */
+  /** Changes a target's settings. An absent setting stays unchanged. */
   | {
       readonly type: 'set-target';
       readonly target: string;
-      /** Null for the usual number. Always present before entry version 10. */
+      /** Null restores the default. Always present before entry version 10. */
       readonly concurrency?: number | null;
       /** Since entry version 10. */
       readonly healthCheck?: HealthCheckChange;
     }
-  /** The audit leaves out the days. */
+  /** The audit log omits `days`. */
   | { readonly type: 'set-calendar'; readonly name: string; readonly days?: string }
   | { readonly type: 'remove-calendar'; readonly name: string }
-  /** The audit leaves out the hash. */
+  /** The audit log omits `hash`. */
   | ({ readonly type: 'create-token'; readonly name: string; readonly hash?: string } & TokenGrant)
   | { readonly type: 'revoke-token'; readonly name: string }
-  /** Only the named node can carry this out. */
+  /** Only the named node can execute this operation. */
   | { readonly type: 'compact-log' | 'back-up'; readonly nodeId: string }
   | { readonly type: 'set-log-level'; readonly nodeId: string; readonly level: string }
   | { readonly type: 'set-trace'; readonly nodeId: string; readonly on: boolean };
@@ -83,21 +83,21 @@ export interface OperationRecord {
   /** Log time of the request. */
   readonly atMs: number;
   /**
-   * Absent while the operation is running, or if the node that carried it out was lost. In that case nobody knows the
-   * outcome.
+   * The outcome. Absent while the operation is running, or if the node that executed it was lost, in which case the
+   * outcome is unknown.
    */
-  readonly ended?: { readonly end: OperationEnd; readonly atMs: number };
+  readonly ended?: { readonly end: AdminOperationOutcome; readonly atMs: number };
 }
 
-/** The outcome, as reported by the node that carried out the operation. */
-export type OperationEnd =
+/** The outcome of an admin operation, as reported by the node that executed it. */
+export type AdminOperationOutcome =
   | { readonly kind: 'done' }
   | { readonly kind: 'refused'; readonly reason: string }
-  /** It may have been done, but the node could not find out. */
+  /** The operation may have succeeded, but the node could not confirm it. */
   | { readonly kind: 'unknown' };
 
-/** Whether the named node carries out the operation itself. It need not be the leader. */
-export const isOfOneNode = (
+/** Whether the operation is executed by the node that it names, which need not be the leader. */
+export const isNodeLocalOperation = (
   operation: ClusterOperation,
 ): operation is Extract<
   ClusterOperation,
@@ -108,8 +108,11 @@ export const isOfOneNode = (
   operation.type === 'set-log-level' ||
   operation.type === 'set-trace';
 
-/** The events have the days of a calendar, and the hash and the key of a token. Nobody who reads the audit needs them. */
-export function asAudited(operation: ClusterOperation): ClusterOperation {
+/**
+ * Removes a calendar's days and a token's hash and cursor key for the audit log. The events that apply the operation
+ * still contain them.
+ */
+export function redactForAudit(operation: ClusterOperation): ClusterOperation {
   if (operation.type === 'set-calendar') return { type: operation.type, name: operation.name };
   if (operation.type !== 'create-token') return operation;
   const { hash: _, cursorKey: __, ...rest } = operation;

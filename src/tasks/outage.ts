@@ -1,35 +1,35 @@
 import type { Attempt } from './execution.ts';
-import { receiverOf, urlOfReceiver } from './receiver.ts';
+import { receiverNameOf, urlOfReceiver } from './receiver.ts';
 
 /** An origin, a route or the prefix of a health check that is down. */
 export interface Outage {
   /** An origin and path, such as `https://api.example/billing/*`, or the origin alone. */
   readonly target: string;
   readonly sinceMs: number;
-  /** The last answer or error, such as `502` or `connect_refused`. */
+  /** The last status or error, such as `502` or `connect_refused`. */
   readonly reason: string;
 }
 
-/** A target that answers again. */
-export interface TargetReturn extends Outage {
+/** A target that has recovered from an outage. */
+export interface TargetRecovery extends Outage {
   readonly backAtMs: number;
-  /** How many runs that had waited for it were sent, and how long that took. */
+  /** The number of backlogged runs that were delivered. `tookMs` is how long that took. */
   readonly delivered: number;
   readonly tookMs: number;
-  /** How many still wait. */
+  /** The number of runs that are still waiting. */
   readonly waiting: number;
 }
 
 export interface TargetChanges {
   readonly down: readonly Outage[];
-  readonly back: readonly TargetReturn[];
+  readonly back: readonly TargetRecovery[];
 }
 
 /**
- * A failure that says nothing about the application's opinion of the run.
+ * A failure that is attributed to the target, because the application gave no response to the run.
  * - `unreachable`: the request was never written.
  * - `unavailable`: a gateway reports that it has no application to forward the request to.
- * - `no_response`: the application may have worked on the request.
+ * - `no_response`: the application may have processed the request.
  */
 export type FailureKind = 'unreachable' | 'unavailable' | 'no_response';
 
@@ -43,12 +43,12 @@ export const isGatewayError = (status: number): boolean =>
   (status >= 502 && status <= 504) || (status >= 520 && status <= 530);
 
 /** Whether a failure has a `FailureKind`. A 503 with `Retry-After` is a response of the application. */
-export function isAway({ error, status = 0, retryAfterMs }: Failure): boolean {
+export function isTargetFailure({ error, status = 0, retryAfterMs }: Failure): boolean {
   if (error !== undefined) return UNREACHABLE.has(error) || NO_RESPONSE.has(error);
   return isGatewayError(status) && (status !== 503 || retryAfterMs === null);
 }
 
-/** The kind of a stored failure, or null if it is the run's own. */
+/** Returns the kind of a stored failure, or null if the failure is attributed to the run rather than the target. */
 export function failureKindOf(failure: Pick<Attempt, 'isAway' | 'status' | 'error'>): FailureKind | null {
   const { status, error } = failure;
   if (failure.isAway !== true) return null;
@@ -63,25 +63,29 @@ interface Failure {
   readonly retryAfterMs?: number | null;
 }
 
-/** A part of a path that only says whom or what the request is about, or that may be a secret. */
-const isOfOneRun = (part: string): boolean => /[0-9]/.test(part) || part.length > LONG_PART_CHARS;
-const LONG_PART_CHARS = 24;
+/** Whether a path segment is probably an id or a secret rather than a fixed part of the route. */
+const isVariableSegment = (segment: string): boolean => /[0-9]/.test(segment) || segment.length > LONG_SEGMENT_CHARS;
+const LONG_SEGMENT_CHARS = 24;
 
 /** The origin of a URL, its route, and the URL without its query. */
-export function targetsIn(url: string): { readonly origin: string; readonly path: string; readonly location: string } {
-  const { origin: written, pathname } = new URL(url);
-  const receiver = receiverOf(url);
-  // Only the schemes of browsers have an origin.
-  const origin = receiver === null ? written : urlOfReceiver(receiver);
-  const parts = pathname.split('/').map((part) => (isOfOneRun(part) ? '*' : part));
-  return { origin, path: `${origin}${parts.join('/')}`, location: `${origin}${pathname}` };
+export function parseTargetKeys(url: string): {
+  readonly origin: string;
+  readonly path: string;
+  readonly location: string;
+} {
+  const { origin: urlOrigin, pathname } = new URL(url);
+  const receiver = receiverNameOf(url);
+  // `URL.origin` is only defined for web schemes, so a receiver's origin is built from its name.
+  const origin = receiver === null ? urlOrigin : urlOfReceiver(receiver);
+  const segments = pathname.split('/').map((segment) => (isVariableSegment(segment) ? '*' : segment));
+  return { origin, path: `${origin}${segments.join('/')}`, location: `${origin}${pathname}` };
 }
 
-/** Whether runs of this URL wait for the target while it is away. */
-export function isCalledBy(target: string, url: string): boolean {
-  const { origin, path } = targetsIn(url);
+/** Whether an outage of `target` makes runs with this URL wait. */
+export function targetCoversUrl(target: string, url: string): boolean {
+  const { origin, path } = parseTargetKeys(url);
   return target === origin || target === path;
 }
 
-/** Whether this is a path of the other target, which is a whole origin. */
-export const isPartOf = (target: string, origin: string): boolean => target.startsWith(`${origin}/`);
+/** Whether `target` is a path under `origin`. */
+export const isPathOfOrigin = (target: string, origin: string): boolean => target.startsWith(`${origin}/`);

@@ -1,16 +1,16 @@
 import { unreachable } from '../invariant.ts';
-import { isHeld } from './ahead.ts';
-import type { Pair } from './entry.ts';
+import { isPreclaimed } from './ahead.ts';
+import type { LogDecision } from './entry.ts';
 import type { TaskEvent } from './event.ts';
 import type { Execution } from './execution.ts';
-import { awaited } from './job.ts';
-import { RETRY_AFTER_MAX_MS, WITHHELD_PAUSE_MS } from './limits.ts';
-import { isAway } from './outage.ts';
-import { withEndOfReplaced } from './replaced-runs.ts';
-import { type OutcomeContext, retried } from './retrying.ts';
+import { createJobAwaited } from './job.ts';
+import { RETRY_AFTER_MAX_MS, WITHHELD_RETRY_MS } from './limits.ts';
+import { isTargetFailure } from './outage.ts';
+import { withdrawIfReplaced } from './replaced-runs.ts';
+import { decideRetry, type OutcomeContext } from './retrying.ts';
 import type { Task } from './task.ts';
 
-/** The result of an attempt, as its sender saw it. */
+/** The result of an attempt, as observed by its sender. */
 export type AttemptOutcome =
   | {
       readonly kind: 'response';
@@ -19,7 +19,7 @@ export type AttemptOutcome =
       readonly excerpt: string | null;
       readonly startedAtMs: number;
       readonly endedAtMs: number;
-      /** The target has only accepted the run, and reports later how it ends (job.ts). */
+      /** The target has only accepted the run, and will report the result later (job.ts). */
       readonly isAccepted?: true;
     }
   | {
@@ -32,14 +32,14 @@ export type AttemptOutcome =
       readonly endedAtMs: number;
     }
   /**
-   * No request was sent. `changed` says that the task had changed or the node was stopping. Otherwise the sender had no
-   * room for it.
+   * No request was sent. `changed` means that the task had changed or the node was shutting down. Otherwise the sender
+   * had no free slot.
    */
   | { readonly kind: 'withheld'; readonly changed: boolean }
-  /** The node that held the claim is gone. */
+  /** The node that held the claim was lost. */
   | { readonly kind: 'lost' };
 
-/** After these statuses, another attempt may succeed. All others, except 2xx, fail immediately. */
+/** Statuses below 500 that are retried. All other 3xx and 4xx statuses fail the run immediately. */
 const RETRYABLE_STATUSES: ReadonlySet<number> = new Set([408, 425, 429]);
 const isRetryable = (status: number): boolean => RETRYABLE_STATUSES.has(status) || status >= 500;
 const GONE = 410;
@@ -49,20 +49,20 @@ export function decideOutcome(
   execution: Execution,
   outcome: AttemptOutcome,
   context: OutcomeContext,
-): readonly Pair[] {
+): readonly LogDecision[] {
   const claimed = execution.attempts.at(-1);
   const attempt = claimed?.number ?? 0;
   const { taskId, run } = execution;
-  const settled: Pair = {
+  const result: LogDecision = {
     requires: [{ type: 'attempt-open', taskId, run, attempt }],
-    events: withEndOfReplaced(execution, outcomeEvent(task, execution, { taskId, run, attempt }, outcome, context)),
+    events: withdrawIfReplaced(execution, toOutcomeEvent(task, execution, { taskId, run, attempt }, outcome, context)),
     by: 'dispatch',
   };
-  if (outcome.kind !== 'response' || outcome.status !== GONE) return [settled];
-  // The target says that it is gone for good, so the task is paused instead of calling it for ever. This is a separate
-  // pair, because the task may have changed when it is applied: it may have ended, or its owner may have paused it or
-  // set another target.
-  const paused: Pair = {
+  if (outcome.kind !== 'response' || outcome.status !== GONE) return [result];
+  // A 410 means that the target is permanently gone, so the task is paused instead of calling it forever. This is a
+  // separate decision, because by the time it is applied the task may have ended, been paused or been given another
+  // target.
+  const paused: LogDecision = {
     requires: [
       { type: 'task-scheduled', taskId },
       { type: 'task-version', taskId, version: claimed?.version ?? 0 },
@@ -70,52 +70,55 @@ export function decideOutcome(
     events: [{ type: 'TaskPaused', taskId, reason: 'gone' }],
     by: 'dispatch',
   };
-  return [settled, paused];
+  return [result, paused];
 }
 
-type Where = { readonly taskId: Task['taskId']; readonly run: number; readonly attempt: number };
+type AttemptRef = { readonly taskId: Task['taskId']; readonly run: number; readonly attempt: number };
 
-function outcomeEvent(
+function toOutcomeEvent(
   task: Task,
   execution: Execution,
-  where: Where,
+  attemptRef: AttemptRef,
   outcome: AttemptOutcome,
   context: OutcomeContext,
 ): TaskEvent {
   const { nowMs } = context;
   const { delivery } = task.definition;
-  const notBeforeMs = isHeld(execution) ? execution.scheduledAtMs : 0;
-  // Members of version 8 do not know this.
-  const away = context.target !== undefined && isAway(outcome) ? ({ isAway: true } as const) : {};
+  const notBeforeMs = isPreclaimed(execution) ? execution.scheduledAtMs : 0;
+  // Members with entry version 8 do not support this flag.
+  const targetFailure = context.target !== undefined && isTargetFailure(outcome) ? ({ isAway: true } as const) : {};
   switch (outcome.kind) {
     case 'withheld':
       return {
         type: 'AttemptWithheld',
-        ...where,
-        nextAttemptAtMs: Math.max(nowMs + (outcome.changed ? 0 : WITHHELD_PAUSE_MS), notBeforeMs),
+        ...attemptRef,
+        nextAttemptAtMs: Math.max(nowMs + (outcome.changed ? 0 : WITHHELD_RETRY_MS), notBeforeMs),
       };
     case 'lost':
-      // The target may have accepted the run and work on it for hours, so it must not get it again at once.
-      if (task.definition.completion === 'report') return awaited(task, execution, nowMs, {});
-      if (delivery === 'at_most_once') return { type: 'ExecutionDoubted', ...where, error: 'node_lost' };
-      // A held run keeps its due time, so that it goes out before later ones that were missed with it.
-      return { type: 'AttemptLost', ...where, nextAttemptAtMs: isHeld(execution) ? notBeforeMs : nowMs };
+      // The target may have accepted the run and may work on it for hours, so the run must not be resent immediately.
+      if (task.definition.completion === 'report') return createJobAwaited(task, execution, nowMs, {});
+      if (delivery === 'at_most_once') return { type: 'ExecutionDoubted', ...attemptRef, error: 'node_lost' };
+      // A preclaimed run keeps its due time, so that it is sent before later runs that were missed with it.
+      return { type: 'AttemptLost', ...attemptRef, nextAttemptAtMs: isPreclaimed(execution) ? notBeforeMs : nowMs };
     case 'response': {
       const { status, excerpt, startedAtMs, endedAtMs, retryAfterMs } = outcome;
-      if (outcome.isAccepted === true) return awaited(task, execution, nowMs, { accepted: { startedAtMs, status } });
-      const measured = { ...where, startedAtMs, endedAtMs, status, error: null, excerpt };
+      if (outcome.isAccepted === true)
+        return createJobAwaited(task, execution, nowMs, { accepted: { startedAtMs, status } });
+      const measured = { ...attemptRef, startedAtMs, endedAtMs, status, error: null, excerpt };
       if (status >= 200 && status < 300) return { type: 'ExecutionSucceeded', ...measured };
-      if (delivery === 'at_most_once' || !isRetryable(status)) return { type: 'ExecutionFailed', ...measured, ...away };
+      if (delivery === 'at_most_once' || !isRetryable(status))
+        return { type: 'ExecutionFailed', ...measured, ...targetFailure };
       const waitMinMs = Math.min(retryAfterMs ?? 0, RETRY_AFTER_MAX_MS);
-      return retried(task, execution, { ...measured, ...away }, context, waitMinMs);
+      return decideRetry(task, execution, { ...measured, ...targetFailure }, context, waitMinMs);
     }
     case 'error': {
       const { error, detail, sent, startedAtMs, endedAtMs } = outcome;
-      if (delivery === 'at_most_once' && sent) return { type: 'ExecutionDoubted', ...where, error, ...away };
-      return retried(
+      if (delivery === 'at_most_once' && sent)
+        return { type: 'ExecutionDoubted', ...attemptRef, error, ...targetFailure };
+      return decideRetry(
         task,
         execution,
-        { ...where, startedAtMs, endedAtMs, status: null, error, excerpt: detail, ...away },
+        { ...attemptRef, startedAtMs, endedAtMs, status: null, error, excerpt: detail, ...targetFailure },
         context,
       );
     }

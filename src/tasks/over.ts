@@ -1,71 +1,81 @@
 import { ok } from '../result.ts';
 import type { Schedule } from '../schedule/types.ts';
 import type { TaskDraft } from './command.ts';
-import { type DecisionContext, define, readSchedule } from './decide.ts';
+import { buildDefinition, type DecisionContext, parseDraftSchedule } from './decide.ts';
 import type { IdempotencyRecord } from './entities.ts';
-import { FINISHED_TASKS_KEPT_MS } from './limits.ts';
-import { goOnFrom, isSameSchedule } from './same-schedule.ts';
+import { FINISHED_TASK_RETENTION_MS } from './limits.ts';
+import { continueSchedule, isSameSchedule } from './same-schedule.ts';
 import type { Task, TaskId } from './task.ts';
 
 /**
- * Tasks that were over long ago and are not kept any more. Files and applications go on naming them, and nothing must
- * run again for that.
+ * Purged tasks: tasks that finished long ago and were removed by retention. Task files and applications keep upserting
+ * them, and that must not make them run again.
  */
 
-/** The rest of a task that has had all of its runs: a row under its key. */
-export interface PastRuns {
+/** The tombstone of a purged task that reached its maximum number of runs, stored in the row of its key. */
+export interface PurgedTaskRuns {
   readonly taskId: TaskId;
   readonly schedule: Schedule;
   readonly scheduledRuns: number;
 }
 
-/** Null if a task has the key, or has given it back. */
-export function pastRunsIn({
+/** Returns null if the key is held by an existing task or was released. */
+export function parsePurgedTaskRuns({
   taskId,
   fingerprint,
-}: Pick<IdempotencyRecord, 'taskId' | 'fingerprint'>): PastRuns | null {
-  return fingerprint === '' ? null : { taskId, ...(JSON.parse(fingerprint) as Omit<PastRuns, 'taskId'>) };
+}: Pick<IdempotencyRecord, 'taskId' | 'fingerprint'>): PurgedTaskRuns | null {
+  return fingerprint === '' ? null : { taskId, ...(JSON.parse(fingerprint) as Omit<PurgedTaskRuns, 'taskId'>) };
 }
 
-/** The number of runs that the schedule has had already. */
-export function runsBefore(draft: TaskDraft, past: PastRuns | null, context: DecisionContext): number {
-  const parsed = past === null ? null : readAsNew(draft, past, context);
-  return past !== null && parsed?.ok === true && isSameSchedule(past.schedule, parsed.value) ? past.scheduledRuns : 0;
+/** Returns how many runs a purged task with the same schedule has already had. */
+export function previousRunCount(draft: TaskDraft, purged: PurgedTaskRuns | null, context: DecisionContext): number {
+  const parsed = purged === null ? null : parseIgnoringEnd(draft, purged, context);
+  return purged !== null && parsed?.ok === true && isSameSchedule(purged.schedule, parsed.value)
+    ? purged.scheduledRuns
+    : 0;
 }
 
-/** Older than any task. */
+/** A placeholder id that is lower than the id of any real task. */
 const NO_TASK_ID = '1' as TaskId;
 
-/** A schedule that has ended is refused, unless it is read as if it were still to begin. */
-function readAsNew(draft: TaskDraft, past: PastRuns | null, context: DecisionContext) {
-  const asNew = draft.endsAtMs == null ? context : { ...context, nowMs: 0 };
-  const parsed = readSchedule(draft, past?.taskId ?? NO_TASK_ID, asNew);
-  return parsed.ok && past !== null ? ok(goOnFrom(past.schedule, parsed.value)) : parsed;
+/** Parses the schedule as if it had not started yet, because a schedule that has ended would be rejected. */
+function parseIgnoringEnd(draft: TaskDraft, purged: PurgedTaskRuns | null, context: DecisionContext) {
+  const parseContext = draft.endsAtMs == null ? context : { ...context, nowMs: 0 };
+  const parsed = parseDraftSchedule(draft, purged?.taskId ?? NO_TASK_ID, parseContext);
+  return parsed.ok && purged !== null ? ok(continueSchedule(purged.schedule, parsed.value)) : parsed;
 }
 
-/** The task as it would be now, if it were still kept. Null if it is not over, or has ended so lately that it would be. */
-export function taskOver(draft: TaskDraft, past: PastRuns | null, context: DecisionContext): Task | null {
+/**
+ * Reconstructs the task as it would be now if it had not been purged. Returns null if the task would not be finished,
+ * or would have finished so recently that it would still be retained.
+ */
+export function reconstructPurgedTask(
+  draft: TaskDraft,
+  purged: PurgedTaskRuns | null,
+  context: DecisionContext,
+): Task | null {
   const { nowMs, planner } = context;
-  const schedule = readAsNew(draft, past, context);
+  const schedule = parseIgnoringEnd(draft, purged, context);
   if (!schedule.ok) return null;
   const { value } = schedule;
-  const known = past !== null && isSameSchedule(past.schedule, value) ? past : null;
-  const runs = known?.scheduledRuns ?? 0;
-  const hasRunOut = draft.maxRuns != null && runs >= draft.maxRuns;
+  const matching = purged !== null && isSameSchedule(purged.schedule, value) ? purged : null;
+  const runs = matching?.scheduledRuns ?? 0;
+  const hasReachedMaxRuns = draft.maxRuns != null && runs >= draft.maxRuns;
   const lastMs = value.kind === 'once' ? value.atMs : (draft.endsAtMs ?? nowMs);
-  // Its last run may have been long before `ends_at`. Without such a task, that would be a mistake.
-  const hadLastRun = known !== null && planner.nextFireMs(value, nowMs) === null;
-  if (!hasRunOut && !hadLastRun && lastMs >= nowMs - FINISHED_TASKS_KEPT_MS) return null;
+  // The last run may have been long before `ends_at`. Without a purged task, a schedule with no further runs is a user
+  // error.
+  const hadLastRun = matching !== null && planner.nextFireMs(value, nowMs) === null;
+  if (!hasReachedMaxRuns && !hadLastRun && lastMs >= nowMs - FINISHED_TASK_RETENTION_MS) return null;
   const endedMs = Math.min(lastMs, nowMs);
   return {
-    taskId: past?.taskId ?? NO_TASK_ID,
-    definition: define(draft, value),
+    taskId: purged?.taskId ?? NO_TASK_ID,
+    definition: buildDefinition(draft, value),
     state: 'completed',
     version: 1,
     createdAtMs: endedMs,
     updatedAtMs: endedMs,
     nextAtMs: null,
-    lastScheduledAtMs: hasRunOut ? null : endedMs,
+    lastScheduledAtMs: hasReachedMaxRuns ? null : endedMs,
     runCount: runs,
     openRuns: [],
     prunedThroughRun: runs,

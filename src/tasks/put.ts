@@ -1,21 +1,21 @@
 import type { Result } from '../result.ts';
 import { ok, refused } from '../result.ts';
 import type { Schedule } from '../schedule/types.ts';
-import { withoutBlanks } from './callback-text.ts';
+import { minifyJson } from './callback-text.ts';
 import type { PutTask, Refusal, TaskChanges, TaskDraft } from './command.ts';
-import { refuseUnexpected } from './conditions.ts';
-import { type DecisionContext, define, draftOf, scheduleAfter } from './decide.ts';
-import { hasRunOut, nextDueMs } from './due-times.ts';
-import { MOVES_LEVEL } from './entry-version.ts';
+import { checkConditions } from './conditions.ts';
+import { buildDefinition, type DecisionContext, draftOf, parseUpdatedSchedule } from './decide.ts';
+import { hasReachedMaxRuns, nextDueMs } from './due-times.ts';
+import { RESCHEDULE_LEVEL } from './entry-version.ts';
 import { INSTANT_PAST_MAX_MS } from './limits.ts';
-import { type PastRuns, runsBefore, taskOver } from './over.ts';
-import { isWithin, takenBeyond } from './reach.ts';
+import { type PurgedTaskRuns, previousRunCount, reconstructPurgedTask } from './over.ts';
+import { isInScope, keyTakenOutOfScope } from './reach.ts';
 import { isSameSchedule } from './same-schedule.ts';
 import type { Callback, Task, TaskDefinition } from './task.ts';
 
-/** The step that makes the task with a key as requested. */
-type PutVerdict =
-  /** With the runs of a task that had the same key and schedule, and is not kept any more. */
+/** The action that an upsert needs to make the task with a key match the request. */
+type PutPlan =
+  /** `scheduledRuns` carries over the run count of a purged task with the same key and schedule. */
   | { readonly kind: 'create'; readonly scheduledRuns?: number }
   | { readonly kind: 'change'; readonly changes: TaskChanges; readonly changed: readonly TaskField[] }
   | { readonly kind: 'unchanged' }
@@ -24,69 +24,75 @@ type PutVerdict =
 export type TaskField = keyof TaskDraft;
 
 /**
- * Compares the newest task that had the key with the request. Every node can do that, and if nothing differs, nothing
- * needs to be written. Whether the task is paused does not matter. `past` is what is left of a task that was removed.
+ * Compares an upsert request with the newest task that held the key. Any node can do this, and nothing is written if
+ * nothing differs. Whether the task is paused is ignored. `purged` is the tombstone of a purged task.
  */
-export function judgePut(
+export function planPut(
   command: Omit<PutTask, 'type'>,
   holder: Task | undefined,
   context: DecisionContext,
-  past: PastRuns | null = null,
-): Result<PutVerdict, Refusal> {
+  purged: PurgedTaskRuns | null = null,
+): Result<PutPlan, Refusal> {
   const { draft, version } = command;
-  const task = holder !== undefined && isWithin(holder, command) ? holder : undefined;
-  if (holder?.finishedAtMs === null && task === undefined) return refused(takenBeyond(draft.key));
-  const unexpected = refuseUnexpected(version, task);
-  if (unexpected !== null) return refused(unexpected);
+  const task = holder !== undefined && isInScope(holder, command) ? holder : undefined;
+  if (holder?.finishedAtMs === null && task === undefined) return refused(keyTakenOutOfScope(draft.key));
+  const conditionFailure = checkConditions(version, task);
+  if (conditionFailure !== null) return refused(conditionFailure);
   if (task === undefined || task.state === 'cancelled') {
-    const over = taskOver(draft, past, context);
-    if (over !== null) return ok({ kind: 'over', task: over });
+    const purgedTask = reconstructPurgedTask(draft, purged, context);
+    if (purgedTask !== null) return ok({ kind: 'over', task: purgedTask });
     if (task !== undefined && hasPassed(draft, task, context)) return ok({ kind: 'unchanged' });
-    const scheduledRuns = runsBefore(draft, past, context);
+    const scheduledRuns = previousRunCount(draft, purged, context);
     return ok({ kind: 'create', ...(scheduledRuns === 0 ? {} : { scheduledRuns }) });
   }
-  const read = scheduleAfter(draft, task, context);
-  if (!read.ok) return read;
+  const parsed = parseUpdatedSchedule(draft, task, context);
+  if (!parsed.ok) return parsed;
   const { definition } = task;
-  const said = define(draft, read.value);
-  const repeated = isRepeated(read.value, task, context) ? define(draft, definition.schedule) : said;
-  // What is over is sent again if anything else about it is new.
-  const isAnother = task.finishedAtMs !== null && changedFields(definition, repeated).length > 0;
-  const wanted = isAnother ? said : repeated;
+  const requested = buildDefinition(draft, parsed.value);
+  const repeated = isRetriedRequest(parsed.value, task, context)
+    ? buildDefinition(draft, definition.schedule)
+    : requested;
+  // A finished task runs again if any other field has changed.
+  const isNewRequest = task.finishedAtMs !== null && changedFields(definition, repeated).length > 0;
+  const wanted = isNewRequest ? requested : repeated;
   const changed = changedFields(definition, wanted);
   if (changed.length === 0) return ok({ kind: 'unchanged' });
-  if (task.finishedAtMs === null) return ok({ kind: 'change', changes: only(changed, draft), changed });
+  if (task.finishedAtMs === null) return ok({ kind: 'change', changes: pickChanges(changed, draft), changed });
   const keepsTimes = isSameSchedule(wanted.schedule, definition.schedule);
   const after = { ...task, definition: wanted };
-  if (context.level < MOVES_LEVEL)
+  if (context.level < RESCHEDULE_LEVEL)
     return ok({
       kind: keepsTimes && nextDueMs(after, context.nowMs, context.planner) === null ? 'unchanged' : 'create',
     });
-  const over = keepsTimes ? null : taskOver(draft, null, context);
-  if (over !== null) return ok({ kind: 'over', task: over });
-  // With another schedule, somebody wants as many runs again.
-  if (!keepsTimes && hasRunOut(after)) return ok({ kind: 'create' });
-  return ok({ kind: 'change', changes: only(changed, draft), changed });
+  const purgedTask = keepsTimes ? null : reconstructPurgedTask(draft, null, context);
+  if (purgedTask !== null) return ok({ kind: 'over', task: purgedTask });
+  // With a different schedule, the client wants the full number of runs again.
+  if (!keepsTimes && hasReachedMaxRuns(after)) return ok({ kind: 'create' });
+  return ok({ kind: 'change', changes: pickChanges(changed, draft), changed });
 }
 
 /**
- * Whether `in 5 minutes` is the request that has made the task. Clients repeat one whose answer was lost, and the task may
- * even be over by then. Later, the same text asks for a new run.
+ * Whether a relative schedule such as `in 5 minutes` is a retry of the request that created the task. Clients retry
+ * when a response is lost, and the task may even have finished by then. Later, the same text requests a new run.
  */
-function isRepeated(read: Schedule, { definition: { schedule }, finishedAtMs }: Task, { nowMs }: DecisionContext) {
-  if (read.kind !== 'once' || schedule.kind !== 'once' || read.asked === undefined) return false;
-  return read.asked === schedule.asked && nowMs <= (finishedAtMs ?? nowMs) + INSTANT_PAST_MAX_MS;
+function isRetriedRequest(
+  parsed: Schedule,
+  { definition: { schedule }, finishedAtMs }: Task,
+  { nowMs }: DecisionContext,
+) {
+  if (parsed.kind !== 'once' || schedule.kind !== 'once' || parsed.asked === undefined) return false;
+  return parsed.asked === schedule.asked && nowMs <= (finishedAtMs ?? nowMs) + INSTANT_PAST_MAX_MS;
 }
 
-/** Whether a cancelled task would have no due times any more. A creation is refused then, as if they were a mistake. */
+/** Whether a cancelled task would have no due times left. Creating it again would then be rejected as a user error. */
 function hasPassed(draft: TaskDraft, task: Task, context: DecisionContext): boolean {
-  const schedule = scheduleAfter(draft, task, context);
+  const schedule = parseUpdatedSchedule(draft, task, context);
   if (!schedule.ok || !isSameSchedule(schedule.value, task.definition.schedule)) return false;
   return context.planner.nextFireMs(schedule.value, context.nowMs) === null;
 }
 
-/** Null sets a field back to its default. */
-const only = (fields: readonly TaskField[], draft: TaskDraft): TaskChanges => ({
+/** Picks the given fields from the draft. Null resets a field to its default. */
+const pickChanges = (fields: readonly TaskField[], draft: TaskDraft): TaskChanges => ({
   ...Object.fromEntries(fields.map((field) => [field, draft[field] ?? null])),
   ...(draft.trace === undefined ? {} : { trace: draft.trace }),
 });
@@ -96,22 +102,22 @@ function changedFields(before: TaskDefinition, after: TaskDefinition): readonly 
   const [one, other] = [draftOf(before), draftOf(after)];
   const fields = [...new Set([...Object.keys(one), ...Object.keys(other)])] as TaskField[];
   return fields.filter((field) => {
-    if (field === 'tags') return !isSame(one.tags.toSorted(), other.tags.toSorted());
-    if (field === 'callback') return !isSame(inShort(one.callback), inShort(other.callback));
-    return !isSame(one[field], other[field]);
+    if (field === 'tags') return !isDeepEqual(one.tags.toSorted(), other.tags.toSorted());
+    if (field === 'callback') return !isDeepEqual(normalizeCallback(one.callback), normalizeCallback(other.callback));
+    return !isDeepEqual(one[field], other[field]);
   });
 }
 
-/** Ignores the formatting of JSON, because people who keep tasks in files may reformat it. */
-const inShort = (callback: Callback): Callback =>
-  callback.body === null ? callback : { ...callback, body: withoutBlanks(callback.body) };
+/** Minifies the JSON body for comparison, because users who keep tasks in files may reformat it. */
+const normalizeCallback = (callback: Callback): Callback =>
+  callback.body === null ? callback : { ...callback, body: minifyJson(callback.body) };
 
-/** Compares JSON values. The order of members does not matter, and null is the same as nothing. */
-function isSame(one: unknown, other: unknown): boolean {
+/** Compares JSON values. Property order is ignored, and null equals undefined. */
+function isDeepEqual(one: unknown, other: unknown): boolean {
   if (typeof one !== 'object' || typeof other !== 'object' || one === null || other === null)
     return (one ?? null) === (other ?? null);
   if (Array.isArray(one) !== Array.isArray(other)) return false;
   const [left, right] = [one, other] as readonly Readonly<Record<string, unknown>>[];
   const members = new Set([...Object.keys(one), ...Object.keys(other)]);
-  return [...members].every((member) => isSame(left?.[member], right?.[member]));
+  return [...members].every((member) => isDeepEqual(left?.[member], right?.[member]));
 }

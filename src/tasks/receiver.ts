@@ -1,33 +1,33 @@
 import type { TaskDefinition } from './task.ts';
 
 /**
- * A program without an address opens a connection to a node, under a name, and gets its callbacks over that. Their URL
- * is `xcron://NAME/path`. Each namespace has names of its own.
+ * Receivers: a program that has no inbound address connects to a node under a name, and receives its callbacks over
+ * that connection. The callback URL is `xcron://NAME/path`. Names are scoped to a namespace.
  */
 const SCHEME = 'xcron://';
 const NAME = /^xcron:\/\/([a-z0-9-]+)/;
 
-/** The reason of an outage if no program is connected. */
+/** The outage reason when no receiver is connected. */
 export const NOT_CONNECTED = 'not_connected';
 
-export const isReceiver = (url: string): boolean => url.startsWith(SCHEME);
+export const isReceiverUrl = (url: string): boolean => url.startsWith(SCHEME);
 
-/** The name of a receiver for nodes: with its namespace behind it. No name has a dot. */
-export const receiverWithin = (namespace: string | undefined, name: string): string =>
+/** Returns the internal name of a receiver, which has the namespace as a suffix. Receiver names contain no dots. */
+export const qualifyReceiverName = (namespace: string | undefined, name: string): string =>
   namespace === undefined ? name : `${name}.${namespace}`;
 
-/** The URL of a receiver, by the name that nodes have for it. */
+/** Returns the URL of a receiver, given its internal name. */
 export const urlOfReceiver = (receiver: string): string => `${SCHEME}${receiver}`;
 
-/** The name that nodes have for the receiver of this URL. Null if it is none. */
-export const receiverOf = (url: string): string | null =>
-  isReceiver(url) ? (url.slice(SCHEME.length).split(/[/?#]/, 1)[0] ?? null) : null;
+/** Returns the internal name of the receiver in this URL, or null if it is not a receiver URL. */
+export const receiverNameOf = (url: string): string | null =>
+  isReceiverUrl(url) ? (url.slice(SCHEME.length).split(/[/?#]/, 1)[0] ?? null) : null;
 
-/** The URL that a run of the task calls. For a receiver, it has the namespace, too. */
-export const calledUrl = ({
+/** Returns the URL that a run of the task calls. A receiver URL is qualified with the task's namespace. */
+export const effectiveCallbackUrl = ({
   namespace,
   callback: { url },
 }: Pick<TaskDefinition, 'namespace'> & { readonly callback: { readonly url: string } }): string =>
-  namespace === undefined || !isReceiver(url)
+  namespace === undefined || !isReceiverUrl(url)
     ? url
-    : url.replace(NAME, (_, name: string) => urlOfReceiver(receiverWithin(namespace, name)));
+    : url.replace(NAME, (_, name: string) => urlOfReceiver(qualifyReceiverName(namespace, name)));

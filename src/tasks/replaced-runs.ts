@@ -2,15 +2,18 @@ import type { ExecutionsWithdrawn, TaskEvent } from './event.ts';
 import type { Execution } from './execution.ts';
 
 /**
- * Runs for an instant that their task does not have any more, because it was moved. What is on its way to the target is
- * sent, and is not tried again.
+ * Replaced runs: runs of a one-time task that has since been moved to another instant. An attempt that is already in
+ * flight completes, but is not retried.
  */
 
-const TRIED_AGAIN: ReadonlySet<TaskEvent['type']> = new Set(['AttemptFailed', 'AttemptLost', 'AttemptWithheld']);
+const RETRY_EVENT_TYPES: ReadonlySet<TaskEvent['type']> = new Set(['AttemptFailed', 'AttemptLost', 'AttemptWithheld']);
 
-/** The end of an attempt, and that of the run if there must not be another one. */
-export function withEndOfReplaced({ taskId, run, isReplaced }: Execution, event: TaskEvent): readonly TaskEvent[] {
-  if (isReplaced !== true || !TRIED_AGAIN.has(event.type)) return [event];
+/**
+ * Returns the event that ends an attempt, followed by a withdrawal if the run was replaced and would otherwise be
+ * retried.
+ */
+export function withdrawIfReplaced({ taskId, run, isReplaced }: Execution, event: TaskEvent): readonly TaskEvent[] {
+  if (isReplaced !== true || !RETRY_EVENT_TYPES.has(event.type)) return [event];
   return [
     event,
     { type: 'ExecutionsWithdrawn', taskId, runs: [run], takenThroughMs: null } satisfies ExecutionsWithdrawn,

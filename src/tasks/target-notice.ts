@@ -1,47 +1,53 @@
 import { printDuration } from '../duration.ts';
-import { type Labels, noticeTask, type Receiver } from './notice.ts';
-import type { Outage, TargetChanges, TargetReturn } from './outage.ts';
+import { buildNotificationTask, type NotificationLabels, type NotificationRecipient } from './notice.ts';
+import type { Outage, TargetChanges, TargetRecovery } from './outage.ts';
 import type { TaskDefinition } from './task.ts';
 
-/** The most targets of each kind in the lists of a notice, and in its text. */
+/** The maximum number of targets of each kind in a notification's lists, and in its text. */
 const LISTED_MAX = 100;
 const IN_TEXT_MAX = 5;
 
-/** One notice of all targets that are down now, or back. */
-export function noticeOfTargets(
+/** Builds one notification for all targets that have gone down or recovered. */
+export function buildOutageNotification(
   { down, back }: TargetChanges,
   { url, isChat, nowMs }: { readonly url: string; readonly isChat: boolean; readonly nowMs: number },
 ): TaskDefinition {
-  const text = [...downInWords(down, nowMs), ...backInWords(back)].join('\n');
+  const text = [...formatDownTargets(down, nowMs), ...formatRecoveredTargets(back)].join('\n');
   const body = {
     type: 'targets.changed',
     text,
-    down: down.slice(0, LISTED_MAX).map(outageJson),
+    down: down.slice(0, LISTED_MAX).map(toOutageJson),
     back: back.slice(0, LISTED_MAX).map((one) => ({
-      ...outageJson(one),
-      back_at: instant(one.backAtMs),
+      ...toOutageJson(one),
+      back_at: toIsoString(one.backAtMs),
       delivered: one.delivered,
       took: printDuration(one.tookMs),
       waiting: one.waiting,
     })),
   };
   const name = 'targets that are down or back';
-  return noticeTask({ url, ...(isChat ? { format: 'chat' } : {}) }, { name, tags: [], body, text, atMs: nowMs });
+  return buildNotificationTask(
+    { url, ...(isChat ? { format: 'chat' } : {}) },
+    { name, tags: [], body, text, atMs: nowMs },
+  );
 }
 
-/** One notice of all runs that wait for a target. `oldestDueAtMs` is the due time of the run that waits longest. */
-export function noticeOfWaiting(
+/**
+ * Builds one notification for all runs that are waiting for a target. `oldestDueAtMs` is the due time of the run that
+ * has waited longest.
+ */
+export function buildBacklogNotification(
   { target, waiting, oldestDueAtMs }: WaitingRuns,
-  receiver: Receiver,
-  labels: Labels,
+  receiver: NotificationRecipient,
+  labels: NotificationLabels,
   nowMs: number,
 ): TaskDefinition {
-  const longest = inWords(nowMs - oldestDueAtMs);
+  const longest = formatRoundedDuration(nowMs - oldestDueAtMs);
   const runs = waiting === 1 ? `1 run has waited ${longest}` : `${waiting} runs have waited up to ${longest}`;
-  const text = `${runs} for ${nameOf(target)}, which ${silence(target, nowMs)}`;
-  const oldest = instant(oldestDueAtMs);
-  const body = { type: 'execution.waiting', text, ...outageJson(target), waiting, oldest_scheduled_at: oldest };
-  return noticeTask(receiver, { name: 'runs that wait for a target', ...labels, body, text, atMs: nowMs });
+  const text = `${runs} for ${nameOf(target)}, which ${formatDownSince(target, nowMs)}`;
+  const oldest = toIsoString(oldestDueAtMs);
+  const body = { type: 'execution.waiting', text, ...toOutageJson(target), waiting, oldest_scheduled_at: oldest };
+  return buildNotificationTask(receiver, { name: 'runs that wait for a target', ...labels, body, text, atMs: nowMs });
 }
 
 interface WaitingRuns {
@@ -50,40 +56,44 @@ interface WaitingRuns {
   readonly oldestDueAtMs: number;
 }
 
-const instant = (atMs: number): string => new Date(atMs).toISOString();
+const toIsoString = (atMs: number): string => new Date(atMs).toISOString();
 const nameOf = ({ target }: Outage): string => target.replace(/^https?:\/\//, '');
-const outageJson = ({ target, sinceMs, reason }: Outage) => ({ target, since: instant(sinceMs), reason });
+const toOutageJson = ({ target, sinceMs, reason }: Outage) => ({ target, since: toIsoString(sinceMs), reason });
 
-/** A line for each of the first targets, and one that counts the others. */
-export const downInWords = (down: readonly Outage[], nowMs: number): readonly string[] =>
-  linesOf(down, 'do not answer', (one) => `${nameOf(one)} ${silence(one, nowMs)}`);
-export const backInWords = (back: readonly TargetReturn[]): readonly string[] =>
-  linesOf(back, 'answer again', returnInWords);
+/** Returns one line for each of the first few targets, and one line that counts the rest. */
+export const formatDownTargets = (down: readonly Outage[], nowMs: number): readonly string[] =>
+  formatLines(down, 'do not answer', (one) => `${nameOf(one)} ${formatDownSince(one, nowMs)}`);
+export const formatRecoveredTargets = (back: readonly TargetRecovery[]): readonly string[] =>
+  formatLines(back, 'answer again', formatRecovery);
 
-function linesOf<T>(targets: readonly T[], what: string, inLine: (one: T) => string): readonly string[] {
-  const lines = targets.slice(0, IN_TEXT_MAX).map(inLine);
+function formatLines<T>(targets: readonly T[], summary: string, formatLine: (one: T) => string): readonly string[] {
+  const lines = targets.slice(0, IN_TEXT_MAX).map(formatLine);
   const others = targets.length - lines.length;
-  return others === 0 ? lines : [...lines, `${others} more ${what}`];
+  return others === 0 ? lines : [...lines, `${others} more ${summary}`];
 }
 
-function silence({ sinceMs, reason }: Outage, nowMs: number): string {
-  const [day = '', time = ''] = instant(sinceMs).split('T');
-  const isToday = instant(nowMs).startsWith(day);
+function formatDownSince({ sinceMs, reason }: Outage, nowMs: number): string {
+  const [day = '', time = ''] = toIsoString(sinceMs).split('T');
+  const isToday = toIsoString(nowMs).startsWith(day);
   return `has not answered since ${isToday ? '' : `${day} `}${time.slice(0, 5)} UTC (${reason})`;
 }
 
-function returnInWords(one: TargetReturn): string {
+function formatRecovery(one: TargetRecovery): string {
   const { sinceMs, backAtMs, delivered, tookMs, waiting } = one;
   const runs = [
-    ...(delivered === 0 ? [] : [`${delivered} ${delivered === 1 ? 'run' : 'runs'} delivered in ${inWords(tookMs)}`]),
+    ...(delivered === 0
+      ? []
+      : [`${delivered} ${delivered === 1 ? 'run' : 'runs'} delivered in ${formatRoundedDuration(tookMs)}`]),
     ...(waiting === 0 ? [] : [`${waiting} still waiting`]),
   ];
-  const back = `${nameOf(one)} answers again after ${inWords(backAtMs - sinceMs)}`;
+  const back = `${nameOf(one)} answers again after ${formatRoundedDuration(backAtMs - sinceMs)}`;
   return runs.length === 0 ? back : `${back}; ${runs.join(', ')}`;
 }
 
-/** A duration in whole seconds, at least one, and in its two largest units, such as `7 min 42 s`. */
-function inWords(ms: number): string {
+/**
+ * Formats a duration in its two largest units, such as `7 min 42 s`. It is rounded to whole seconds, and at least one.
+ */
+function formatRoundedDuration(ms: number): string {
   const seconds = Math.max(1, Math.round(ms / 1_000));
   const parts: readonly (readonly [count: number, unit: string])[] = [
     [Math.floor(seconds / 86_400), 'd'],

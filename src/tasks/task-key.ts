@@ -1,45 +1,49 @@
 import type { Entities } from './entities.ts';
 import type { RunsRemembered } from './event.ts';
-import { RUNS_REMEMBERED_MAX } from './limits.ts';
+import { PURGED_RUN_COUNTS_MAX } from './limits.ts';
 import type { TaskId } from './task.ts';
-import type { WholeKey } from './whole-key.ts';
+import type { NamespacedKey } from './whole-key.ts';
 
 /**
- * A task may have a key, and no two living tasks have the same one. The state has a row for each key, which names the
- * newest task that had it and is removed together with that task.
+ * Task keys. A task may have a key, which is unique among unfinished tasks. The state has one row per key, which points
+ * to the newest task that held it and is removed together with that task.
  *
- * These rows are stored with the idempotency keys. That way snapshots, backups and the hash of the state include them,
- * and tasks without a key cost nothing. No client can send such a name as an idempotency key, because a header cannot
+ * These rows share a table with the idempotency keys, so snapshots, backups and the state hash include them, and tasks
+ * without a key cost nothing. A client's idempotency key cannot collide with this prefix, because a header cannot
  * contain a line break.
  */
 const PREFIX = 'task\n';
 
-export const rowOfTaskKey = (key: WholeKey): string => `${PREFIX}${key}`;
+export const rowOfTaskKey = (key: NamespacedKey): string => `${PREFIX}${key}`;
 
-export const taskKeyOf = (row: string): WholeKey => row.slice(PREFIX.length) as WholeKey;
+export const taskKeyOf = (row: string): NamespacedKey => row.slice(PREFIX.length) as NamespacedKey;
 
-/** These rows do not expire. SQLite would refuse larger numbers, because it converts them from floating point. */
+/**
+ * The expiry time of rows that never expire. SQLite would reject larger numbers, because it converts them from floating
+ * point.
+ */
 const NEVER_MS = Date.UTC(10_000, 0);
 
-export function giveTaskKey(state: Entities, key: WholeKey, taskId: TaskId): void {
+export function assignTaskKey(state: Entities, key: NamespacedKey, taskId: TaskId): void {
   state.putKey({ key: rowOfTaskKey(key), fingerprint: '', taskId, expiresAtMs: NEVER_MS });
 }
 
 /**
- * The rows of tasks that have had all of their runs stay when these tasks are removed. In place of a time, they have a
- * number that rises, so that the oldest can be found. It is beyond all real times, and below that of living tasks.
+ * The row of a task that reached its maximum number of runs stays as a tombstone after the task is purged. Its expiry
+ * field holds a sequence number instead of a time, so that the oldest tombstones can be found. The number is above all
+ * real times and below the expiry of existing tasks' rows.
  */
-const REMEMBERED_FROM_MS = Date.UTC(5_000, 0);
+const TOMBSTONE_BASE_MS = Date.UTC(5_000, 0);
 
-export function rememberRuns(state: Entities, { taskId, key, schedule, scheduledRuns }: RunsRemembered): void {
+export function savePurgedRunCount(state: Entities, { taskId, key, schedule, scheduledRuns }: RunsRemembered): void {
   const { runsRemembered = 0, ...meta } = state.meta();
   const fingerprint = JSON.stringify({ schedule, scheduledRuns });
-  state.putKey({ key: rowOfTaskKey(key), fingerprint, taskId, expiresAtMs: REMEMBERED_FROM_MS + runsRemembered });
+  state.putKey({ key: rowOfTaskKey(key), fingerprint, taskId, expiresAtMs: TOMBSTONE_BASE_MS + runsRemembered });
   state.putMeta({ ...meta, runsRemembered: runsRemembered + 1 });
 }
 
-/** The range of the rows that are too many. */
-export const tooManyRemembered = (runsRemembered = 0): { readonly fromMs: number; readonly beforeMs: number } => ({
-  fromMs: REMEMBERED_FROM_MS,
-  beforeMs: REMEMBERED_FROM_MS + runsRemembered - RUNS_REMEMBERED_MAX,
+/** Returns the expiry range of the oldest tombstones, which exceed the limit. */
+export const excessTombstoneRange = (runsRemembered = 0): { readonly fromMs: number; readonly beforeMs: number } => ({
+  fromMs: TOMBSTONE_BASE_MS,
+  beforeMs: TOMBSTONE_BASE_MS + runsRemembered - PURGED_RUN_COUNTS_MAX,
 });

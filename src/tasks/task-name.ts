@@ -1,34 +1,36 @@
 import { parseTaskId, type TaskId } from './task.ts';
 
 /**
- * The ways to name a task: by its id, or by its key as `key:NAME`. Ids consist of digits only, so the two cannot be
- * confused.
+ * A reference to a task: its id, or its key as `key:NAME`. Ids consist of digits only, so the two cannot be confused.
  */
-export type TaskName = TaskId | NamedByKey;
+export type TaskName = TaskId | TaskKeyRef;
 
-/** Stands for the newest task that had the key. */
-export interface NamedByKey {
+/** Refers to the newest task that held the key. */
+export interface TaskKeyRef {
   readonly namespace?: string;
   readonly key: string;
 }
 
 const KEY_PREFIX = 'key:';
 export const TASK_KEY_CHARS_MAX = 200;
-/** A key has no control characters, and no spaces at the beginning or end. Not every tool knows lookbehind. */
+/**
+ * A key has no control characters and no leading or trailing whitespace. The pattern avoids lookbehind, which not every
+ * tool supports.
+ */
 const KEY = String.raw`[^\s\u0000-\u001f\u007f-\u009f](?:[^\u0000-\u001f\u007f-\u009f]*[^\s\u0000-\u001f\u007f-\u009f])?`;
 export const TASK_KEY_PATTERN = `^${KEY}$`;
 export const NAMED_BY_KEY_PATTERN = `^${KEY_PREFIX}${KEY}$`;
 export const TASK_NAME_PATTERN = `^([1-9][0-9]{0,18}|${KEY_PREFIX}${KEY})$`;
 const TASK_KEY = new RegExp(TASK_KEY_PATTERN, 'u');
 
-/** Null if the text can be neither an id nor a key. */
+/** Returns null if the text is neither a valid id nor a valid key. */
 export function parseTaskName(text: string): TaskName | null {
   if (!text.startsWith(KEY_PREFIX)) return parseTaskId(text);
   const key = text.slice(KEY_PREFIX.length);
   return key.isWellFormed() && [...key].length <= TASK_KEY_CHARS_MAX && TASK_KEY.test(key) ? { key } : null;
 }
 
-export const nameInWords = (name: TaskName | null): string => {
+export const describeTaskName = (name: TaskName | null): string => {
   if (name === null) return 'this id: an id has only digits, and key:NAME names a task by its key';
   return typeof name === 'string' ? `the id ${name}` : `the key ${JSON.stringify(name.key)}`;
 };

@@ -1,34 +1,37 @@
-import type { StateMeta, ToldOutage } from './entities.ts';
+import type { RecordedOutage, StateMeta } from './entities.ts';
 import type { TargetsChanged, WaitingTold } from './event.ts';
 import { OUTAGES_KEPT } from './limits.ts';
-import { isPartOf } from './outage.ts';
+import { isPathOfOrigin } from './outage.ts';
 import type { Task, TaskRecord } from './task.ts';
 
-/** The outages in the state, and what a task has missed in one. */
+/** The outages recorded in the state, and the due times that a task missed during one. */
 
-export const outageOf = ({ outages }: StateMeta, target: string): ToldOutage | undefined =>
+export const outageOf = ({ outages }: StateMeta, target: string): RecordedOutage | undefined =>
   outages?.find((one) => one.target === target);
 
-/** Sorted, and left out if it is empty. So equal states have the same form and the same hash (I4). */
-export function withOutages(meta: StateMeta, { down, back, forsaken = [] }: TargetsChanged): StateMeta {
+/**
+ * Applies target changes to the recorded outages. The list is sorted, and omitted if empty, so that equal states have
+ * the same form and hash (I4).
+ */
+export function applyTargetChanges(meta: StateMeta, { down, back, forsaken = [] }: TargetsChanged): StateMeta {
   const { outages = [], ...rest } = meta;
   const changed = new Set([...forsaken, ...[...down, ...back].map(({ target }) => target)]);
-  const isPartOfDown = (target: string): boolean => down.some((origin) => isPartOf(target, origin.target));
+  const isPartOfDown = (target: string): boolean => down.some((origin) => isPathOfOrigin(target, origin.target));
   const after = [...outages.filter(({ target }) => !changed.has(target) && !isPartOfDown(target)), ...down]
     .slice(0, OUTAGES_KEPT)
     .sort((one, other) => (one.target < other.target ? -1 : 1));
   return after.length === 0 ? rest : { ...rest, outages: after };
 }
 
-export const withWaitingTold = (meta: StateMeta, { target, urls }: WaitingTold): StateMeta => ({
+export const recordBacklogNotified = (meta: StateMeta, { target, urls }: WaitingTold): StateMeta => ({
   ...meta,
   outages: (meta.outages ?? []).map((one) =>
     one.target === target ? { ...one, waitingTold: [...(one.waitingTold ?? []), ...urls] } : one,
   ),
 });
 
-/** The due times that the task has missed while its target was away since this time. */
-export const missedIn = (
+/** Returns the history record of the due times that the task missed during the outage that began at `awaySinceMs`. */
+export const findOutageSkipRecord = (
   awaySinceMs: number | undefined,
   { records }: Pick<Task, 'records'>,
 ): TaskRecord | undefined =>

@@ -3,32 +3,35 @@ import type { SuccessExpected } from './event.ts';
 import type { TaskId } from './task.ts';
 
 /**
- * The state has a row for each task that is watched. It is stored with the idempotency keys, in the order of the times
- * at which the tasks are looked at. Those are moved far beyond all real times, where nothing expires.
+ * Key prefix of the rows that index success deadlines, one per task. The rows share a table with the idempotency keys,
+ * ordered by the time of the next check. Those times are offset far beyond all real times, so the rows never expire.
  */
-const PREFIX = 'expected\n';
-export const EXPECTED_FROM_MS = Date.UTC(6_000, 0);
-/** A later look would reach the rows of other keys. Nobody waits for that. */
-export const CHECKED_MS_MAX = Date.UTC(5_000, 0);
-export const EXPECTED_THROUGH_MS = EXPECTED_FROM_MS + CHECKED_MS_MAX;
+const DEADLINE_KEY_PREFIX = 'expected\n';
+export const DEADLINE_ROWS_FROM_MS = Date.UTC(6_000, 0);
+/** The latest possible check time. A later one would overlap the range of other rows, and has no practical use. */
+export const DEADLINE_CHECK_MAX_MS = Date.UTC(5_000, 0);
+export const DEADLINE_ROWS_THROUGH_MS = DEADLINE_ROWS_FROM_MS + DEADLINE_CHECK_MAX_MS;
 
-export const rowOfWatched = (taskId: TaskId): string => `${PREFIX}${taskId}`;
-export const watchedIn = (row: string): TaskId => row.slice(PREFIX.length) as TaskId;
+export const deadlineRowKeyOf = (taskId: TaskId): string => `${DEADLINE_KEY_PREFIX}${taskId}`;
+export const taskIdOfDeadlineRow = (row: string): TaskId => row.slice(DEADLINE_KEY_PREFIX.length) as TaskId;
 
-/** Since when the runs of the task are expected to succeed, and when somebody looks. */
-export const watchOf = ({ fingerprint, expiresAtMs }: IdempotencyRecord): NonNullable<SuccessExpected['watch']> => ({
+/** Decodes a deadline row: since when the task's runs must succeed, and when that is checked next. */
+export const deadlineWatchOf = ({
+  fingerprint,
+  expiresAtMs,
+}: IdempotencyRecord): NonNullable<SuccessExpected['watch']> => ({
   sinceMs: Number(fingerprint),
-  checkAtMs: expiresAtMs - EXPECTED_FROM_MS,
+  checkAtMs: expiresAtMs - DEADLINE_ROWS_FROM_MS,
 });
 
-export function expectSuccess(state: Entities, { taskId, watch }: SuccessExpected): void {
-  const key = rowOfWatched(taskId);
+export function storeSuccessDeadline(state: Entities, { taskId, watch }: SuccessExpected): void {
+  const key = deadlineRowKeyOf(taskId);
   if (watch === null) state.removeKey(key);
   else
     state.putKey({
       key,
       fingerprint: String(watch.sinceMs),
       taskId,
-      expiresAtMs: EXPECTED_FROM_MS + watch.checkAtMs,
+      expiresAtMs: DEADLINE_ROWS_FROM_MS + watch.checkAtMs,
     });
 }

@@ -1,21 +1,21 @@
 import type { Brand } from '../brand.ts';
 
 /**
- * A key with its namespace in front of it, because each namespace has keys of its own. A line break is between them,
- * which neither of them can contain.
+ * A task key prefixed with its namespace, because keys are unique per namespace. The separator is a line break, which
+ * neither part can contain.
  */
-export type WholeKey = Brand<string, 'WholeKey'>;
+export type NamespacedKey = Brand<string, 'NamespacedKey'>;
 
-export const keyWithin = (namespace: string | null | undefined, key: string): WholeKey =>
-  (namespace == null ? key : `${namespace}\n${key}`) as WholeKey;
+export const toNamespacedKey = (namespace: string | null | undefined, key: string): NamespacedKey =>
+  (namespace == null ? key : `${namespace}\n${key}`) as NamespacedKey;
 
-export const wholeKeyOf = ({
+export const namespacedKeyOf = ({
   namespace,
   key,
 }: {
   readonly namespace?: string | null;
   readonly key?: string | null;
-}): WholeKey | null => (key == null ? null : keyWithin(namespace, key));
+}): NamespacedKey | null => (key == null ? null : toNamespacedKey(namespace, key));
 
-/** The key as its owner wrote it. */
-export const plainKeyOf = (key: WholeKey): string => key.slice(key.indexOf('\n') + 1);
+/** Returns the key as the client wrote it, without the namespace. */
+export const stripKeyNamespace = (key: NamespacedKey): string => key.slice(key.indexOf('\n') + 1);

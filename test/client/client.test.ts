@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { connect, type Task, type Xcron, XcronError } from '../../src/client/client.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { fakeNode, problem } from '../cli/running.ts';
-import { ACCEPTED, answered } from '../tasks/scenario.ts';
+import { JOB_ACCEPTED, responseOutcome } from '../tasks/scenario.ts';
 import { connected } from './connected.ts';
 
 const CALLBACK = { url: 'http://127.0.0.1:9000/run', body: { kind: 'reminder' } };
@@ -51,7 +51,7 @@ test('a cancel may be repeated, as after a lost answer, and leaves a task that i
   for (let times = 0; times < 2; times += 1)
     assert.deepEqual(seen(await xcron.cancel({ key })), [task.id, 'cancelled']);
   const { task: next } = await xcron.put(key, { schedule: new Date(api.clock.nowMs()), callback: CALLBACK });
-  api.node.fire(next.id as TaskId, answered(200));
+  api.node.fire(next.id as TaskId, responseOutcome(200));
   assert.deepEqual(seen(await xcron.cancel({ key })), [next.id, 'completed']);
   const isUnknown = (error: unknown) => error instanceof XcronError && error.code === 'task_not_found';
   await assert.rejects(xcron.cancel({ key: 'nobody' }), isUnknown);
@@ -85,7 +85,7 @@ test('a program that has accepted a run reports how it ends, and hears that it i
     deadline: '2h',
   });
   api.clock.advance(60_000);
-  api.node.fire(id as TaskId, ACCEPTED);
+  api.node.fire(id as TaskId, JOB_ACCEPTED);
   const run = { id: (await xcron.get(id))?.last_run?.id ?? '', token: '1' };
   assert.equal((await xcron.report(run, { status: 'running', progress: 40 })).deadline_at, '2027-01-01T02:01:00.000Z');
   assert.equal((await xcron.report(run, { status: 'succeeded' })).state, 'succeeded');

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { FailureCause, Xcron } from '../../src/client/client.ts';
 import { PLAIN_OPERATIONS } from '../../src/http/routes/api-operations.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { ACCEPTED, answered } from '../tasks/scenario.ts';
+import { JOB_ACCEPTED, responseOutcome } from '../tasks/scenario.ts';
 import { connected } from './connected.ts';
 
 const callback = { url: 'http://127.0.0.1:9000/run' };
@@ -21,8 +21,8 @@ test('the client has a method for each operation that programs need, and each me
   const failing = await xcron.create({ ...daily, schedule: '* * * * *', retry: { attempts: 1 } });
   const job = await xcron.create({ ...daily, schedule: '* * * * *', completion: 'report' });
   api.clock.advance(60_000);
-  api.node.fire(failing.id as TaskId, answered(500));
-  api.node.fire(job.id as TaskId, ACCEPTED);
+  api.node.fire(failing.id as TaskId, responseOutcome(500));
+  api.node.fire(job.id as TaskId, JOB_ACCEPTED);
   const key = { key: 'a' };
   const all = { all: true } as const;
   const run = { task_id: failing.id, run: 1 };

@@ -8,12 +8,12 @@ import { promisify } from 'node:util';
 import { openApiDocument } from '../../src/http/openapi.ts';
 import { PLAIN_OPERATIONS } from '../../src/http/routes/api-operations.ts';
 import { DEFAULT_RETRY } from '../../src/tasks/limits.ts';
-import { withNotice } from '../../src/tasks/notice.ts';
+import { addNotifications } from '../../src/tasks/notice.ts';
 import { decideOutcome } from '../../src/tasks/outcome.ts';
-import { noticeOfTargets, noticeOfWaiting } from '../../src/tasks/target-notice.ts';
+import { buildBacklogNotification, buildOutageNotification } from '../../src/tasks/target-notice.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { temporaryDirectory } from '../cli/running.ts';
-import { answered, Scenario } from '../tasks/scenario.ts';
+import { responseOutcome, Scenario } from '../tasks/scenario.ts';
 
 /** The types of the client are written by hand. These are theirs, and what /openapi.json has instead. */
 const ANSWERS = {
@@ -93,9 +93,9 @@ function noticeOfFailure(): string | null {
   const given = new Scenario().create({ retry: { ...DEFAULT_RETRY, attempts: 1 }, onFailure: { url } });
   given.after(60_000).claim();
   const { task, nowMs } = given;
-  const [pair = assert.fail()] = decideOutcome(task, given.run(1), answered(500), { nowMs, random: 0 });
+  const [pair = assert.fail()] = decideOutcome(task, given.run(1), responseOutcome(500), { nowMs, random: 0 });
   const context = { nowMs, common: { url: null }, nextTaskId: () => '2' as TaskId };
-  const notice = withNotice(pair, task, given.run(1), context).events.find(({ type }) => type === 'TaskCreated');
+  const notice = addNotifications(pair, task, given.run(1), context).events.find(({ type }) => type === 'TaskCreated');
   return notice?.type === 'TaskCreated' ? notice.definition.callback.body : null;
 }
 
@@ -129,11 +129,11 @@ test('the types of the client are those of the API', async (t) => {
   const outage = { target: 'https://api.example', sinceMs: 0, reason: '502' };
   const back = { ...outage, backAtMs: 1, delivered: 1, tookMs: 1, waiting: 0 };
   const to = { url: 'http://127.0.0.1:9000/', isChat: false, nowMs: 0 };
-  const waiting = noticeOfWaiting({ target: outage, waiting: 1, oldestDueAtMs: 0 }, to, { tags: [] }, 0);
+  const waiting = buildBacklogNotification({ target: outage, waiting: 1, oldestDueAtMs: 0 }, to, { tags: [] }, 0);
   const notices = {
     RunNotice: noticeOfFailure(),
     WaitingNotice: waiting.callback.body,
-    TargetsNotice: noticeOfTargets({ down: [outage], back: [back] }, to).callback.body,
+    TargetsNotice: buildOutageNotification({ down: [outage], back: [back] }, to).callback.body,
   };
   for (const [name, body] of Object.entries(notices)) lines.push(`check<C.${name} & C.Notice>(${body});`);
 

@@ -11,7 +11,7 @@ import type { ProjectionCounts } from '../../src/store/state/projection.ts';
 import type { IdempotencyRecord, StateMeta } from '../../src/tasks/entities.ts';
 import type { EntryContent } from '../../src/tasks/entry.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
-import type { PastRuns } from '../../src/tasks/over.ts';
+import type { PurgedTaskRuns } from '../../src/tasks/over.ts';
 import type { Task } from '../../src/tasks/task.ts';
 import type { TraceHeader, TraceLine } from '../../src/trace/format.ts';
 import type { FrameOrigin } from '../../src/transport/batch-codec.ts';
@@ -27,7 +27,7 @@ export interface SerializedTypes {
     readonly key: IdempotencyRecord;
     readonly meta: StateMeta;
     readonly counts: ProjectionCounts;
-    readonly purged: PastRuns;
+    readonly purged: PurgedTaskRuns;
   };
   readonly log: { readonly entry: EntryContent; readonly configuration: Configuration; readonly base: LastIncluded };
   readonly file: {

@@ -10,7 +10,7 @@ import type {
 } from '../../src/store/state/projection.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
 import { createMemoryQueries } from '../sim/memory/memory-projection-reads.ts';
-import type { EntitiesInMaps } from '../tasks/entities-in-maps.ts';
+import type { InMemoryEntities } from '../tasks/entities-in-maps.ts';
 import { START_MS } from '../tasks/scenario.ts';
 
 export const FAR_FUTURE_MS = START_MS + 10 * 365 * 86_400_000;
@@ -35,7 +35,7 @@ export type ProjectionReadMethods = Pick<
 >;
 
 /** Creates the reference implementation of the reads, computed from plain maps. */
-export function createReadOracle(state: EntitiesInMaps): ProjectionReadMethods {
+export function createReadOracle(state: InMemoryEntities): ProjectionReadMethods {
   const reads = createMemoryQueries({
     tasks: state.tasks,
     executions: state.executions,
@@ -119,7 +119,7 @@ export async function readAllPages<T, P>(
 /** Runs every projection query with small and large pages, and returns the results in a comparable form. */
 export async function queryEverything(
   reads: ProjectionReadMethods,
-  known: EntitiesInMaps,
+  known: InMemoryEntities,
 ): Promise<Record<string, unknown>> {
   const results: Record<string, unknown> = {};
   const taskIds = [...known.tasks.keys(), '1' as TaskId];

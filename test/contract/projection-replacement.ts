@@ -8,7 +8,7 @@ import type { Projection, ProjectionStart } from '../../src/store/state/projecti
 import { applyEntry } from '../../src/tasks/entry.ts';
 import { createMemoryLogDisk, openMemoryLogStore } from '../sim/memory/memory-log-store.ts';
 import { historyOf, historySteps } from '../store/projection-history.ts';
-import { EntitiesInMaps } from '../tasks/entities-in-maps.ts';
+import { InMemoryEntities } from '../tasks/entities-in-maps.ts';
 import { Scenario } from '../tasks/scenario.ts';
 import { logEntry } from './log-store.ts';
 import { type ProjectionUnderTest, referenceHash, replayEntries } from './projection.ts';
@@ -37,7 +37,7 @@ export function projectionReplacementContract(name: string, create: () => Promis
       const [localHistory, remoteHistory] = [historyOf(steps(11)), historyOf(steps(12))];
       const snapshotHistory = remoteHistory.slice(0, 60);
       assert.ok(localHistory.length > 20 && remoteHistory.length > 70);
-      const state = new EntitiesInMaps();
+      const state = new InMemoryEntities();
       for (const content of snapshotHistory) applyEntry(state, content);
       for (const when of ['at once', 'unflushed', 'flushing', 'flushed'] as const) {
         await projection.close({ flush: false });

@@ -5,14 +5,20 @@ import { InvariantBroken } from '../../src/invariant.ts';
 import type { Configuration } from '../../src/raft/types.ts';
 import type { LastIncludedSource } from '../../src/store/log/log-store.ts';
 import type { DeadLetter, DuePosition, Projection, ProjectionStart } from '../../src/store/state/projection.ts';
-import { applyEntry, type EntryContent, needsOf, type Pair, refusedPlaces } from '../../src/tasks/entry.ts';
+import {
+  applyEntry,
+  type EntryContent,
+  entityRefsOf,
+  type LogDecision,
+  rejectedIndexes,
+} from '../../src/tasks/entry.ts';
 import { encodeEntry } from '../../src/tasks/entry-text.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { openMemoryProjection } from '../sim/memory/memory-projection.ts';
 import { type HistoryStep, historyOf, historySteps } from '../store/projection-history.ts';
-import { EntitiesInMaps } from '../tasks/entities-in-maps.ts';
-import { answered, Scenario, START_MS } from '../tasks/scenario.ts';
+import { InMemoryEntities } from '../tasks/entities-in-maps.ts';
+import { responseOutcome, Scenario, START_MS } from '../tasks/scenario.ts';
 import { isThorough } from '../thorough.ts';
 import { createReadOracle, FAR_FUTURE_MS, queryEverything, readAllPages } from './projection-questions.ts';
 
@@ -33,11 +39,11 @@ export interface ProjectionUnderTest {
 export async function applyToProjection(projection: Projection, index: number, content: EntryContent): Promise<void> {
   // Entries are still applied when the state can no longer be written.
   await projection.waitForCapacity().catch(() => undefined);
-  for (let missing = projection.findMissing(needsOf(content)); missing.length > 0; ) {
-    await projection.load(needsOf(content));
-    missing = projection.findMissing(needsOf(content));
+  for (let missing = projection.findMissing(entityRefsOf(content)); missing.length > 0; ) {
+    await projection.load(entityRefsOf(content));
+    missing = projection.findMissing(entityRefsOf(content));
   }
-  projection.rejectedDecisions.add(index, refusedPlaces(applyEntry(projection.entities, content)));
+  projection.rejectedDecisions.add(index, rejectedIndexes(applyEntry(projection.entities, content)));
   projection.markApplied(index, encodeEntry(content));
 }
 
@@ -96,7 +102,7 @@ export function projectionContract(name: string, runs: number, create: Create, i
       assert.deepEqual(projection.start, { appliedIndex: 0, meta: { lastTaskId: '0', logTimeMs: 0, nodes: {} } });
       assert.deepEqual([projection.appliedIndex, projection.durableIndex, projection.overlaySize], [0, 0, 0]);
       assert.deepEqual(projection.counts.executions, 0);
-      const empty = new EntitiesInMaps();
+      const empty = new InMemoryEntities();
       assert.deepEqual(await queryEverything(projection, empty), await queryEverything(createReadOracle(empty), empty));
       assert.equal((await projection.stateHash()).hash, await referenceHash([]));
     });
@@ -143,7 +149,7 @@ export function projectionContract(name: string, runs: number, create: Create, i
             disk = await create();
             projection = await disk.open();
             const entries = historyOf(all.map(({ step }) => step));
-            const state = new EntitiesInMaps();
+            const state = new InMemoryEntities();
             for (const [at, content] of entries.entries()) {
               applyEntry(state, content);
               await applyToProjection(projection, at + 1, content);
@@ -219,7 +225,7 @@ export function projectionContract(name: string, runs: number, create: Create, i
       const pairs = ids
         .filter((_, at) => at % 3 === 0)
         .map(
-          (taskId): Pair => ({
+          (taskId): LogDecision => ({
             requires: [{ type: 'task-exists', taskId }],
             events: [{ type: 'ExecutionRequested', taskId, run: 1, executionId: `${taskId}-run-1` as never }],
             by: 'test',
@@ -277,7 +283,7 @@ export function projectionContract(name: string, runs: number, create: Create, i
           const events = [
             { type: 'ExecutionRequested', taskId, run, executionId: `${taskId}-run-1` as never },
           ] as const;
-          const pairs: Pair[] = [{ requires: [{ type: 'task-exists', taskId }], events, by: 'test' }];
+          const pairs: LogDecision[] = [{ requires: [{ type: 'task-exists', taskId }], events, by: 'test' }];
           await applyToProjection(projection, projection.appliedIndex + 1, { v: ENTRY_VERSION, atMs, pairs });
         }
       };
@@ -315,7 +321,7 @@ export function projectionContract(name: string, runs: number, create: Create, i
       });
       for (let run = 1; run <= 70; run += 1) {
         given.after(1_000).claim();
-        if (run !== 20) given.outcome(run, answered(run % 10 === 0 ? 500 : 200));
+        if (run !== 20) given.outcome(run, responseOutcome(run % 10 === 0 ? 500 : 200));
       }
       await applyNewEntries(given);
       const ended = Array.from({ length: 70 }, (_, at) => at + 1).filter((run) => run % 10 !== 0);
@@ -343,10 +349,10 @@ export function projectionContract(name: string, runs: number, create: Create, i
         given.after(1_000).claim();
         given.after(1_000).claim();
         // Two runs of one task, and one run of each of the next two tasks, end at the same instant.
-        for (const run of [1, 2]) given.outcome(run, answered(500));
+        for (const run of [1, 2]) given.outcome(run, responseOutcome(500));
         for (let next = 0; next < 2; next += 1) {
           given.create({ schedule: new Date(given.nowMs).toISOString(), retry }).claim();
-          given.outcome(1, answered(500));
+          given.outcome(1, responseOutcome(500));
         }
       }
       const paged = (reads: Pick<typeof projection, 'newestDeadLetters'>) =>
@@ -366,7 +372,7 @@ export function projectionContract(name: string, runs: number, create: Create, i
       const given = new Scenario().create({ schedule: '* * * * * *' });
       for (let run = 1; run <= 1_002; run += 1) {
         given.after(1_000).claim();
-        given.outcome(run, answered(200));
+        given.outcome(run, responseOutcome(200));
       }
       given.when({ type: 'CancelTask', version: null });
       await applyNewEntries(given);
@@ -456,7 +462,7 @@ export async function createTasksDueAt(projection: Projection, count: number, ne
   const ids = Array.from({ length: count }, (_, at) => String(95_000 + at) as TaskId);
   for (let at = 0; at < count; at += 500) {
     const pairs = ids.slice(at, at + 500).map(
-      (taskId): Pair => ({
+      (taskId): LogDecision => ({
         requires: [],
         events: [{ type: 'TaskCreated', taskId, definition, nextAtMs }],
         by: 'test',

@@ -15,7 +15,7 @@ import {
 import type { Projection } from '../../src/store/state/projection.ts';
 import { applyEntry, type EntryContent } from '../../src/tasks/entry.ts';
 import { historyOf, historySteps } from '../store/projection-history.ts';
-import { EntitiesInMaps } from '../tasks/entities-in-maps.ts';
+import { InMemoryEntities } from '../tasks/entities-in-maps.ts';
 import { logEntry } from './log-store.ts';
 import { applyToProjection, referenceHash } from './projection.ts';
 import { createReadOracle, queryEverything } from './projection-questions.ts';
@@ -151,7 +151,7 @@ export function snapshotStoreContract(name: string, create: () => Promise<Snapsh
       await sendChunks(receiver, header, await readAllChunks(leader, copy));
       assert.deepEqual([receiver.projection.appliedIndex, receiver.log.lastIndex], [12, 12], 'nothing has changed yet');
       await receiver.snapshots.install(header);
-      const state = new EntitiesInMaps();
+      const state = new InMemoryEntities();
       for (const content of HISTORY.slice(0, SNAPSHOT_INDEX)) applyEntry(state, content);
       const hash = await referenceHash(HISTORY.slice(0, SNAPSHOT_INDEX));
       for (const again of [false, true]) {

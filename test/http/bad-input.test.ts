@@ -4,7 +4,7 @@ import { gzipSync } from 'node:zlib';
 import type { ErrorCode } from '../../src/http/answers/error-catalogue.ts';
 import { CALLBACK_BODY_BYTES_MAX, JSON_NESTING_MAX, REQUEST_BODY_BYTES_MAX } from '../../src/http/limits.ts';
 import { parseJsonBody } from '../../src/http/requests/json-body.ts';
-import { asSent } from '../../src/tasks/callback-text.ts';
+import { toWirePayload } from '../../src/tasks/callback-text.ts';
 import { assertProblem, fieldsOf, serving } from './serving.ts';
 
 /** The answer to malformed input says what is wrong, where, and what is allowed. Nothing is created by halves. */
@@ -214,7 +214,7 @@ test('a text may be as long as what is sent for it, however the request writes i
     assert.equal(told.status, 201, told.text.slice(0, 300));
     const [task] = node.tasks.values();
     assert.ok(task);
-    assert.equal(asSent(task.definition.callback).body, text);
+    assert.equal(toWirePayload(task.definition.callback).body, text);
     assert.ok(Buffer.byteLength(task.definition.callback.body ?? '') <= CALLBACK_BODY_BYTES_MAX);
     // As JSON, it is sent with its escapes.
     const json = await ask('POST', '/v1/tasks', { text: request('"headers":{"content-type":"application/json"},') });

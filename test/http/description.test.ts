@@ -4,7 +4,7 @@ import type { TSchema } from 'typebox';
 import { Compile } from 'typebox/compile';
 import { ERROR_CODES } from '../../src/http/answers/error-catalogue.ts';
 import { errorsOf } from '../../src/http/openapi.ts';
-import { COMMAND_RESULTS_KEPT_MS, IDEMPOTENCY_KEYS_KEPT_MS } from '../../src/tasks/limits.ts';
+import { COMMAND_RESULT_RETENTION_MS, IDEMPOTENCY_KEY_RETENTION_MS } from '../../src/tasks/limits.ts';
 import { fieldsOf, serving } from './serving.ts';
 
 interface Described {
@@ -117,9 +117,16 @@ test('how long an Idempotency-Key holds is said as it is: for creations, and for
   const paths = document.paths as Record<string, Record<string, Described>>;
   const saidOf = (path: string): string =>
     paths[path]?.post?.parameters?.find(({ name }) => name === 'Idempotency-Key')?.description ?? '';
-  assert.match(saidOf('/v1/tasks'), new RegExp(`within ${IDEMPOTENCY_KEYS_KEPT_MS / 3_600_000} hours.* is refused`));
+  assert.match(
+    saidOf('/v1/tasks'),
+    new RegExp(`within ${IDEMPOTENCY_KEY_RETENTION_MS / 3_600_000} hours.* is refused`),
+  );
   for (const verb of ['run-task', 'drain', 'backup']) {
-    assert.match(saidOf(`/v1/cluster/${verb}`), new RegExp(`for ${COMMAND_RESULTS_KEPT_MS / 60_000} minutes`), verb);
+    assert.match(
+      saidOf(`/v1/cluster/${verb}`),
+      new RegExp(`for ${COMMAND_RESULT_RETENTION_MS / 60_000} minutes`),
+      verb,
+    );
     assert.doesNotMatch(saidOf(`/v1/cluster/${verb}`), /refused/);
   }
 });

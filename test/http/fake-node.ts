@@ -30,16 +30,16 @@ import { type Command, type CommandId, type PutTask, refusal } from '../../src/t
 import { type DecisionContext, decideChange, decideCreate } from '../../src/tasks/decide.ts';
 import { applyEntry, type EntryContent } from '../../src/tasks/entry.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
-import { asAudited, isOfOneNode } from '../../src/tasks/operation.ts';
+import { isNodeLocalOperation, redactForAudit } from '../../src/tasks/operation.ts';
 import { type AttemptOutcome, decideOutcome } from '../../src/tasks/outcome.ts';
-import { judgePut } from '../../src/tasks/put.ts';
-import { isWithin } from '../../src/tasks/reach.ts';
+import { planPut } from '../../src/tasks/put.ts';
+import { isInScope } from '../../src/tasks/reach.ts';
 import { isLaterTaskId, nextTaskId, parseTaskId, type Task, type TaskId } from '../../src/tasks/task.ts';
 import { rowOfTaskKey } from '../../src/tasks/task-key.ts';
-import { keyWithin, wholeKeyOf } from '../../src/tasks/whole-key.ts';
+import { namespacedKeyOf, toNamespacedKey } from '../../src/tasks/whole-key.ts';
 import { createTransportCounts } from '../../src/transport/counts.ts';
 import { createMemoryQueries } from '../sim/memory/memory-projection-reads.ts';
-import { EntitiesInMaps } from '../tasks/entities-in-maps.ts';
+import { InMemoryEntities } from '../tasks/entities-in-maps.ts';
 import { reportsOver } from './fake-reports.ts';
 import { manualClock } from './manual-clock.ts';
 
@@ -62,7 +62,7 @@ export interface FakeNode extends SchedulerNode {
 const SERVING: NodeHealth = { state: 'serving', ready: true, reason: null };
 
 export function createFakeNode(clock = manualClock()): FakeNode {
-  const state = new EntitiesInMaps();
+  const state = new InMemoryEntities();
   const planner = plannerWith({ ...schedulePlanner, tzdata: 'of this node' }, () => state.meta().calendars);
   const statistics = new Statistics(state);
   const submitted: Command[] = [];
@@ -109,7 +109,7 @@ export function createFakeNode(clock = manualClock()): FakeNode {
         return { outcome: 'committed', task: taskOf(known.taskId), created: false };
       }
       const taskId = nextTaskId(state.meta().lastTaskId, clock.nowMs(), 0);
-      const key = wholeKeyOf(command.draft);
+      const key = namespacedKeyOf(command.draft);
       const holder = key === null ? undefined : state.key(rowOfTaskKey(key))?.taskId;
       if (key !== null && holder !== undefined && state.task(holder)?.finishedAtMs === null)
         return { outcome: 'refused', refusal: keyTaken(key, { taskId: holder }) };
@@ -128,8 +128,8 @@ export function createFakeNode(clock = manualClock()): FakeNode {
 
   function put(command: PutTask, by: string, context: DecisionContext): SubmitOutcome {
     const { namespace, key } = command.draft;
-    const task = state.task(state.key(rowOfTaskKey(keyWithin(namespace, key)))?.taskId ?? ('0' as TaskId));
-    const judged = judgePut(command, task, context);
+    const task = state.task(state.key(rowOfTaskKey(toNamespacedKey(namespace, key)))?.taskId ?? ('0' as TaskId));
+    const judged = planPut(command, task, context);
     if (!judged.ok) return { outcome: 'refused', refusal: judged.error };
     if (task === undefined || judged.value.kind === 'create') {
       const created = decide({ type: 'CreateTask', draft: command.draft, idempotency: null }, by);
@@ -207,7 +207,7 @@ export function createFakeNode(clock = manualClock()): FakeNode {
     rehearse: async (commands, { by }) =>
       read(
         commands.map((command) => {
-          const key = wholeKeyOf(command.draft);
+          const key = namespacedKeyOf(command.draft);
           const taskId = key === null ? undefined : state.key(rowOfTaskKey(key))?.taskId;
           const task = taskId === undefined ? undefined : state.task(taskId);
           return rehearse(command, { task, past: null }, contextOf(by));
@@ -217,7 +217,9 @@ export function createFakeNode(clock = manualClock()): FakeNode {
       if (typeof named === 'string' && parseTaskId(named) === null)
         throw new RangeError(`SQLite does not take ${named} for an id`);
       const taskId =
-        typeof named === 'string' ? named : state.key(rowOfTaskKey(keyWithin(named.namespace, named.key)))?.taskId;
+        typeof named === 'string'
+          ? named
+          : state.key(rowOfTaskKey(toNamespacedKey(named.namespace, named.key)))?.taskId;
       return read(taskId === undefined ? undefined : state.task(taskId), consistency);
     },
     async listTasks(filter, after, limit, consistency) {
@@ -228,8 +230,8 @@ export function createFakeNode(clock = manualClock()): FakeNode {
           ({ taskId }) => after === null || (newestFirst ? isLaterTaskId(after, taskId) : isLaterTaskId(taskId, after)),
         )
         .filter((task) => wanted === undefined || task.state === wanted)
-        .filter((task) => key === undefined || wholeKeyOf(task.definition) === wholeKeyOf(key))
-        .filter((task) => isWithin(task, filter))
+        .filter((task) => key === undefined || namespacedKeyOf(task.definition) === namespacedKeyOf(key))
+        .filter((task) => isInScope(task, filter))
         .filter((task) => tag === undefined || task.definition.tags.includes(tag))
         .filter(createTaskPredicate(search === undefined ? {} : { search }))
         .filter((task) => name === undefined || task.definition.name?.toLowerCase().includes(name.toLowerCase()));
@@ -288,9 +290,9 @@ export function createFakeNode(clock = manualClock()): FakeNode {
       if (judged.kind === 'already') return { outcome: 'done', changed: false };
       if (judged.kind === 'refused') return { outcome: 'refused', code: judged.code, message: judged.message };
       operations += 1;
-      const audit = { requestId: requestId ?? (`n1/${operations}` as CommandId), operation: asAudited(operation) };
+      const audit = { requestId: requestId ?? (`n1/${operations}` as CommandId), operation: redactForAudit(operation) };
       const end = { type: 'OperationEnded', ...audit, end: { kind: 'done' } } as const;
-      const ended = isOfOneNode(operation) ? [] : [end];
+      const ended = isNodeLocalOperation(operation) ? [] : [end];
       apply([{ requires: [], events: [{ type: 'OperationRequested', ...audit }, ...judged.events, ...ended], by }]);
       return { outcome: 'done', changed: true };
     },

@@ -1,13 +1,13 @@
 import type { SchedulerNode } from '../../src/node/api.ts';
-import type { Pair } from '../../src/tasks/entry.ts';
+import type { LogDecision } from '../../src/tasks/entry.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
-import { decideJob, judgeReport } from '../../src/tasks/job.ts';
+import { classifyReport, decideJob } from '../../src/tasks/job.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
 
 interface Reported {
   readonly executions: ReadonlyMap<string, Execution>;
   taskOf(taskId: TaskId): Task;
-  apply(pairs: readonly Pair[]): void;
+  apply(pairs: readonly LogDecision[]): void;
   nowMs(): number;
 }
 
@@ -18,7 +18,7 @@ export const reportsOver =
     const find = () => [...executions.values()].find((one) => one.executionId === executionId);
     const execution = find();
     if (execution === undefined || !/^\d$/.test(token)) return { outcome: 'forged' };
-    const judged = judgeReport(execution, Number(token), report.status);
+    const judged = classifyReport(execution, Number(token), report.status);
     if (typeof judged === 'object') return { outcome: 'late', message: judged.late };
     const context = { nowMs: nowMs(), random: 0.5 };
     if (judged === 'open') apply([decideJob(taskOf(execution.taskId), execution, { kind: 'job', ...report }, context)]);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { ACCEPTED } from '../tasks/scenario.ts';
+import { JOB_ACCEPTED } from '../tasks/scenario.ts';
 import { assertProblem, fieldsOf, type Serving, serving } from './serving.ts';
 
 const CALLBACK = { url: 'https://example.com/hook' };
@@ -11,7 +11,7 @@ const JOB = { schedule: '* * * * *', callback: CALLBACK, completion: 'report', d
 async function accepted(at: Serving) {
   const { id } = fieldsOf(await at.ask('POST', '/v1/tasks', { json: JOB, headers: TOKEN }));
   at.clock.advance(60_000);
-  at.node.fire(id as TaskId, ACCEPTED);
+  at.node.fire(id as TaskId, JOB_ACCEPTED);
   const task = fieldsOf(await at.ask('GET', `/v1/tasks/${id}`, { headers: TOKEN }));
   const run = task.last_run as { readonly id: string; readonly state: string };
   assert.equal(run.state, 'running');

@@ -8,7 +8,7 @@ import {
   recordSchema,
   taskSchema,
 } from '../../src/http/answers/answer-schema.ts';
-import { FIELDS } from '../../src/tasks/fields/task-fields.ts';
+import { TASK_FIELD_ENTRIES } from '../../src/tasks/fields/task-fields.ts';
 import { assertProblem, fieldsOf, type Serving, serving, type Told } from './serving.ts';
 
 const TASK = { schedule: '*/5 * * * *', callback: { url: 'https://example.com/hook' } };
@@ -35,7 +35,7 @@ test('a created task says all of itself, with the defaults', async () => {
   assert.equal(versionIn(told), `${idOf(told)}-1`);
   const { id, ...rest } = fieldsOf(told);
   assert.equal(typeof id, 'string');
-  const others = FIELDS.map(([name, { show }]) => [name, show(undefined)]);
+  const others = TASK_FIELD_ENTRIES.map(([name, { show }]) => [name, show(undefined)]);
   assert.deepEqual(rest, {
     ...Object.fromEntries(others),
     namespace: null,

@@ -5,7 +5,7 @@ import { executionMachine } from '../../machines/execution.ts';
 import { taskMachine } from '../../machines/task.ts';
 import { InvariantBroken } from '../../src/invariant.ts';
 import type { ExecutionState } from '../../src/tasks/execution.ts';
-import { mayMoveTask, moveExecution, moveTask } from '../../src/tasks/lifecycle.ts';
+import { canTransitionTask, transitionExecution, transitionTask } from '../../src/tasks/lifecycle.ts';
 import type { TaskState } from '../../src/tasks/task.ts';
 
 test('the task transition table agrees with every path of the task machine', () => {
@@ -15,7 +15,7 @@ test('the task transition table agrees with every path of the task machine', () 
     let state: TaskState = 'scheduled';
     for (const { event, state: reached } of path.steps) {
       if ((event.type as string) === 'xstate.init') continue;
-      state = moveTask(state, event.type);
+      state = transitionTask(state, event.type);
       assert.equal(state, reached.value);
     }
   }
@@ -28,14 +28,14 @@ test('the execution transition table agrees with every path of the execution mac
     let state: ExecutionState | 'due' = 'due';
     for (const { event, state: reached } of path.steps) {
       if ((event.type as string) === 'xstate.init') continue;
-      state = moveExecution(state, event.type);
+      state = transitionExecution(state, event.type);
       assert.equal(state, reached.value);
     }
   }
 });
 
 test('a task or execution transition that the machine does not define violates I7', () => {
-  assert.throws(() => moveTask('cancelled', 'RESUME'), InvariantBroken);
-  assert.throws(() => moveExecution('succeeded', 'CLAIM'), InvariantBroken);
-  assert.equal(mayMoveTask('cancelled', 'UPDATE'), false);
+  assert.throws(() => transitionTask('cancelled', 'RESUME'), InvariantBroken);
+  assert.throws(() => transitionExecution('succeeded', 'CLAIM'), InvariantBroken);
+  assert.equal(canTransitionTask('cancelled', 'UPDATE'), false);
 });

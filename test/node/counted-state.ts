@@ -9,7 +9,7 @@ import type { ProjectionChannel, ProjectionThread } from '../../src/store/state/
 import { serveProjection } from '../../src/store/state/projection-server.ts';
 import { openProjection } from '../../src/store/state/sqlite-projection.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
-import { applyEntry, needsOf } from '../../src/tasks/entry.ts';
+import { applyEntry, entityRefsOf } from '../../src/tasks/entry.ts';
 import { decodeEntry } from '../../src/tasks/entry-text.ts';
 import { steppedClock } from './stepped-clock.ts';
 
@@ -43,7 +43,7 @@ export async function countStatements(
         flushedAtMs = content.atMs;
         counts.set(at, counting.runs);
       }
-      const needs = needsOf(content);
+      const needs = entityRefsOf(content);
       while (projection.findMissing(needs).length > 0) await projection.load(needs);
       applyEntry(projection.entities, content);
       projection.markApplied(at + 1, data);

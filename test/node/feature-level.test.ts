@@ -1,8 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../src/clock.ts';
-import type { EntryContent, Pair } from '../../src/tasks/entry.ts';
-import { ENTRY_VERSION, FIRST_RELEASED, HEALTH_CHECKS_LEVEL, RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
+import type { EntryContent, LogDecision } from '../../src/tasks/entry.ts';
+import {
+  ENTRY_VERSION,
+  FIRST_RELEASED_ENTRY_VERSION,
+  HEALTH_CHECKS_LEVEL,
+  RUNS_LEVEL,
+} from '../../src/tasks/entry-version.ts';
 import type { ClusterOperation } from '../../src/tasks/operation.ts';
 import { draft } from '../tasks/scenario.ts';
 import { until } from '../whole/serving.ts';
@@ -24,7 +29,7 @@ async function withClusterOfLevel(level: number, work: (cluster: MemoryCluster) 
 const NEWER = ['TasksLookedThrough', 'LeaderElected', 'ClockJumped'];
 
 test('in a cluster with an older member, nothing is written that it cannot read', () =>
-  withClusterOfLevel(FIRST_RELEASED, async (cluster) => {
+  withClusterOfLevel(FIRST_RELEASED_ENTRY_VERSION, async (cluster) => {
     const taskId = taskIdOf(await create(followerOf(cluster), '* * * * * *'));
     taskIdOf(await create(leaderOf(cluster), '0 0 1 1 *'));
     await until(
@@ -42,14 +47,14 @@ test('in a cluster with an older member, nothing is written that it cannot read'
     assert.ok(entries.length > 3);
     for (const text of entries) {
       const { v, pairs } = JSON.parse(text) as EntryContent;
-      assert.equal(v, FIRST_RELEASED);
-      for (const event of pairs.flatMap(({ events = [] }: Partial<Pair>) => events))
+      assert.equal(v, FIRST_RELEASED_ENTRY_VERSION);
+      for (const event of pairs.flatMap(({ events = [] }: Partial<LogDecision>) => events))
         assert.ok(!NEWER.includes(event.type), event.type);
     }
   }));
 
 test('what an older leader would not understand is refused before it is asked', () =>
-  withClusterOfLevel(FIRST_RELEASED, async (cluster) => {
+  withClusterOfLevel(FIRST_RELEASED_ENTRY_VERSION, async (cluster) => {
     const follower = followerOf(cluster);
     // An older leader does not answer such questions. This one does not even get them.
     cluster.network.cut(follower.self, leaderOf(cluster).self);

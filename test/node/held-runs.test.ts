@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { LOOK_AHEAD_MS } from '../../src/node/limits.ts';
 import type { TaskDraft } from '../../src/tasks/command.ts';
-import { ENTRY_VERSION, HELD_LEVEL } from '../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION, PRECLAIM_STATE_LEVEL } from '../../src/tasks/entry-version.ts';
 import { createManualClock } from '../sim/year/leaping-clock.ts';
 import { draft } from '../tasks/scenario.ts';
 import { by, taskIdOf } from './cluster-steps.ts';
@@ -84,7 +84,7 @@ for (const [policy, madeUp] of POLICIES) {
 
   for (const [names, level] of [
     [['n1'], ENTRY_VERSION],
-    [['n1'], HELD_LEVEL - 1],
+    [['n1'], PRECLAIM_STATE_LEVEL - 1],
     [['n1', 'n2', 'n3'], ENTRY_VERSION],
   ] as const)
     test(`one that was under way is sent again (I7): ${name}, on ${names.length} at level ${level}`, async () => {

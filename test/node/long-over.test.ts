@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import type { TaskDraft } from '../../src/tasks/command.ts';
-import { FINISHED_TASKS_KEPT_MS } from '../../src/tasks/limits.ts';
+import { FINISHED_TASK_RETENTION_MS } from '../../src/tasks/limits.ts';
 import { draft } from '../tasks/scenario.ts';
 import { until } from '../whole/serving.ts';
 import { openSink } from '../whole/sink.ts';
@@ -56,7 +56,7 @@ test('a task that has had all its runs does not begin anew after it is removed, 
         async () => (await taskOf('k'))?.state === 'completed',
         () => `${sink.received.length} runs`,
       );
-      clock.pass(FINISHED_TASKS_KEPT_MS + 60_000);
+      clock.pass(FINISHED_TASK_RETENTION_MS + 60_000);
       // Ages are measured by the time in the log, which only moves on with a new entry.
       await create(node, { schedule: '@yearly', callback });
       await until(

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
-import { DEFAULT_RETRY, FINISHED_TASKS_KEPT_MS } from '../../src/tasks/limits.ts';
+import { DEFAULT_RETRY, FINISHED_TASK_RETENTION_MS } from '../../src/tasks/limits.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
 import { until } from '../whole/serving.ts';
 import { openSink } from '../whole/sink.ts';
@@ -81,7 +81,7 @@ test('a finished task that is run again is kept as long as that run is open, and
       await node.operate({ type: 'pause-scheduling' }, by, null);
       const other = await create(node, { schedule: schedule(), callback });
       assert.equal((await node.submit({ type: 'CancelTask', taskId: other, version: null }, by)).outcome, 'committed');
-      clock.pass(FINISHED_TASKS_KEPT_MS + MINUTE_MS);
+      clock.pass(FINISHED_TASK_RETENTION_MS + MINUTE_MS);
       // Ages are measured by the time in the log, which only moves on with a new entry.
       await create(node, { schedule: '@yearly', callback });
       await until(
@@ -96,7 +96,7 @@ test('a finished task that is run again is kept as long as that run is open, and
         () => 'the run has not ended',
       );
       assert.equal((await runOf(node, taskId, 2))?.state, 'succeeded');
-      clock.pass(FINISHED_TASKS_KEPT_MS + MINUTE_MS);
+      clock.pass(FINISHED_TASK_RETENTION_MS + MINUTE_MS);
       await create(node, { schedule: '@yearly', callback });
       await until(
         async () => (await read(node, taskId)) === undefined,

@@ -6,7 +6,7 @@ import { memberIdOf } from '../../src/raft/quorum.ts';
 import type { Member } from '../../src/raft/types.ts';
 import type { CommandId } from '../../src/tasks/command.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
-import type { ClusterOperation, OperationEnd, OperationRecord } from '../../src/tasks/operation.ts';
+import type { AdminOperationOutcome, ClusterOperation, OperationRecord } from '../../src/tasks/operation.ts';
 
 const ID = 'again' as CommandId;
 const NOW_MS = 1_000_000;
@@ -65,7 +65,7 @@ function leader(shape: Shape) {
 }
 
 const transfer = (to: string): ClusterOperation => ({ type: 'transfer-leadership', to });
-const asked = (operation: ClusterOperation, end?: OperationEnd): OperationRecord => ({
+const asked = (operation: ClusterOperation, end?: AdminOperationOutcome): OperationRecord => ({
   requestId: ID,
   operation,
   by: 'test',

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { schedulePlanner } from '../../src/node/due/schedule-planner.ts';
 import type { Lease } from '../../src/node/sending/sending.ts';
-import { replanByClock } from '../../src/tasks/replan.ts';
+import { replanAfterBackwardStep } from '../../src/tasks/replan.ts';
 import { Scenario, START_MS } from '../tasks/scenario.ts';
 import { until } from '../whole/serving.ts';
 import { type SendingOver, sendingOver } from './sending-over.ts';
@@ -132,7 +132,13 @@ test('clocks were set back while its node was frozen: what was due by the wrong 
   assert.deepEqual(timesOf(holding), []);
   const { setBack } = scenario.state.meta();
   assert.ok(setBack !== undefined);
-  const pair = replanByClock(scenario.task, [scenario.run(2), scenario.run(1)], setBack, toMs, schedulePlanner);
+  const pair = replanAfterBackwardStep(
+    scenario.task,
+    [scenario.run(2), scenario.run(1)],
+    setBack,
+    toMs,
+    schedulePlanner,
+  );
   assert.ok(pair !== null);
   scenario.apply(pair);
   holding.tell();

@@ -6,8 +6,8 @@ import type { Execution } from '../../src/tasks/execution.ts';
 import {
   EXECUTIONS_KEPT,
   EXECUTIONS_PRUNE_SLACK,
-  FINISHED_TASKS_KEPT_MS,
-  IDEMPOTENCY_KEYS_KEPT_MS,
+  FINISHED_TASK_RETENTION_MS,
+  IDEMPOTENCY_KEY_RETENTION_MS,
 } from '../../src/tasks/limits.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
 import { until } from '../whole/serving.ts';
@@ -42,7 +42,7 @@ test('finished tasks go after seven days, keys after one, and a key can then be 
       );
       assert.equal(await create(node, { schedule: schedule(), callback }, 'key'), first, 'the same task, once more');
 
-      clock.pass(IDEMPOTENCY_KEYS_KEPT_MS + HOUR_MS);
+      clock.pass(IDEMPOTENCY_KEY_RETENTION_MS + HOUR_MS);
       const kept = await create(node, { schedule: '@yearly', callback });
       await until(
         async () => {
@@ -60,7 +60,7 @@ test('finished tasks go after seven days, keys after one, and a key can then be 
       );
       assert.ok(await read(node, first), 'the finished task is still there');
 
-      clock.pass(FINISHED_TASKS_KEPT_MS);
+      clock.pass(FINISHED_TASK_RETENTION_MS);
       await create(node, { schedule: '@yearly', callback });
       await until(
         async () => (await read(node, first)) === undefined,

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { schedulePlanner } from '../../src/node/due/schedule-planner.ts';
 import type { Schedule } from '../../src/schedule/types.ts';
 import type { SchedulePlanner } from '../../src/tasks/due-times.ts';
-import { replanByRules } from '../../src/tasks/replan.ts';
+import { replanAfterTzdataChange } from '../../src/tasks/replan.ts';
 import { draft, Scenario } from '../tasks/scenario.ts';
 import { until } from '../whole/serving.ts';
 import { by, leaderOf, ready, taskIdOf } from './cluster-steps.ts';
@@ -85,7 +85,7 @@ test('what was called by the old rules is not called again by the new ones on th
       lastScheduledAtMs: newMs + slowerMs,
       nextAtMs: newMs + slowerMs + day,
     };
-    const pair = replanByRules(fired, schedulePlanner);
+    const pair = replanAfterTzdataChange(fired, schedulePlanner);
     const event = pair?.events[0];
     assert.equal(event?.type === 'TaskReplanned' && event.nextAtMs, newMs + day, String(slowerMs));
     assert.equal(planner.nextFireMs(fired.definition.schedule, newMs + slowerMs), newMs + slowerMs + day);
@@ -97,7 +97,7 @@ test('what is overdue stays due, whatever its owner changed since', () => {
   scenario.create({ schedule: '0 9 * * *', timezone: TIME_ZONE });
   scenario.at((scenario.task.nextAtMs ?? 0) + 60_000);
   assert.equal(scenario.when({ type: 'UpdateTask', version: null, changes: { name: 'another' } }), null);
-  assert.equal(replanByRules(scenario.task, schedulePlanner), null);
+  assert.equal(replanAfterTzdataChange(scenario.task, schedulePlanner), null);
 });
 
 test('new rules that change nothing bring back no time from before the task was made', () => {
@@ -106,6 +106,6 @@ test('new rules that change nothing bring back no time from before the task was 
     // still count.
     const scenario = new Scenario().after(minute * 60_000);
     scenario.create({ schedule: '0 1 * * *', timezone: TIME_ZONE, jitterMs: HOUR_MS });
-    assert.equal(replanByRules(scenario.task, schedulePlanner), null);
+    assert.equal(replanAfterTzdataChange(scenario.task, schedulePlanner), null);
   }
 });

@@ -4,7 +4,7 @@ import type { DeadLetter, SchedulerNode, TaskFilter } from '../../src/node/api.t
 import { restrictedNode } from '../../src/node/restricted-node.ts';
 import type { TokenVerdict } from '../../src/node/token-checks.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
-import { NOTICE_TAG } from '../../src/tasks/notice.ts';
+import { NOTIFICATION_TAG } from '../../src/tasks/notice.ts';
 import { draft, Scenario } from '../tasks/scenario.ts';
 import { until } from '../whole/serving.ts';
 import { by, followerOf, leaderOf, taskIdOf, withCluster } from './cluster-steps.ts';
@@ -125,8 +125,8 @@ test('who is restricted to tags does not learn from the audit which other tokens
 
 test('a token that is restricted to tags reaches the notices of its tasks, and lists them by the tag of notices', () =>
   withNode(async (node) => {
-    const notice = await createTask(node, { tags: [NOTICE_TAG, 'mail'] });
-    await createTask(node, { tags: [NOTICE_TAG, 'billing'] });
+    const notice = await createTask(node, { tags: [NOTIFICATION_TAG, 'mail'] });
+    await createTask(node, { tags: [NOTIFICATION_TAG, 'billing'] });
     const own = await createTask(node, { tags: ['mail'] });
     for (const tags of [['mail'], ['mail', 'shop']]) {
       const seen = restrictedNode(node, { within: tags });
@@ -134,7 +134,7 @@ test('a token that is restricted to tags reaches the notices of its tasks, and l
         const read = await seen.listTasks(filter, null, 10);
         return read.ok && read.value.map(({ taskId }) => taskId);
       };
-      assert.deepEqual([await listed({}), await listed({ tag: NOTICE_TAG })], [[own], [notice]]);
+      assert.deepEqual([await listed({}), await listed({ tag: NOTIFICATION_TAG })], [[own], [notice]]);
       const read = await seen.readTask(notice);
       assert.ok(read.ok && read.value !== undefined);
     }

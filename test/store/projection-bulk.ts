@@ -1,4 +1,4 @@
-import type { EntryContent, Pair } from '../../src/tasks/entry.ts';
+import type { EntryContent, LogDecision } from '../../src/tasks/entry.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { applyToProjection } from '../contract/projection.ts';
@@ -15,7 +15,7 @@ const idOf = (index: number, nth: number): TaskId => String(10 ** 12 + index * T
 
 export function bulkEntry(index: number): EntryContent {
   const nths = Array.from({ length: TASKS_PER_ENTRY }, (_, nth) => nth);
-  const created = nths.map((nth): Pair => {
+  const created = nths.map((nth): LogDecision => {
     const taskId = idOf(index, nth);
     const callback = { ...definition.callback, body: `"${index} ${nth} ${'.'.repeat(nth)}"` };
     return {
@@ -34,7 +34,7 @@ export function bulkEntry(index: number): EntryContent {
   });
   const changed = nths
     .filter((nth) => index > 1 && nth % 3 === 0)
-    .map((nth): Pair => {
+    .map((nth): LogDecision => {
       const taskId = idOf(index - 1, nth);
       return {
         requires: [{ type: 'task-exists', taskId }],

@@ -3,7 +3,7 @@ import type { EntryContent } from '../../src/tasks/entry.ts';
 import { hasOpenAttempt } from '../../src/tasks/execution.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { rowOfTaskKey } from '../../src/tasks/task-key.ts';
-import { ACCEPTED, answered, draft, reported, Scenario, unreachable } from '../tasks/scenario.ts';
+import { draft, errorOutcome, JOB_ACCEPTED, jobReport, responseOutcome, Scenario } from '../tasks/scenario.ts';
 
 /** Generators of random log histories for projection tests. The production code decides and applies the entries. */
 
@@ -63,23 +63,23 @@ class History extends Scenario {
         }
         break;
       case 'succeed':
-        if (open !== undefined) this.outcome(open, answered(200));
+        if (open !== undefined) this.outcome(open, responseOutcome(200));
         break;
       case 'fail':
-        if (open !== undefined) this.outcome(open, answered(500));
+        if (open !== undefined) this.outcome(open, responseOutcome(500));
         break;
       case 'accept':
-        if (open !== undefined) this.outcome(open, ACCEPTED);
+        if (open !== undefined) this.outcome(open, JOB_ACCEPTED);
         break;
       case 'hear':
       case 'done':
-        if (job !== undefined) this.job(job, reported(what === 'hear' ? 'running' : 'succeeded', `message ${nth}`));
+        if (job !== undefined) this.job(job, jobReport(what === 'hear' ? 'running' : 'succeeded', `message ${nth}`));
         break;
       case 'silent':
         if (job !== undefined) this.job(job, { kind: 'silent' });
         break;
       case 'gone':
-        if (open !== undefined) this.outcome(open, answered(410));
+        if (open !== undefined) this.outcome(open, responseOutcome(410));
         break;
       case 'lose':
         if (open !== undefined) this.outcome(open, { kind: 'lost' });
@@ -88,7 +88,7 @@ class History extends Scenario {
         if (open !== undefined) this.outcome(open, { kind: 'withheld', changed: true });
         break;
       case 'cut-off':
-        if (open !== undefined) this.outcome(open, unreachable(true));
+        if (open !== undefined) this.outcome(open, errorOutcome(true));
         break;
       case 'pause':
         this.when({ type: 'PauseTask', version: null });

@@ -20,7 +20,7 @@ import type { StateMeta } from '../../src/tasks/entities.ts';
 import { applyEntry } from '../../src/tasks/entry.ts';
 import type { Execution, ExecutionId } from '../../src/tasks/execution.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { EntitiesInMaps } from '../tasks/entities-in-maps.ts';
+import { InMemoryEntities } from '../tasks/entities-in-maps.ts';
 import { historyOf, historySteps } from './projection-history.ts';
 
 /** Returns the value with the key order of all objects reversed. */
@@ -90,7 +90,7 @@ test('state metadata with every optional field survives an encode/decode round t
 test('entity encoding is independent of key order and round-trips (I4)', () => {
   fc.assert(
     fc.property(historySteps(60), (steps) => {
-      const state = new EntitiesInMaps();
+      const state = new InMemoryEntities();
       for (const content of historyOf(steps)) applyEntry(state, content);
       for (const task of state.tasks.values()) {
         const { definition } = task;

@@ -15,7 +15,7 @@ import { applyEntry, type EntryContent } from '../../src/tasks/entry.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import { logEntry } from '../contract/log-store.ts';
 import { referenceHash, replayEntries } from '../contract/projection.ts';
-import { EntitiesInMaps } from '../tasks/entities-in-maps.ts';
+import { InMemoryEntities } from '../tasks/entities-in-maps.ts';
 import { Scenario } from '../tasks/scenario.ts';
 import { checkEachCrashPoint } from './killed-at-each-call.ts';
 import { openLog, removeDirectory, temporaryDirectory, testNode } from './log-directory.ts';
@@ -145,7 +145,7 @@ describe('xcron store backup, restore and force-new-cluster', () => {
     assert.deepEqual(projection.lastIncluded?.configuration, configuration, 'needed if the log is lost');
     assert.equal(node.directory.identity.incarnation, 10, 'higher than every incarnation in the state');
     log.persist({ entries: [logEntry(record.index + 1, TERM)] });
-    const state = new EntitiesInMaps();
+    const state = new InMemoryEntities();
     for (const content of entries) applyEntry(state, content);
     assert.equal((await projection.openClaims(null, 10)).length, 1);
     await node.close();

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { SKIPPED_MAX } from '../../src/tasks/limits.ts';
-import { answered, Scenario, START_MS } from './scenario.ts';
+import { SKIPPED_RUNS_MAX } from '../../src/tasks/limits.ts';
+import { responseOutcome, Scenario, START_MS } from './scenario.ts';
 
 const MINUTE_MS = 60_000;
 const skip = (dueAtMs: number) => ({ type: 'SkipRun', version: null, dueAtMs }) as const;
 
-test('the next run is skipped once, however often that is asked', () => {
+test('SkipRun skips the next run once, even if the request is repeated', () => {
   const given = new Scenario().create();
   const next = START_MS + MINUTE_MS;
   assert.equal(given.when(skip(next)), null);
@@ -18,29 +18,29 @@ test('the next run is skipped once, however often that is asked', () => {
   assert.deepEqual([skipped?.by, skipped?.fromMs, skipped?.throughMs], ['test', next, next]);
 });
 
-test('only so many coming runs can be skipped, until the first of them is over', () => {
+test('SkipRun is rejected at the limit of skipped runs until their due times have passed', () => {
   const given = new Scenario().create();
   const next = () => given.when(skip(given.task.nextAtMs ?? 0));
-  for (let skipped = 0; skipped < SKIPPED_MAX; skipped += 1) assert.equal(next(), null);
+  for (let skipped = 0; skipped < SKIPPED_RUNS_MAX; skipped += 1) assert.equal(next(), null);
   assert.equal(next()?.code, 'task_busy');
   given.fireUntil(given.task.nextAtMs ?? 0);
   assert.equal(next(), null);
 });
 
-test('the only run of a task is skipped: the task is over', () => {
+test('skipping the only run of a one-time task completes the task', () => {
   const given = new Scenario().create({ schedule: new Date(START_MS + MINUTE_MS).toISOString() });
   assert.equal(given.when(skip(START_MS + MINUTE_MS)), null);
   assert.equal(given.task.state, 'completed');
 });
 
-test('a skipped run does not count for max_runs, and does not come back with the same schedule', () => {
+test('a skipped run does not count towards max_runs and stays skipped when the schedule is resubmitted', () => {
   const given = new Scenario().create({ maxRuns: 2 });
   given.when(skip(START_MS + MINUTE_MS));
   given.when({ type: 'UpdateTask', version: null, changes: { schedule: '* * * * *' } });
   assert.deepEqual(given.fireUntil(START_MS + 10 * MINUTE_MS), [START_MS + 2 * MINUTE_MS, START_MS + 3 * MINUTE_MS]);
 });
 
-test('another schedule fires before and after the skipped run, and not at its time', () => {
+test('a new schedule fires before and after a skipped due time, but not at it', () => {
   const given = new Scenario().create({ schedule: '@hourly' });
   assert.equal(given.when(skip(START_MS + 60 * MINUTE_MS)), null);
   assert.equal(given.task.lastScheduledAtMs, null);
@@ -50,7 +50,7 @@ test('another schedule fires before and after the skipped run, and not at its ti
   assert.equal(given.task.sentEarly, undefined);
 });
 
-test('a run that a node holds already is taken back', () => {
+test('SkipRun withdraws a run that a node has already preclaimed', () => {
   const given = new Scenario().create().after(MINUTE_MS - 500);
   given.claim(1_000);
   assert.equal(given.when(skip(START_MS + MINUTE_MS)), null);
@@ -59,23 +59,23 @@ test('a run that a node holds already is taken back', () => {
   assert.deepEqual(given.fireUntil(START_MS + 2 * MINUTE_MS), [START_MS + 2 * MINUTE_MS]);
 });
 
-test('a paused task has no next run', () => {
+test('SkipRun is rejected for a paused task', () => {
   const given = new Scenario().create();
   given.when({ type: 'PauseTask', version: null });
   assert.equal(given.when(skip(START_MS + MINUTE_MS))?.code, 'task_paused');
 });
 
-test('a run may have a body of its own, also when it is retried', () => {
+test('a manual run keeps its body override when it is retried', () => {
   const given = new Scenario().create({ retry: { attempts: 1, backoffMs: 0, backoffMaxMs: 0 } });
   assert.equal(given.when({ type: 'RunTask', version: null, own: { body: '"x"', isText: true } }), null);
   given.claimAttempt(1);
-  given.outcome(1, answered(500));
+  given.outcome(1, responseOutcome(500));
   given.when({ type: 'RetryRun', run: 1, version: null });
   assert.deepEqual(given.run(1).own, { body: '"x"', isText: true });
   assert.equal(given.task.definition.callback.body, '{}');
 });
 
-test('a run that was asked for with a key happens once', () => {
+test('RunTask with the same idempotency key creates only one run', () => {
   const given = new Scenario().create();
   const run = { type: 'RunTask', version: null, idempotency: { key: 'k', fingerprint: 'f' } } as const;
   assert.equal(given.when(run), null);

@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { asGiven, asSent } from '../../src/tasks/callback-text.ts';
+import { toStoredBody, toWirePayload } from '../../src/tasks/callback-text.ts';
 import type { Callback } from '../../src/tasks/task.ts';
 
-/** The body and content type that arrive if the body was given as this string. */
+/** Returns the body and content type that the target receives if the body was given as this string. */
 function sent(text: string, type?: string): { readonly body: string | null; readonly type: string | undefined } {
   const headers: Callback['headers'] = type === undefined ? {} : { 'Content-Type': type };
-  const { headers: out, body } = asSent({
+  const { headers: out, body } = toWirePayload({
     url: 'http://a.test/',
     method: 'POST',
     headers,
-    ...asGiven(text, JSON.stringify(text), headers),
+    ...toStoredBody(text, JSON.stringify(text), headers),
   });
   return { body, type: out['Content-Type'] ?? out['content-type'] };
 }
@@ -18,7 +18,7 @@ function sent(text: string, type?: string): { readonly body: string | null; read
 const TEXT = 'text/plain; charset=utf-8';
 const FORM = 'application/x-www-form-urlencoded';
 
-test('of a string its text is sent, with the type that its headers name', () => {
+test('a string body is sent as text, with the content type from the headers or text/plain', () => {
   assert.deepEqual(sent('a=1&b=2'), { body: 'a=1&b=2', type: TEXT });
   assert.deepEqual(sent('a=1&b=2', FORM), { body: 'a=1&b=2', type: FORM });
   assert.deepEqual(sent('{"a":1}', 'text/plain'), { body: '{"a":1}', type: 'text/plain' });
@@ -28,19 +28,19 @@ test('of a string its text is sent, with the type that its headers name', () => 
   assert.deepEqual(sent(''), { body: '', type: TEXT });
 });
 
-test('a JSON object or list that was made into text once too often arrives as one', () => {
+test('a double-encoded JSON object or array is sent as JSON', () => {
   assert.deepEqual(sent('{"a":1.0}'), { body: '{"a":1.0}', type: undefined });
   assert.deepEqual(sent(' [1]', 'application/json'), { body: ' [1]', type: 'application/json' });
 });
 
-test('whoever says that it is JSON gets the JSON string, as it was written', () => {
+test('a string body is sent as a JSON string when the content type is JSON', () => {
   for (const type of ['application/json', 'application/json; charset=utf-8', 'application/problem+json'])
     assert.deepEqual(sent('hello', type), { body: '"hello"', type });
 });
 
-test('what an earlier version stored is sent as it always was, whatever a header says', () => {
+test('a body stored by an earlier version is sent unchanged, regardless of the content type', () => {
   const callback: Callback = { url: 'http://a.test/', method: 'POST', headers: {}, body: '"hello"' };
-  assert.deepEqual(asSent(callback), callback);
+  assert.deepEqual(toWirePayload(callback), callback);
   for (const body of ['"hello"', '{"a":"b"}', '[1]', '1.0', 'null', null])
-    assert.equal(asSent({ ...callback, headers: { 'content-type': FORM }, body }).body, body);
+    assert.equal(toWirePayload({ ...callback, headers: { 'content-type': FORM }, body }).body, body);
 });

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { schedulePlanner } from '../../src/node/due/schedule-planner.ts';
-import { upcomingRuns } from '../../src/tasks/preview.ts';
+import { previewRuns } from '../../src/tasks/preview.ts';
 import { Scenario, START_MS } from './scenario.ts';
 
 const MINUTE_MS = 60_000;
@@ -23,6 +23,6 @@ test('skipping a queued run of the previous schedule moves to the first due time
 
 test('a preview lists no due time of the new schedule from before the change', () => {
   const { task, nowMs } = changedWithQueuedRun();
-  const [first, second] = upcomingRuns(task, nowMs, schedulePlanner);
+  const [first, second] = previewRuns(task, nowMs, schedulePlanner);
   assert.deepEqual([first?.atMs, second?.atMs], [minute(60), minute(72)]);
 });

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { isSeen } from '../../src/tasks/ahead.ts';
-import { decideFallenDue } from '../../src/tasks/claim.ts';
+import { isVisibleToClients } from '../../src/tasks/ahead.ts';
+import { decidePreclaimDue } from '../../src/tasks/claim.ts';
 import type { TaskDraft } from '../../src/tasks/command.ts';
-import { ENTRY_VERSION, HELD_LEVEL } from '../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION, PRECLAIM_STATE_LEVEL } from '../../src/tasks/entry-version.ts';
 import { LATE_AFTER_MS, MISFIRE_AFTER_MS } from '../../src/tasks/limits.ts';
-import { answered, eventsOf, Scenario, START_MS } from './scenario.ts';
+import { eventTypesOf, responseOutcome, Scenario, START_MS } from './scenario.ts';
 
 const AHEAD_MS = 2_000;
 const SECOND = 1_000;
@@ -14,8 +14,8 @@ const at = (ms: number): number => START_MS + ms;
 const once = (atMs: number): string => new Date(atMs).toISOString();
 const withheld = { kind: 'withheld', changed: true } as const;
 
-/** A task that fires every second from START_MS on. n1 holds its first two runs. */
-const holdingTwo = (version = ENTRY_VERSION, more: Partial<TaskDraft> = {}): Scenario => {
+/** Creates a task that fires every second from START_MS on. Node n1 has preclaimed its first two runs. */
+const createWithTwoPreclaims = (version = ENTRY_VERSION, more: Partial<TaskDraft> = {}): Scenario => {
   const given = new Scenario();
   given.version = version;
   given.create({ schedule: EVERY_SECOND, ...more });
@@ -24,9 +24,9 @@ const holdingTwo = (version = ENTRY_VERSION, more: Partial<TaskDraft> = {}): Sce
   return given;
 };
 
-describe('a claim ahead of its time', () => {
-  test('takes the due times within the look-ahead, in order, and moves the task on (I5)', () => {
-    const given = holdingTwo();
+describe('preclaiming', () => {
+  test('preclaims take the due times within the look-ahead in order and advance the task (I5)', () => {
+    const given = createWithTwoPreclaims();
     assert.deepEqual(
       [1, 2].map((run) => given.run(run).scheduledAtMs),
       [at(SECOND), at(2 * SECOND)],
@@ -35,14 +35,14 @@ describe('a claim ahead of its time', () => {
     assert.equal(given.run(1).late, false);
   });
 
-  test('is not made for what may be sent only once', () => {
+  test('an at-most-once task is not preclaimed', () => {
     const given = new Scenario().create({ schedule: EVERY_SECOND, delivery: 'at_most_once' });
     assert.equal(given.claim(AHEAD_MS), null);
     assert.ok(given.after(SECOND).claim(AHEAD_MS));
   });
 
-  test('that is given back, or lost with its node, is made again at its time and not before', () => {
-    const given = holdingTwo().after(300);
+  test('a released or lost preclaim is claimed again at its due time and not before', () => {
+    const given = createWithTwoPreclaims().after(300);
     given.outcome(1, withheld);
     given.outcome(2, { kind: 'lost' });
     assert.equal(given.run(1).nextAttemptAtMs, at(SECOND));
@@ -52,49 +52,49 @@ describe('a claim ahead of its time', () => {
     assert.equal(given.run(1).late, false);
   });
 
-  test('given back and begun late, it is late by its due time', () => {
-    const given = holdingTwo();
+  test('a released preclaim is marked late when it is claimed again well after its due time', () => {
+    const given = createWithTwoPreclaims();
     given.outcome(1, withheld);
     given.at(at(SECOND) + LATE_AFTER_MS + 1).claimAttempt(1);
     assert.equal(given.run(1).late, true);
   });
 
-  test('sent, and tried again late, it is not: it began in time', () => {
-    const given = holdingTwo().at(at(SECOND));
-    given.outcome(1, answered(500));
+  test('a preclaimed run that was sent on time is not marked late by a late retry', () => {
+    const given = createWithTwoPreclaims().at(at(SECOND));
+    given.outcome(1, responseOutcome(500));
     given.after(60_000).claimAttempt(1);
     assert.equal(given.run(1).late, false);
   });
 });
 
-describe('a run that is held', () => {
-  test('has a state of its own, and entries of version 8 write it as they always did', () => {
-    assert.equal(holdingTwo().run(1).state, 'held');
-    const before = holdingTwo(HELD_LEVEL - 1);
+describe('preclaimed runs', () => {
+  test('a preclaimed run has the state held, or attempting in version 8 entries', () => {
+    assert.equal(createWithTwoPreclaims().run(1).state, 'held');
+    const before = createWithTwoPreclaims(PRECLAIM_STATE_LEVEL - 1);
     assert.equal(before.run(1).state, 'attempting');
-    for (const given of [holdingTwo(), before]) {
+    for (const given of [createWithTwoPreclaims(), before]) {
       assert.deepEqual(
-        [0, SECOND].map((ms) => isSeen(given.run(1), at(ms))),
+        [0, SECOND].map((ms) => isVisibleToClients(given.run(1), at(ms))),
         [false, true],
       );
-      given.at(at(SECOND)).outcome(1, answered(200));
+      given.at(at(SECOND)).outcome(1, responseOutcome(200));
       assert.equal(given.run(1).state, 'succeeded');
       given.after(300).outcome(2, withheld);
       assert.equal(given.run(2).nextAttemptAtMs, at(2 * SECOND));
-      assert.equal(isSeen(given.run(2), at(9 * SECOND)), false);
+      assert.equal(isVisibleToClients(given.run(2), at(9 * SECOND)), false);
     }
   });
 
-  /** All nodes lose power while n1 holds the first run, and one comes back after that time. */
-  const afterOutage = (misfire: 'skip' | 'latest' | 'all', lateMs: number): Scenario => {
-    const given = holdingTwo(ENTRY_VERSION, { misfire }).at(at(SECOND) + lateMs);
+  /** All nodes lose power while n1 holds the first run, and one node returns `lateMs` after its due time. */
+  const afterDowntime = (misfire: 'skip' | 'latest' | 'all', lateMs: number): Scenario => {
+    const given = createWithTwoPreclaims(ENTRY_VERSION, { misfire }).at(at(SECOND) + lateMs);
     given.outcome(1, { kind: 'lost' });
     return given;
   };
 
-  test('is not sent after an outage if its task skips what was missed, and is listed with its reason', () => {
-    const given = afterOutage('skip', MISFIRE_AFTER_MS + 1);
-    assert.ok(given.leaveOut(1));
+  test('with misfire skip, a preclaim lost in a downtime is skipped with the reason node_lost', () => {
+    const given = afterDowntime('skip', MISFIRE_AFTER_MS + 1);
+    assert.ok(given.skipMissedRun(1));
     assert.equal(given.run(1).state, 'skipped');
     assert.deepEqual(given.task.openRuns, [2]);
     const { type, fromMs, throughMs, reason, by } = given.task.records.at(-1) ?? {};
@@ -104,22 +104,22 @@ describe('a run that is held', () => {
     );
   });
 
-  test('is sent after an outage if it is not too late, or among the newest 100 of a task that wants all', () => {
-    const withLater = (missed: number): Scenario => afterOutage('all', (missed + 1) * SECOND + MISFIRE_AFTER_MS);
-    for (const given of [afterOutage('skip', MISFIRE_AFTER_MS), withLater(99)]) {
-      assert.equal(given.leaveOut(1), null);
+  test('a preclaim lost in a downtime is sent if it is no misfire, or among the newest 100 with misfire all', () => {
+    const withLater = (missed: number): Scenario => afterDowntime('all', (missed + 1) * SECOND + MISFIRE_AFTER_MS);
+    for (const given of [afterDowntime('skip', MISFIRE_AFTER_MS), withLater(99)]) {
+      assert.equal(given.skipMissedRun(1), null);
       assert.ok(given.claimAttempt(1));
     }
-    assert.ok(withLater(100).leaveOut(1));
+    assert.ok(withLater(100).skipMissedRun(1));
   });
 
-  test('is due before the later times that were missed with it', () => {
-    const given = afterOutage('all', 60_000);
+  test('a lost preclaim is due before the later due times that were missed with it', () => {
+    const given = afterDowntime('all', 60_000);
     assert.equal(given.run(1).nextAttemptAtMs, at(SECOND));
     assert.equal(given.task.nextAtMs, at(3 * SECOND));
   });
 
-  test('is sent after an outage in which no later one was missed, and otherwise only the latest is', () => {
+  test('with misfire latest, a preclaim is sent after a downtime only if no later due time was missed', () => {
     for (const outcome of [withheld, { kind: 'lost' }] as const)
       for (const isFirst of [true, false]) {
         const given = new Scenario().create({ schedule: '* * * * *' }).at(at(59_600));
@@ -127,10 +127,10 @@ describe('a run that is held', () => {
         if (outcome.kind === 'withheld') given.outcome(1, outcome);
         given.after(30_000);
         if (outcome.kind === 'lost') given.outcome(1, outcome);
-        assert.equal(given.leaveOut(1), null);
+        assert.equal(given.skipMissedRun(1), null);
         given.after(3_600_000);
         if (!isFirst) assert.ok(given.claim());
-        assert.ok(given.leaveOut(1));
+        assert.ok(given.skipMissedRun(1));
         if (isFirst) assert.ok(given.claim());
         assert.deepEqual(
           given.openRuns.map(({ scheduledAtMs }) => scheduledAtMs),
@@ -139,120 +139,121 @@ describe('a run that is held', () => {
       }
   });
 
-  /** The leader writes that the first run has fallen due. */
-  function fallenDue(given: Scenario): Scenario {
-    const pair = decideFallenDue(given.run(1), at(2 * SECOND));
-    assert.ok(pair);
-    assert.deepEqual(given.at(at(2 * SECOND)).apply(pair), [{ applied: true }]);
+  /** The leader records that the first run has become due. */
+  function markFirstRunDue(given: Scenario): Scenario {
+    const decision = decidePreclaimDue(given.run(1), at(2 * SECOND));
+    assert.ok(decision);
+    assert.deepEqual(given.at(at(2 * SECOND)).apply(decision), [{ applied: true }]);
     return given;
   }
 
-  test('is noted as fallen due only from its due time on, and not after a sleep', () => {
-    const isNoted = (ms: number): boolean => decideFallenDue(holdingTwo().run(1), at(SECOND + ms)) !== null;
-    assert.deepEqual([-1, 0, MISFIRE_AFTER_MS, MISFIRE_AFTER_MS + 1].map(isNoted), [false, true, true, false]);
-    assert.equal(decideFallenDue(fallenDue(holdingTwo()).run(1), at(3 * SECOND)), null);
+  test('a preclaim is marked due only between its due time and the misfire threshold', () => {
+    const isMarkedDue = (ms: number): boolean =>
+      decidePreclaimDue(createWithTwoPreclaims().run(1), at(SECOND + ms)) !== null;
+    assert.deepEqual([-1, 0, MISFIRE_AFTER_MS, MISFIRE_AFTER_MS + 1].map(isMarkedDue), [false, true, true, false]);
+    assert.equal(decidePreclaimDue(markFirstRunDue(createWithTwoPreclaims()).run(1), at(3 * SECOND)), null);
   });
 
-  test('was under way when all nodes were lost: it is sent again, whatever misfire says', () => {
+  test('a preclaim that was in flight when all nodes were lost is resent under every misfire policy', () => {
     for (const misfire of ['skip', 'latest', 'all'] as const) {
-      const given = fallenDue(holdingTwo(ENTRY_VERSION, { misfire })).after(3_600_000);
+      const given = markFirstRunDue(createWithTwoPreclaims(ENTRY_VERSION, { misfire })).after(3_600_000);
       given.outcome(1, { kind: 'lost' });
-      assert.equal(given.leaveOut(1), null);
+      assert.equal(given.skipMissedRun(1), null);
       assert.ok(given.claimAttempt(1));
     }
   });
 
-  test('waited for a busy target when the leader changed: it was not missed', () => {
-    const given = fallenDue(holdingTwo()).at(at(20 * SECOND));
+  test('a preclaim that was waiting for a busy target during a failover is not a misfire', () => {
+    const given = markFirstRunDue(createWithTwoPreclaims()).at(at(20 * SECOND));
     given.outcome(1, { kind: 'withheld', changed: false });
-    assert.equal(given.after(SECOND).leaveOut(1), null);
+    assert.equal(given.after(SECOND).skipMissedRun(1), null);
   });
 
-  test('is sent, however late, if somebody has asked for it since', () => {
-    const given = holdingTwo(ENTRY_VERSION, { misfire: 'skip' });
+  test('a released preclaim that was retried manually is sent, however late it is', () => {
+    const given = createWithTwoPreclaims(ENTRY_VERSION, { misfire: 'skip' });
     given.outcome(1, withheld);
     given.after(3_600_000);
     assert.equal(given.when({ type: 'RetryRun', version: null, run: 1 }), null);
-    assert.equal(given.leaveOut(1), null);
+    assert.equal(given.skipMissedRun(1), null);
   });
 
-  test('is sent again if only its node was lost, however long its request had taken', () => {
-    const given = holdingTwo(ENTRY_VERSION, { misfire: 'skip' });
-    given.presentSinceMs = START_MS;
+  test('a preclaim is resent if only its node was lost, however long its request had taken', () => {
+    const given = createWithTwoPreclaims(ENTRY_VERSION, { misfire: 'skip' });
+    given.schedulingSinceMs = START_MS;
     given.at(at(60 * SECOND)).outcome(1, { kind: 'lost' });
-    assert.equal(given.leaveOut(1), null);
+    assert.equal(given.skipMissedRun(1), null);
     assert.ok(given.claimAttempt(1));
   });
 
-  test('was given back because all scheduling was paused: it follows the misfire policy like any due time', () => {
-    for (const version of [HELD_LEVEL - 1, ENTRY_VERSION]) {
-      const given = holdingTwo(version, { misfire: 'skip' });
+  test('a preclaim released by a scheduling pause follows the misfire policy', () => {
+    for (const version of [PRECLAIM_STATE_LEVEL - 1, ENTRY_VERSION]) {
+      const given = createWithTwoPreclaims(version, { misfire: 'skip' });
       given.outcome(1, withheld);
-      assert.equal(given.at(at(SECOND)).leaveOut(1), null);
+      assert.equal(given.at(at(SECOND)).skipMissedRun(1), null);
       given.at(at(SECOND) + MISFIRE_AFTER_MS + 1);
-      assert.ok(given.leaveOut(1));
-      assert.equal(given.run(1).state, version < HELD_LEVEL ? 'cancelled' : 'skipped');
+      assert.ok(given.skipMissedRun(1));
+      assert.equal(given.run(1).state, version < PRECLAIM_STATE_LEVEL ? 'cancelled' : 'skipped');
       const { type, reason } = given.task.records.at(-1) ?? {};
-      assert.deepEqual([type, reason], ['DueTimesSkipped', version < HELD_LEVEL ? undefined : 'no_sender']);
+      assert.deepEqual([type, reason], ['DueTimesSkipped', version < PRECLAIM_STATE_LEVEL ? undefined : 'no_sender']);
     }
   });
 
-  test('of a task with max_runs is sent late, because it counts already', () => {
+  test('a missed run of a task with max_runs is sent late, because it already counts', () => {
     const given = new Scenario().create({ misfire: 'skip', maxRuns: 1 }).after(60 * SECOND);
     assert.ok(given.claim());
     given.outcome(1, withheld);
     given.after(MISFIRE_AFTER_MS + 1);
-    assert.equal(given.leaveOut(1), null);
+    assert.equal(given.skipMissedRun(1), null);
     assert.ok(given.claimAttempt(1));
   });
 
-  test('was sent and failed: the retry policy decides, not the one for missed runs', () => {
-    const given = holdingTwo(ENTRY_VERSION, { misfire: 'skip' }).at(at(SECOND));
-    given.outcome(1, answered(500));
+  test('a preclaimed run that was sent and failed follows the retry policy, not the misfire policy', () => {
+    const given = createWithTwoPreclaims(ENTRY_VERSION, { misfire: 'skip' }).at(at(SECOND));
+    given.outcome(1, responseOutcome(500));
     given.after(3_600_000);
-    assert.equal(given.leaveOut(1), null);
+    assert.equal(given.skipMissedRun(1), null);
   });
 });
 
-describe('an update', () => {
-  test('in between, to a schedule that has the same next due time: the claim is decided again, with what follows by it', () => {
+describe('updates and preclaims', () => {
+  test('a preclaim is rejected if a schedule with the same next due time replaces the old one', () => {
     const given = new Scenario().create({ schedule: EVERY_SECOND });
-    const pair = given.decideClaim(AHEAD_MS);
+    const decision = given.decideClaim(AHEAD_MS);
     given.when({ type: 'UpdateTask', version: null, changes: { schedule: '*/5,1 * * * * *' } });
     assert.equal(given.task.nextAtMs, at(SECOND));
-    assert.ok(pair !== null);
-    const [result] = given.apply(pair);
+    assert.ok(decision !== null);
+    const [result] = given.apply(decision);
     assert.equal(result?.applied, false);
     given.claim(AHEAD_MS);
     assert.equal(given.task.nextAtMs, at(5 * SECOND));
   });
 
-  test('decided just before a claim that is due, by a clock that is behind: it is decided again too, or due times were lost', () => {
+  test('a due claim is rejected if an update decided by a lagging clock is applied first', () => {
     const given = new Scenario().create({ schedule: '*/3 * * * * *' });
     given.at(at(3 * SECOND));
-    const pair = given.decideClaim(0);
-    // When the change was decided, that time was still to come. It is also the first one in the log.
+    const decision = given.decideClaim(0);
+    // When the update was decided, that due time was still in the future. The update also comes first in the log.
     given.at(at(3 * SECOND) - 1);
     given.when({ type: 'UpdateTask', version: null, changes: { schedule: EVERY_SECOND } });
     assert.equal(given.task.nextAtMs, at(3 * SECOND));
-    assert.ok(pair !== null);
-    assert.equal(given.apply(pair)[0]?.applied, false);
+    assert.ok(decision !== null);
+    assert.equal(given.apply(decision)[0]?.applied, false);
     given.at(at(3 * SECOND)).claim();
     assert.equal(given.task.nextAtMs, at(4 * SECOND));
   });
 
-  test('of the schedule takes back what is not due yet, and plans from now', () => {
-    const given = holdingTwo().at(at(SECOND) + 400);
+  test('a schedule update withdraws preclaims that are not due yet and plans from now', () => {
+    const given = createWithTwoPreclaims().at(at(SECOND) + 400);
     assert.equal(given.when({ type: 'UpdateTask', version: null, changes: { schedule: once(at(1_700)) } }), null);
-    assert.deepEqual(given.task.openRuns, [1], 'its time had come');
+    assert.deepEqual(given.task.openRuns, [1], 'run 1 was already due');
     assert.equal(given.run(2).state, 'cancelled');
     assert.equal(given.task.lastScheduledAtMs, at(SECOND) + 400);
-    assert.equal(given.task.nextAtMs, at(1_700), 'what was withdrawn does not hold it off');
+    assert.equal(given.task.nextAtMs, at(1_700), 'the withdrawn run does not delay it');
     given.when({ type: 'UpdateTask', version: null, changes: { schedule: EVERY_SECOND } });
-    assert.equal(given.task.nextAtMs, at(2 * SECOND), 'a due time of before may come again');
+    assert.equal(given.task.nextAtMs, at(2 * SECOND), 'a withdrawn due time can be used again');
   });
 
-  test('that leaves the time of a held run in the schedule keeps that run', () => {
+  test('a schedule update keeps a preclaimed due time that the new schedule also has', () => {
     for (const changes of [
       { schedule: '* * * * *' },
       { schedule: '*/1 * * * *' },
@@ -267,13 +268,13 @@ describe('an update', () => {
     }
   });
 
-  test('to the very instant that is held, or was given back, fires it once', () => {
+  test('an update to the same instant as a held or released preclaim fires that instant once', () => {
     const schedule = once(at(1_500));
     for (const changes of [{ schedule }, { schedule, timezone: 'Europe/Berlin' }, { timezone: 'UTC' }])
-      for (const isGivenBack of [false, true]) {
+      for (const isReleased of [false, true]) {
         const given = new Scenario().create({ schedule });
         assert.ok(given.claim(AHEAD_MS));
-        if (isGivenBack) given.outcome(1, withheld);
+        if (isReleased) given.outcome(1, withheld);
         assert.equal(given.when({ type: 'UpdateTask', version: null, changes }), null);
         assert.deepEqual([given.task.state, given.task.nextAtMs], ['scheduled', at(1_500)], JSON.stringify(changes));
         assert.ok(given.at(at(1_500)).claim());
@@ -281,7 +282,7 @@ describe('an update', () => {
       }
   });
 
-  test('to an instant before the one that is held fires that', () => {
+  test('an update to an instant before the preclaimed one fires the new instant', () => {
     const given = new Scenario().create({ schedule: once(at(1_500)) });
     assert.ok(given.claim(AHEAD_MS));
     assert.equal(given.task.nextAtMs, null);
@@ -291,7 +292,7 @@ describe('an update', () => {
     assert.equal(given.run(1).state, 'cancelled');
   });
 
-  test('of the schedule does not bring back a run that was skipped while the next one is held', () => {
+  test('a schedule update does not restore a skipped run while the next run is preclaimed', () => {
     const given = new Scenario().create({ schedule: EVERY_SECOND });
     given.when({ type: 'SkipRun', version: null, dueAtMs: at(SECOND) });
     assert.ok(given.claim(AHEAD_MS));
@@ -300,59 +301,59 @@ describe('an update', () => {
     assert.equal(given.task.nextAtMs, at(2 * SECOND));
   });
 
-  test('of anything else leaves the due times as they are', () => {
-    const given = holdingTwo();
+  test('an update of other fields leaves preclaims and due times unchanged', () => {
+    const given = createWithTwoPreclaims();
     given.when({ type: 'UpdateTask', version: null, changes: { name: 'x' } });
     assert.deepEqual(given.task.openRuns, [1, 2]);
     assert.equal(given.task.nextAtMs, at(3 * SECOND));
   });
 
-  test('that meets the end of what it would take back is decided again (I5)', () => {
-    const given = holdingTwo();
+  test('an update is rejected if a run that it would withdraw has ended in the meantime (I5)', () => {
+    const given = createWithTwoPreclaims();
     const before = given.entries.length;
     given.when({ type: 'UpdateTask', version: null, changes: { schedule: '0 0 1 1 *' } });
     const [update] = given.entries[before]?.pairs ?? [];
-    assert.deepEqual(eventsOf(update ?? null), ['TaskUpdated', 'ExecutionsWithdrawn']);
-    const other = holdingTwo();
-    other.outcome(1, answered(200));
+    assert.deepEqual(eventTypesOf(update ?? null), ['TaskUpdated', 'ExecutionsWithdrawn']);
+    const other = createWithTwoPreclaims();
+    other.outcome(1, responseOutcome(200));
     assert.ok(update !== undefined);
     const [result] = other.apply({ ...update, requires: update.requires.filter(({ type }) => type !== 'task-due') });
     assert.equal(result?.applied, false);
   });
 
-  test('after clocks went back, repeats nothing that was fired by their old time', () => {
-    const given = holdingTwo().at(at(SECOND));
-    given.outcome(1, answered(200));
+  test('an update after a backward clock step does not repeat due times that have fired', () => {
+    const given = createWithTwoPreclaims().at(at(SECOND));
+    given.outcome(1, responseOutcome(200));
     given.at(at(-3_600_000));
     given.when({ type: 'UpdateTask', version: null, changes: { schedule: '*/1 * * * * *' } });
     assert.ok((given.task.nextAtMs ?? 0) > at(SECOND));
   });
 });
 
-describe('a pause', () => {
+describe('pauses and preclaims', () => {
   const paused = (): Scenario => {
-    const given = holdingTwo().at(at(500));
+    const given = createWithTwoPreclaims().at(at(500));
     given.when({ type: 'PauseTask', version: null });
     given.outcome(1, withheld);
     given.outcome(2, withheld);
     return given;
   };
 
-  test('what fell due in it is not made up for', () => {
+  test('a preclaim that became due during a pause is cancelled on resume', () => {
     const given = paused().at(at(1_500));
     assert.equal(given.when({ type: 'ResumeTask', version: null }), null);
     assert.equal(given.run(1).state, 'cancelled');
-    assert.equal(given.run(2).state, 'waiting', 'its time is to come');
+    assert.equal(given.run(2).state, 'waiting', 'run 2 is not due yet');
     assert.equal(given.task.nextAtMs, at(3 * SECOND));
     assert.ok(given.at(at(2 * SECOND)).claimAttempt(2));
   });
 
-  for (const version of [HELD_LEVEL - 1, ENTRY_VERSION])
-    test(`a moment before a due time holds it back for good, however late its node gives it back, in version ${version}`, () => {
-      for (const givenBackMs of [-5, 5, 400]) {
-        const given = holdingTwo(version).at(at(SECOND) - 20);
+  for (const version of [PRECLAIM_STATE_LEVEL - 1, ENTRY_VERSION])
+    test(`a pause just before the due time cancels the preclaim however late it is released, in version ${version}`, () => {
+      for (const releasedMs of [-5, 5, 400]) {
+        const given = createWithTwoPreclaims(version).at(at(SECOND) - 20);
         given.when({ type: 'PauseTask', version: null });
-        given.at(at(SECOND) + givenBackMs).outcome(1, withheld);
+        given.at(at(SECOND) + releasedMs).outcome(1, withheld);
         given.outcome(2, withheld);
         given.at(at(7 * 24 * 3_600 * SECOND));
         given.when({ type: 'ResumeTask', version: null });
@@ -361,9 +362,9 @@ describe('a pause', () => {
       }
     });
 
-  test('a moment before a due time, whose node is lost: what it held is not made up for', () => {
+  test('a pause just before the due time cancels the preclaim of a lost node', () => {
     for (const lostMs of [-5, 400]) {
-      const given = holdingTwo().at(at(SECOND) - 20);
+      const given = createWithTwoPreclaims().at(at(SECOND) - 20);
       given.when({ type: 'PauseTask', version: null });
       given.at(at(SECOND) + lostMs).outcome(1, { kind: 'lost' });
       given.at(at(60 * SECOND)).when({ type: 'ResumeTask', version: null });
@@ -371,31 +372,31 @@ describe('a pause', () => {
     }
   });
 
-  test('that ends while a request is under way, which left just before the node heard of it', () => {
-    const given = holdingTwo().at(at(SECOND) - 1);
+  test('a request that was sent just before its node saw the pause can succeed after the resume', () => {
+    const given = createWithTwoPreclaims().at(at(SECOND) - 1);
     given.when({ type: 'PauseTask', version: null });
     given.at(at(11 * SECOND)).when({ type: 'ResumeTask', version: null });
     assert.equal(given.run(1).state, 'held');
-    given.outcome(1, answered(200));
+    given.outcome(1, responseOutcome(200));
     assert.equal(given.run(1).state, 'succeeded');
   });
 
-  test('that ends before the node has given back what fell due meanwhile', () => {
-    const given = holdingTwo().at(at(SECOND) - 1);
+  test('a resume cancels a preclaim that became due during the pause and is not released yet', () => {
+    const given = createWithTwoPreclaims().at(at(SECOND) - 1);
     given.when({ type: 'PauseTask', version: null });
     given.at(at(SECOND) + 1).when({ type: 'ResumeTask', version: null });
     assert.deepEqual([given.run(1).state, given.run(2).state], ['cancelled', 'held']);
   });
 
-  test('over before it is due, nothing is lost by it', () => {
+  test('a pause that ends before the due time loses no preclaimed run', () => {
     const given = paused().at(at(800));
     given.when({ type: 'ResumeTask', version: null });
     assert.deepEqual(given.task.openRuns, [1, 2]);
     assert.ok(given.at(at(SECOND)).claimAttempt(1));
   });
 
-  test('what was due before it, and found no place, goes on after it', () => {
-    const given = holdingTwo().at(at(SECOND) + 100);
+  test('a run that was due before a pause and had no free slot continues after the resume', () => {
+    const given = createWithTwoPreclaims().at(at(SECOND) + 100);
     given.when({ type: 'PauseTask', version: null });
     given.outcome(1, withheld);
     given.after(60_000);
@@ -403,7 +404,7 @@ describe('a pause', () => {
     assert.equal(given.run(1).state, 'waiting');
   });
 
-  test('over its only instant, the task has none left: to resume it is refused', () => {
+  test('resume is rejected if the only instant of a preclaimed task passed during the pause', () => {
     const given = new Scenario().create({ schedule: once(at(SECOND)) });
     given.claim(AHEAD_MS);
     given.when({ type: 'PauseTask', version: null });

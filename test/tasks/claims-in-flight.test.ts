@@ -2,14 +2,14 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { schedulePlanner } from '../../src/node/due/schedule-planner.ts';
 import { decideChange } from '../../src/tasks/decide.ts';
-import type { Pair } from '../../src/tasks/entry.ts';
+import type { LogDecision } from '../../src/tasks/entry.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
-import { answered, Scenario, START_MS } from './scenario.ts';
+import { responseOutcome, Scenario, START_MS } from './scenario.ts';
 
-/** A leader decides on a claim from what it has applied. Another change may come before the claim in the log (I5). */
+/** The leader decides a claim against its applied state. Another change may precede the claim in the log (I5). */
 
 for (const change of ['PauseTask', 'CancelTask'] as const) {
-  test(`a claim that meets a ${change} before it in the log changes nothing (I5)`, () => {
+  test(`a claim is rejected if a ${change} precedes it in the log (I5)`, () => {
     const given = new Scenario().create({ schedule: '* * * * * *' }).at(START_MS + 1_000);
     const claim = given.decideClaim();
     assert.ok(claim !== null);
@@ -19,7 +19,7 @@ for (const change of ['PauseTask', 'CancelTask'] as const) {
   });
 }
 
-test('a claim by a former schedule changes nothing, though the present one is due at the same time (I5)', () => {
+test('a claim under a previous schedule is rejected, even if the new one has the same due time (I5)', () => {
   const given = new Scenario().create({ schedule: '* * * * * *' });
   const dueAtMs = given.task.nextAtMs;
   const claim = given.decideClaim(2_000);
@@ -30,7 +30,7 @@ test('a claim by a former schedule changes nothing, though the present one is du
   assert.deepEqual(given.openRuns, []);
 });
 
-test('an attempt that two leaders claim is made once (I5)', () => {
+test('an attempt that two leaders claim is made only once (I5)', () => {
   const given = new Scenario().create({ schedule: '* * * * * *' }).at(START_MS + 1_000);
   given.claim();
   given.outcome(1, { kind: 'lost' });
@@ -41,7 +41,7 @@ test('an attempt that two leaders claim is made once (I5)', () => {
   assert.equal(given.run(1).attempts.length, 2);
 });
 
-test('a claim that meets a run by hand does not take its number (I5)', () => {
+test('a claim is rejected if a manual run has taken its run number (I5)', () => {
   const given = new Scenario().create({ schedule: '* * * * * *' }).at(START_MS + 1_000);
   const claim = given.decideClaim();
   assert.ok(claim !== null);
@@ -50,8 +50,8 @@ test('a claim that meets a run by hand does not take its number (I5)', () => {
   assert.equal(given.run(1).trigger, 'manual');
 });
 
-/** An update that its owner asked for now, and that comes later in the log. */
-function decidedUpdate({ state, task, taskId, nowMs }: Scenario): Pair {
+/** Decides an update now, so that the test can apply it later in the log. */
+function decideRename({ state, task, taskId, nowMs }: Scenario): LogDecision {
   const { logTimeMs } = state.meta();
   const update = decideChange(
     { type: 'UpdateTask', taskId, version: null, changes: { name: 'another' } },
@@ -64,18 +64,18 @@ function decidedUpdate({ state, task, taskId, nowMs }: Scenario): Pair {
   return update.value;
 }
 
-test('a task that has finished meanwhile is not changed (I5)', () => {
+test('an update is rejected if the task has finished in the meantime (I5)', () => {
   const given = new Scenario().create({ schedule: '* * * * * *', maxRuns: 1 }).at(START_MS + 1_000);
   assert.ok(given.claim() !== null);
-  const update = decidedUpdate(given);
-  given.outcome(1, answered(200));
+  const update = decideRename(given);
+  given.outcome(1, responseOutcome(200));
   assert.equal(given.task.state, 'completed');
   assert.equal(given.apply(update)[0]?.applied, false);
 });
 
-test('an update that meets a claim does not bring its due time again (I5)', () => {
+test('an update that races with a claim does not restore the claimed due time (I5)', () => {
   const given = new Scenario().create({ schedule: '* * * * * *' }).at(START_MS + 1_000);
-  const update = decidedUpdate(given);
+  const update = decideRename(given);
   assert.ok(given.claim() !== null);
   assert.equal(given.apply(update)[0]?.applied, false);
   assert.equal(given.task.nextAtMs, START_MS + 2_000);

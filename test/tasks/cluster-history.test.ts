@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { CLUSTER_RECORDS_KEPT } from '../../src/tasks/limits.ts';
 import { Scenario } from './scenario.ts';
 
-test('a node that is restarted all night pushes out neither what happened to others nor its first start', () => {
+test('a crash-looping node evicts neither other nodes’ history records nor its own first start', () => {
   const scenario = new Scenario();
   const start = (nodeId: string, incarnation: number): void => {
     const event = { type: 'NodeStarted', nodeId, instance: 'i', incarnation, isRecorded: true } as const;

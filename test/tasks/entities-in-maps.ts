@@ -2,8 +2,8 @@ import { EMPTY_META, type Entities, type IdempotencyRecord, type StateMeta } fro
 import type { Execution } from '../../src/tasks/execution.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
 
-/** The state in plain maps, with only what the code in `src/tasks` needs. */
-export class EntitiesInMaps implements Entities {
+/** An in-memory state backed by maps, with only what the code in `src/tasks` needs. */
+export class InMemoryEntities implements Entities {
   readonly tasks = new Map<TaskId, Task>();
   readonly executions = new Map<string, Execution>();
   readonly keys = new Map<string, IdempotencyRecord>();

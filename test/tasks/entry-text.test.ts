@@ -4,9 +4,9 @@ import fc from 'fast-check';
 import { schedulePlanner } from '../../src/node/due/schedule-planner.ts';
 import type { TaskDraft } from '../../src/tasks/command.ts';
 import { decideCreate } from '../../src/tasks/decide.ts';
-import type { Pair, Precondition } from '../../src/tasks/entry.ts';
+import type { LogDecision, Precondition } from '../../src/tasks/entry.ts';
 import { decodeEntry, encodeEntry } from '../../src/tasks/entry-text.ts';
-import { ENTRY_VERSION, RUNS_LEVEL, SHORT_EXCERPTS_LEVEL } from '../../src/tasks/entry-version.ts';
+import { COMPACT_EXCERPTS_LEVEL, ENTRY_VERSION, RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
 import type { ClaimHolder } from '../../src/tasks/event.ts';
 import type { ExecutionId } from '../../src/tasks/execution.ts';
 import { DEFAULT_RETRY, DEFAULT_TIMEOUT_MS } from '../../src/tasks/limits.ts';
@@ -15,14 +15,17 @@ import { draft, Scenario, START_MS } from './scenario.ts';
 
 const TASK_ID = '127434563994517504' as TaskId;
 
-function creation(changes: Partial<TaskDraft>, idempotency: { key: string; fingerprint: string } | null = null): Pair {
+function decideCreation(
+  changes: Partial<TaskDraft>,
+  idempotency: { key: string; fingerprint: string } | null = null,
+): LogDecision {
   const context = { nowMs: START_MS, logTimeMs: 0, planner: schedulePlanner, by: 'anonymous', level: ENTRY_VERSION };
   const decided = decideCreate({ type: 'CreateTask', draft: draft(changes), idempotency }, TASK_ID, context);
   assert.ok(decided.ok);
   return decided.value;
 }
 
-const USUAL: Partial<TaskDraft> = {
+const DEFAULT_DRAFT: Partial<TaskDraft> = {
   name: null,
   tags: [],
   schedule: '0 0 1 1 *',
@@ -31,8 +34,8 @@ const USUAL: Partial<TaskDraft> = {
   retry: DEFAULT_RETRY,
 };
 
-test('a task as most are says what it is, and not what all are', () => {
-  const text = encodeEntry({ v: ENTRY_VERSION, atMs: START_MS, pairs: [creation(USUAL)] });
+test('the compact encoding of a task creation omits default values', () => {
+  const text = encodeEntry({ v: ENTRY_VERSION, atMs: START_MS, pairs: [decideCreation(DEFAULT_DRAFT)] });
   assert.equal(
     text,
     `{"v":${ENTRY_VERSION},"atMs":${START_MS},"pairs":[{"created":{"taskId":"${TASK_ID}","nextAtMs":1830297600000,"definition":` +
@@ -41,27 +44,27 @@ test('a task as most are says what it is, and not what all are', () => {
   );
 });
 
-/** The same creation as the version before wrote it, with other retries by default. */
-const EARLIER =
+/** The same creation as entry version 7 wrote it, which had a different default retry policy. */
+const VERSION_7_ENTRY =
   `{"v":7,"atMs":${START_MS},"pairs":[{"created":{"taskId":"${TASK_ID}","nextAtMs":1830297600000,"definition":` +
   '{"schedule":{"kind":"cron","format":"0 0 1 1 *","fields":"0 0 0 1 1 *","timezone":"UTC","dst":"once"},' +
   '"callback":{"url":"https://example.com/run","body":"{\\"n\\":1.0}"}}},"by":"anonymous"}]}';
 const FIRST_RETRY = { attempts: 5, backoffMs: 1_000, backoffMaxMs: 300_000 };
 
-test('what an earlier version left out keeps the retries that it had then', () => {
-  const decoded = decodeEntry(EARLIER);
+test('a compact creation from entry version 7 decodes with that version’s default retry policy', () => {
+  const decoded = decodeEntry(VERSION_7_ENTRY);
   assert.ok(decoded.ok);
   const [event] = decoded.value.pairs[0]?.events ?? [];
   assert.ok(event?.type === 'TaskCreated');
   assert.deepEqual(event.definition.retry, FIRST_RETRY);
-  assert.equal(encodeEntry(decoded.value), EARLIER);
-  // Written again in the present version, the text includes what is different from a new task.
+  assert.equal(encodeEntry(decoded.value), VERSION_7_ENTRY);
+  // Re-encoded in the current version, the entry includes the fields that differ from the current defaults.
   const rewritten = decodeEntry(encodeEntry({ ...decoded.value, v: ENTRY_VERSION }));
   assert.deepEqual(rewritten, { ok: true, value: { ...decoded.value, v: ENTRY_VERSION } });
 });
 
 const PLAIN = { noNullPrototype: true } as const;
-/** Many of these values are the usual ones, and many only look like them. */
+/** Many of these values are defaults, and many only resemble defaults. */
 const drafts: fc.Arbitrary<Partial<TaskDraft>> = fc.record(
   {
     name: fc.constantFrom(null, '', 'daily'),
@@ -87,19 +90,19 @@ const drafts: fc.Arbitrary<Partial<TaskDraft>> = fc.record(
   PLAIN,
 );
 
-test('whatever a creation says, it is read as it was decided, by those of this version and of the one before', () => {
+test('any task creation round-trips through the codec, in the current version and in version 7', () => {
   const keys = fc.constantFrom(null, { key: 'k', fingerprint: 'f' });
   fc.assert(
     fc.property(drafts, keys, fc.constantFrom(RUNS_LEVEL - 1, ENTRY_VERSION), (changes, idempotency, v) => {
-      const content = { v, atMs: START_MS, pairs: [creation({ ...USUAL, ...changes }, idempotency)] };
+      const content = { v, atMs: START_MS, pairs: [decideCreation({ ...DEFAULT_DRAFT, ...changes }, idempotency)] };
       const text = encodeEntry(content);
       assert.deepEqual(decodeEntry(text), { ok: true, value: content });
     }),
   );
 });
 
-/** The log of a task whose first run was claimed and has ended. */
-function fired(holder: ClaimHolder, status: number, excerpt: string | null): readonly Pair[] {
+/** Returns the decisions of a task's first run, from its claim to its outcome. */
+function decideFire(holder: ClaimHolder, status: number, excerpt: string | null): readonly LogDecision[] {
   const scenario = new Scenario().create();
   scenario.sender = holder;
   scenario.at(scenario.task.nextAtMs ?? 0);
@@ -110,8 +113,8 @@ function fired(holder: ClaimHolder, status: number, excerpt: string | null): rea
   return scenario.entries.slice(before).flatMap(({ pairs }) => pairs);
 }
 
-test('a fire that goes well says in the log what does not follow from the rest', () => {
-  const pairs = fired({ nodeId: 'n1', incarnation: 2, instance: 'i1' }, 200, null);
+test('the compact encoding of a successful fire omits derivable fields', () => {
+  const pairs = decideFire({ nodeId: 'n1', incarnation: 2, instance: 'i1' }, 200, null);
   const [{ events: [claim] = [] } = {}] = pairs;
   assert.ok(claim?.type === 'ExecutionClaimed');
   const { taskId, scheduledAtMs, nextAtMs } = claim;
@@ -124,38 +127,38 @@ test('a fire that goes well says in the log what does not follow from the rest',
   );
 });
 
-test('whatever a fire says, it is read as it was decided, by those of this version and of the one before', () => {
+test('any fire round-trips through the codec, in the current version and in version 7', () => {
   const holders = fc.constantFrom<ClaimHolder>(
     { nodeId: 'n1', incarnation: 1 },
     { nodeId: 'n1', incarnation: 2, instance: 'i1' },
   );
   const statuses = fc.constantFrom(200, 204, 299, 410, 500);
-  const versions = fc.constantFrom(SHORT_EXCERPTS_LEVEL - 1, ENTRY_VERSION);
+  const versions = fc.constantFrom(COMPACT_EXCERPTS_LEVEL - 1, ENTRY_VERSION);
   fc.assert(
     fc.property(holders, statuses, fc.constantFrom(null, '', 'why'), versions, (holder, status, excerpt, v) => {
-      const content = { v, atMs: START_MS, pairs: fired(holder, status, excerpt) };
+      const content = { v, atMs: START_MS, pairs: decideFire(holder, status, excerpt) };
       const text = encodeEntry(content);
       assert.deepEqual(decodeEntry(text), { ok: true, value: content });
     }),
   );
 });
 
-test('what the target said to a success stands in the short form, and at length for members of the version before', () => {
-  const pairs = fired({ nodeId: 'n1', incarnation: 1 }, 200, 'done').slice(1);
+test('a success with a response excerpt is encoded compactly, but in full for version 7 members', () => {
+  const pairs = decideFire({ nodeId: 'n1', incarnation: 1 }, 200, 'done').slice(1);
   const textOf = (v: number) => encodeEntry({ v, atMs: START_MS, pairs });
   assert.match(textOf(ENTRY_VERSION), /"succeeded":.*"status":200,"excerpt":"done"\}/);
-  assert.deepEqual(JSON.parse(textOf(SHORT_EXCERPTS_LEVEL - 1)).pairs, pairs);
+  assert.deepEqual(JSON.parse(textOf(COMPACT_EXCERPTS_LEVEL - 1)).pairs, pairs);
 });
 
-test('a fire that says anything else is written at length', () => {
-  const [claimed, succeeded] = fired({ nodeId: 'n1', incarnation: 1 }, 200, null);
+test('an irregular claim or success round-trips through the codec unchanged', () => {
+  const [claimed, succeeded] = decideFire({ nodeId: 'n1', incarnation: 1 }, 200, null);
   assert.ok(claimed !== undefined && succeeded !== undefined);
   const [claim] = claimed.events;
   const [end] = succeeded.events;
   assert.ok(claim?.type === 'ExecutionClaimed' && end?.type === 'ExecutionSucceeded');
   const [due, ...others] = claimed.requires;
   const other = '127434563994517505' as TaskId;
-  const odd: readonly Pair[] = [
+  const irregular: readonly LogDecision[] = [
     { ...claimed, by: 'anonymous' },
     { ...claimed, requires: others },
     { ...claimed, requires: [...others, due as Precondition] },
@@ -172,8 +175,8 @@ test('a fire that says anything else is written at length', () => {
     { ...succeeded, events: [{ ...end, taskId: other }] },
     { ...succeeded, events: [{ ...end, error: 'connection_closed' }] },
   ];
-  for (const pair of odd) {
-    const content = { v: ENTRY_VERSION, atMs: START_MS, pairs: [pair] };
-    assert.deepEqual(decodeEntry(encodeEntry(content)), { ok: true, value: content }, JSON.stringify(pair));
+  for (const decision of irregular) {
+    const content = { v: ENTRY_VERSION, atMs: START_MS, pairs: [decision] };
+    assert.deepEqual(decodeEntry(encodeEntry(content)), { ok: true, value: content }, JSON.stringify(decision));
   }
 });

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { applyEntry, type Pair } from '../../src/tasks/entry.ts';
+import { applyEntry, type LogDecision } from '../../src/tasks/entry.ts';
 import { isEnded } from '../../src/tasks/evolve-execution.ts';
 import { hasOpenAttempt } from '../../src/tasks/execution.ts';
 import { isLaterTaskId, nextTaskId, parseTaskId, type TaskId } from '../../src/tasks/task.ts';
-import { EntitiesInMaps } from './entities-in-maps.ts';
-import { ACCEPTED, answered, draft, reported, Scenario, START_MS, unreachable } from './scenario.ts';
+import { InMemoryEntities } from './entities-in-maps.ts';
+import { draft, errorOutcome, JOB_ACCEPTED, jobReport, responseOutcome, Scenario, START_MS } from './scenario.ts';
 
-/** One step of a random history: the clock moves, and then an owner, the leader or a sender does something. */
-const move = fc.record({
+/** One step of a random history: the clock moves, and then a client, the leader or a sender acts. */
+const step = fc.record({
   afterMs: fc.oneof(
     fc.integer({ min: -90_000, max: 90_000 }),
     fc.integer({ min: 0, max: 1_500 }),
@@ -17,7 +17,7 @@ const move = fc.record({
     fc.constant(7_200_000),
   ),
   task: fc.nat(3),
-  what: fc.oneof(
+  action: fc.oneof(
     fc.constantFrom(
       'create',
       'claim',
@@ -36,14 +36,14 @@ const move = fc.record({
   ),
 });
 const AHEAD_MS = 3_000;
-type Move = typeof move extends fc.Arbitrary<infer T> ? T : never;
+type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
 
-function play(moves: readonly Move[]): Scenario {
+function play(history: readonly Step[]): Scenario {
   const scenario = new Scenario();
   const ids: TaskId[] = [];
-  for (const { afterMs, task, what } of moves) {
+  for (const { afterMs, task, action } of history) {
     scenario.after(afterMs);
-    if (what === 'create' || ids.length === 0) {
+    if (action === 'create' || ids.length === 0) {
       const schedule =
         ['* * * * * *', '* * * * *', '@every 7s', new Date(scenario.nowMs + 5_000).toISOString()][task] ?? '';
       scenario.create({
@@ -58,33 +58,33 @@ function play(moves: readonly Move[]): Scenario {
     const run = scenario.task.openRuns[0];
     const open = run !== undefined && hasOpenAttempt(scenario.run(run)) ? run : undefined;
     const job = run !== undefined && scenario.run(run).state === 'running' ? run : undefined;
-    if (what === 'claim') scenario.claim();
-    else if (what === 'claim-ahead') scenario.claim(AHEAD_MS);
-    else if (what === 'retry' && run !== undefined) scenario.claimAttempt(run);
-    else if (what === 'succeed' && open !== undefined) scenario.outcome(open, answered(200));
-    else if (what === 'fail' && open !== undefined) scenario.outcome(open, answered(500));
-    else if (what === 'accept' && open !== undefined) scenario.outcome(open, ACCEPTED);
-    else if (what === 'hear' && job !== undefined) scenario.job(job, reported('running'));
-    else if (what === 'report' && job !== undefined) scenario.job(job, reported('succeeded'));
-    else if (what === 'report-failure' && job !== undefined) scenario.job(job, reported('failed'));
-    else if (what === 'silent' && job !== undefined) scenario.job(job, { kind: 'silent' });
-    else if (what === 'gone' && open !== undefined) scenario.outcome(open, answered(410));
-    else if (what === 'lose' && open !== undefined) scenario.outcome(open, { kind: 'lost' });
-    else if (what === 'withhold' && open !== undefined) scenario.outcome(open, { kind: 'withheld', changed: true });
-    else if (what === 'cut-off' && open !== undefined) scenario.outcome(open, unreachable(true));
-    else if (what === 'refuse-connection' && open !== undefined) scenario.outcome(open, unreachable(false));
-    else if (what === 'pause') scenario.when({ type: 'PauseTask', version: null });
-    else if (what === 'resume') scenario.when({ type: 'ResumeTask', version: null });
-    else if (what === 'cancel') scenario.when({ type: 'CancelTask', version: null });
-    else if (what === 'run') scenario.when({ type: 'RunTask', version: null });
-    else if (what === 'rename') scenario.when({ type: 'UpdateTask', version: null, changes: { name: what } });
-    else if (what === 'reschedule')
+    if (action === 'claim') scenario.claim();
+    else if (action === 'claim-ahead') scenario.claim(AHEAD_MS);
+    else if (action === 'retry' && run !== undefined) scenario.claimAttempt(run);
+    else if (action === 'succeed' && open !== undefined) scenario.outcome(open, responseOutcome(200));
+    else if (action === 'fail' && open !== undefined) scenario.outcome(open, responseOutcome(500));
+    else if (action === 'accept' && open !== undefined) scenario.outcome(open, JOB_ACCEPTED);
+    else if (action === 'hear' && job !== undefined) scenario.job(job, jobReport('running'));
+    else if (action === 'report' && job !== undefined) scenario.job(job, jobReport('succeeded'));
+    else if (action === 'report-failure' && job !== undefined) scenario.job(job, jobReport('failed'));
+    else if (action === 'silent' && job !== undefined) scenario.job(job, { kind: 'silent' });
+    else if (action === 'gone' && open !== undefined) scenario.outcome(open, responseOutcome(410));
+    else if (action === 'lose' && open !== undefined) scenario.outcome(open, { kind: 'lost' });
+    else if (action === 'withhold' && open !== undefined) scenario.outcome(open, { kind: 'withheld', changed: true });
+    else if (action === 'cut-off' && open !== undefined) scenario.outcome(open, errorOutcome(true));
+    else if (action === 'refuse-connection' && open !== undefined) scenario.outcome(open, errorOutcome(false));
+    else if (action === 'pause') scenario.when({ type: 'PauseTask', version: null });
+    else if (action === 'resume') scenario.when({ type: 'ResumeTask', version: null });
+    else if (action === 'cancel') scenario.when({ type: 'CancelTask', version: null });
+    else if (action === 'run') scenario.when({ type: 'RunTask', version: null });
+    else if (action === 'rename') scenario.when({ type: 'UpdateTask', version: null, changes: { name: action } });
+    else if (action === 'reschedule')
       scenario.when({
         type: 'UpdateTask',
         version: null,
         changes: { schedule: task % 2 === 0 ? '*/2 * * * *' : '*/2 * * * * *' },
       });
-    else if (what === 'restart') {
+    else if (action === 'restart') {
       scenario.apply({
         requires: [],
         events: [{ type: 'NodeStarted', nodeId: 'n1', instance: 'i', incarnation: 2 }],
@@ -95,29 +95,29 @@ function play(moves: readonly Move[]): Scenario {
   return scenario;
 }
 
-const contents = (state: EntitiesInMaps) => ({
+const contents = (state: InMemoryEntities) => ({
   tasks: [...state.tasks.values()],
   executions: [...state.executions.values()],
   keys: [...state.keys.values()],
   meta: state.meta(),
 });
 
-test('I4: the fold of the log is the state, whatever happened', () => {
+test('I4: replaying the log of any history rebuilds the same state', () => {
   fc.assert(
-    fc.property(fc.array(move, { maxLength: 80 }), (moves) => {
-      const scenario = play(moves);
-      const rebuilt = new EntitiesInMaps();
+    fc.property(fc.array(step, { maxLength: 80 }), (history) => {
+      const scenario = play(history);
+      const rebuilt = new InMemoryEntities();
       for (const entry of scenario.entries) applyEntry(rebuilt, entry);
       assert.deepEqual(contents(rebuilt), contents(scenario.state));
     }),
   );
 });
 
-test('I7: the fold of any prefix is legal: what is open is known to its task, what ended has an end', () => {
+test('I7: after every log prefix, open runs match their task and ended runs have an end time', () => {
   fc.assert(
-    fc.property(fc.array(move, { maxLength: 80 }), (moves) => {
-      const { entries } = play(moves);
-      const state = new EntitiesInMaps();
+    fc.property(fc.array(step, { maxLength: 80 }), (history) => {
+      const { entries } = play(history);
+      const state = new InMemoryEntities();
       const ends = new Map<string, string>();
       const fired = new Map<string, number>();
       for (const entry of entries) {
@@ -134,7 +134,7 @@ test('I7: the fold of any prefix is legal: what is open is known to its task, wh
           const isRunning = run.state === 'running';
           assert.equal(run.nextAttemptAtMs !== null, run.state === 'waiting' || isRunning, key);
           assert.equal(run.attempts.at(-1)?.result === 'open', hasOpenAttempt(run) || isRunning, key);
-          if (isEnded(run)) assert.equal(ends.get(key) ?? run.state, run.state, 'an end is for ever');
+          if (isEnded(run)) assert.equal(ends.get(key) ?? run.state, run.state, 'a terminal state never changes');
           if (isEnded(run)) ends.set(key, run.state);
           const identity = `${run.taskId}@${run.scheduledAtMs}`;
           // A run that was claimed ahead and then withdrawn does not count as fired.
@@ -149,31 +149,36 @@ test('I7: the fold of any prefix is legal: what is open is known to its task, wh
   );
 });
 
-/** A target may report that it is still working as often as it likes. */
-const isWord = ({ requires, events }: Pair): boolean =>
+/** Progress reports are exempt, because a target may repeat them any number of times. */
+const isProgressReport = ({ requires, events }: LogDecision): boolean =>
   requires.some(({ type }) => type === 'job-open') && events.every(({ type }) => type === 'JobAwaited');
 
-test('I5: applying a pair a second time changes nothing unless it asks for nothing', () => {
+test('I5: a decision with preconditions is rejected when it is applied a second time', () => {
   fc.assert(
-    fc.property(fc.array(move, { maxLength: 40 }), (moves) => {
-      const scenario = play(moves);
+    fc.property(fc.array(step, { maxLength: 40 }), (history) => {
+      const scenario = play(history);
       const before = contents(scenario.state);
-      const folded = new EntitiesInMaps();
+      const folded = new InMemoryEntities();
       for (const entry of scenario.entries) {
         const done = applyEntry(folded, entry);
         // What had no effect the first time may be possible later.
-        const asking = entry.pairs.filter(
-          (pair, at) => pair.requires.length > 0 && done[at]?.applied === true && !isWord(pair),
+        const conditional = entry.pairs.filter(
+          (decision, at) => decision.requires.length > 0 && done[at]?.applied === true && !isProgressReport(decision),
         );
-        const results = applyEntry(scenario.state, { ...entry, atMs: scenario.state.meta().logTimeMs, pairs: asking });
-        for (const [at, result] of results.entries()) assert.equal(result.applied, false, JSON.stringify(asking[at]));
+        const results = applyEntry(scenario.state, {
+          ...entry,
+          atMs: scenario.state.meta().logTimeMs,
+          pairs: conditional,
+        });
+        for (const [at, result] of results.entries())
+          assert.equal(result.applied, false, JSON.stringify(conditional[at]));
       }
       assert.deepEqual(contents(scenario.state), before);
     }),
   );
 });
 
-test('task ids grow, whatever the clock does, and fit 63 bits', () => {
+test('task ids increase regardless of clock steps, and fit in 63 bits', () => {
   fc.assert(
     fc.property(fc.array(fc.integer({ min: -5_000, max: 5_000 }), { maxLength: 200 }), (steps) => {
       let nowMs = START_MS;

@@ -7,19 +7,19 @@ import type { TaskDraft } from '../../src/tasks/command.ts';
 import { decideChange } from '../../src/tasks/decide.ts';
 import { RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
 import { INSTANT_PAST_MAX_MS, OPEN_RUNS_MAX } from '../../src/tasks/limits.ts';
-import { answered, draft, eventsOf, Scenario, START_MS, unreachable } from './scenario.ts';
+import { draft, errorOutcome, eventTypesOf, responseOutcome, Scenario, START_MS } from './scenario.ts';
 
 const MINUTE_MS = 60_000;
 const once = (atMs: number): string => new Date(atMs).toISOString();
 
-test('the history says which fields a change has set, and what the schedule was before', () => {
+test('the task history records the changed fields and the previous schedule of an update', () => {
   const given = new Scenario().create({ schedule: '0 9 * * *' });
   const change = (changes: Partial<TaskDraft>) => {
     assert.equal(given.when({ type: 'UpdateTask', version: null, changes }), null);
     const { taskId } = given;
-    // It is the same after a restart.
-    const kept = decodeTask(taskId, encodeTaskStatus(given.task), encodeTaskDefinition(given.task));
-    assert.deepEqual(kept, given.task);
+    // The history survives encoding and decoding, as in a restart.
+    const restored = decodeTask(taskId, encodeTaskStatus(given.task), encodeTaskDefinition(given.task));
+    assert.deepEqual(restored, given.task);
     const { changed, before } = given.task.records.at(-1) ?? {};
     return { changed, before };
   };
@@ -31,22 +31,22 @@ test('the history says which fields a change has set, and what the schedule was 
   assert.deepEqual(change({ name: 'y' }), { changed: ['name'], before: undefined });
 });
 
-describe('creation', () => {
-  test('a cron task is due at its next minute', () => {
+describe('task creation', () => {
+  test('a new cron task is due at its next minute', () => {
     const given = new Scenario().create();
     assert.equal(given.task.state, 'scheduled');
     assert.equal(given.task.nextAtMs, START_MS + MINUTE_MS);
     assert.equal(given.task.version, 1);
   });
 
-  test('an instant up to 60 s in the past is due at once and marked late', () => {
+  test('an instant up to 60 s in the past is due immediately and marked late', () => {
     const given = new Scenario().create({ schedule: once(START_MS - INSTANT_PAST_MAX_MS) });
     given.claim();
     assert.equal(given.run(1).late, true);
     assert.equal(given.run(1).scheduledAtMs, START_MS - INSTANT_PAST_MAX_MS);
   });
 
-  test('an older instant is refused, with its place', () => {
+  test('an instant more than 60 s in the past is rejected with the path /schedule', () => {
     const refused = new Scenario().when({
       type: 'CreateTask',
       draft: draft({ schedule: once(START_MS - INSTANT_PAST_MAX_MS - 1_000) }),
@@ -56,14 +56,14 @@ describe('creation', () => {
     assert.equal(refused?.errors[0]?.path, '/schedule');
   });
 
-  test('a schedule and a zone that are not understood are refused, each with its place', () => {
+  test('an invalid schedule or time zone is rejected with the path of the field', () => {
     const when = (changes: Parameters<typeof draft>[0]) =>
       new Scenario().when({ type: 'CreateTask', draft: draft(changes), idempotency: null });
     assert.equal(when({ schedule: '61 * * * *' })?.errors[0]?.path, '/schedule');
     assert.equal(when({ timezone: 'Mars/Olympus' })?.errors[0]?.path, '/timezone');
   });
 
-  test('the same Idempotency-Key twice is one task: the second pair is a no-op', () => {
+  test('two creations with the same Idempotency-Key create one task', () => {
     const given = new Scenario();
     const idempotency = { key: 'k', fingerprint: 'f' };
     given.when({ type: 'CreateTask', draft: draft(), idempotency });
@@ -75,38 +75,38 @@ describe('creation', () => {
 describe('firing', () => {
   test('a claim advances the task to its next due time', () => {
     const given = new Scenario().create().after(MINUTE_MS);
-    assert.deepEqual(eventsOf(given.claim()), ['ExecutionClaimed']);
+    assert.deepEqual(eventTypesOf(given.claim()), ['ExecutionClaimed']);
     assert.equal(given.task.nextAtMs, START_MS + 2 * MINUTE_MS);
     assert.deepEqual(given.task.openRuns, [1]);
     assert.equal(given.run(1).state, 'attempting');
     assert.equal(given.run(1).executionId, `${given.taskId}-${START_MS + MINUTE_MS}`);
   });
 
-  test('the same due time is claimed once, however often it is proposed', () => {
+  test('a due time is claimed only once, even if the claim is proposed twice', () => {
     const given = new Scenario().create().after(MINUTE_MS);
-    const pair = given.claim();
-    assert.ok(pair);
-    assert.deepEqual(given.apply(pair), [{ applied: false, failed: pair.requires[0] }]);
+    const decision = given.claim();
+    assert.ok(decision);
+    assert.deepEqual(given.apply(decision), [{ applied: false, failed: decision.requires[0] }]);
     assert.equal(given.task.runCount, 1);
   });
 
-  test('a success ends the execution; a one-shot is complete with it', () => {
+  test('a success ends the execution and completes a one-time task', () => {
     const given = new Scenario().create({ schedule: once(START_MS + MINUTE_MS) }).after(MINUTE_MS);
     given.claim();
-    given.outcome(1, answered(204));
+    given.outcome(1, responseOutcome(204));
     assert.equal(given.run(1).state, 'succeeded');
     assert.equal(given.task.state, 'completed');
     assert.equal(given.task.nextAtMs, null);
   });
 
-  test('late is not lost: up to 10 s behind, every due time is sent, in order', () => {
+  test('due times up to 10 s late are all sent, in order', () => {
     const given = new Scenario().create({ schedule: '* * * * * *' }).at(START_MS + 10_000);
     const fired: number[] = [];
     while (given.claim() !== null) fired.push((given.run(given.task.runCount).scheduledAtMs - START_MS) / 1_000);
     assert.deepEqual(fired, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
   });
 
-  test('a due time that waited for room while there was a leader is sent up to a minute late, unless tasks share a limit', () => {
+  test('a due time that waited for a slot under a leader is sent up to a minute late if overlap is allowed', () => {
     const waitsMs = 3_600_000;
     const firstSent = (changes: Partial<TaskDraft>, presentForMs: number): number => {
       const { task } = new Scenario().create({ schedule: '* * * * * *', ...changes });
@@ -116,29 +116,29 @@ describe('firing', () => {
       assert.ok(decided.ok);
       return (nowMs - decided.value.claimed.scheduledAtMs) / 1_000;
     };
-    // The latest of those that were missed comes first.
+    // The latest of the missed due times is sent first.
     assert.equal(firstSent({}, waitsMs), 61);
-    assert.equal(firstSent({}, 20_000), 31, 'before that there was none');
+    assert.equal(firstSent({}, 20_000), 31, 'there was no leader before that');
     assert.equal(firstSent({ overlap: 'skip' }, waitsMs), 11);
   });
 
-  test('two hours down, every minute, back at :30: misfire latest sends one', () => {
+  test('misfire latest sends one run of a minutely task after a two-hour downtime', () => {
     const given = new Scenario().create().at(START_MS + 120 * MINUTE_MS + 30_000);
-    assert.deepEqual(eventsOf(given.claim()), ['DueTimesSkipped', 'ExecutionClaimed']);
+    assert.deepEqual(eventTypesOf(given.claim()), ['DueTimesSkipped', 'ExecutionClaimed']);
     assert.equal(given.run(1).scheduledAtMs, START_MS + 120 * MINUTE_MS);
     assert.equal(given.run(1).late, true);
     assert.equal(given.claim(), null);
     assert.equal(given.task.nextAtMs, START_MS + 121 * MINUTE_MS);
   });
 
-  test('every clock an hour forward: the misfire policy once, then what is less than 10 s old', () => {
+  test('after a one-hour forward clock step, a task sends one misfire and the last 10 s of due times', () => {
     const given = new Scenario().create({ schedule: '* * * * * *' }).at(START_MS + 3_600_000);
     let claims = 0;
     while (given.claim() !== null) claims += 1;
     assert.equal(claims, 12);
   });
 
-  test('every clock an hour back: nothing twice, the task waits until past its last fired time', () => {
+  test('after a one-hour backward clock step, a task fires no due time twice', () => {
     const given = new Scenario().create().at(START_MS + MINUTE_MS);
     given.claim();
     given.at(START_MS - 3_600_000);
@@ -146,7 +146,7 @@ describe('firing', () => {
     assert.equal(given.task.nextAtMs, START_MS + 2 * MINUTE_MS);
   });
 
-  test('a task with too many open executions waits until one ends', () => {
+  test('a task at OPEN_RUNS_MAX is not claimed until one of its executions ends', () => {
     const given = new Scenario().create({ schedule: '* * * * * *' });
     for (let run = 1; run <= OPEN_RUNS_MAX; run += 1) {
       given.after(1_000);
@@ -154,30 +154,30 @@ describe('firing', () => {
     }
     given.after(1_000);
     assert.equal(given.claim(), null);
-    given.outcome(1, answered(200));
+    given.outcome(1, responseOutcome(200));
     assert.ok(given.claim());
   });
 });
 
-describe('outcomes', () => {
+describe('attempt outcomes', () => {
   const claimed = (changes: Parameters<typeof draft>[0] = {}): Scenario => {
     const given = new Scenario().create(changes).after(MINUTE_MS);
     given.claim();
     return given;
   };
 
-  test('a retryable failure waits with full jitter, doubling up to its bound, then is a dead letter', () => {
+  test('a retryable failure backs off exponentially up to the maximum, then becomes a dead letter', () => {
     const given = claimed({ retry: { attempts: 4, backoffMs: 1_000, backoffMaxMs: 3_000 } });
     const waits: number[] = [];
     for (let attempt = 1; attempt < 4; attempt += 1) {
-      given.outcome(1, answered(503), 1);
+      given.outcome(1, responseOutcome(503), 1);
       assert.equal(given.run(1).state, 'waiting');
       const dueMs = given.run(1).nextAttemptAtMs ?? 0;
       waits.push(dueMs - given.nowMs);
       assert.equal(given.at(dueMs - 1).claimAttempt(1), null);
       assert.ok(given.at(dueMs).claimAttempt(1));
     }
-    given.outcome(1, answered(503));
+    given.outcome(1, responseOutcome(503));
     assert.deepEqual(waits, [1_000, 2_000, 3_000]);
     assert.equal(given.run(1).state, 'failed');
     assert.deepEqual(
@@ -187,7 +187,7 @@ describe('outcomes', () => {
     assert.deepEqual(given.task.openRuns, []);
   });
 
-  test('which statuses retry', () => {
+  test('408, 425, 429 and 5xx are retried, while other 3xx and 4xx statuses fail the run', () => {
     for (const [state, statuses] of [
       ['waiting', [408, 425, 429, 500, 599]],
       ['failed', [301, 400, 401, 404, 409, 422]],
@@ -195,62 +195,62 @@ describe('outcomes', () => {
     ] as const) {
       for (const status of statuses) {
         const given = claimed();
-        given.outcome(1, answered(status));
+        given.outcome(1, responseOutcome(status));
         assert.equal(given.run(1).state, state, String(status));
       }
     }
   });
 
-  test('429 with Retry-After: 120: no earlier attempt', () => {
+  test('a 429 with Retry-After delays the next attempt until that time', () => {
     const given = claimed();
-    given.outcome(1, answered(429, 120_000), 0);
+    given.outcome(1, responseOutcome(429, 120_000), 0);
     assert.equal(given.run(1).nextAttemptAtMs, given.nowMs + 120_000);
   });
 
-  test('410 pauses the task; it stays paused, and its owner can see why', () => {
+  test('a 410 fails the run, pauses the task and records the reason in its history', () => {
     const given = claimed();
-    assert.deepEqual(given.outcome(1, answered(410)), [{ applied: true }, { applied: true }]);
+    assert.deepEqual(given.outcome(1, responseOutcome(410)), [{ applied: true }, { applied: true }]);
     assert.equal(given.run(1).state, 'failed');
     assert.equal(given.task.state, 'paused');
     assert.equal(given.task.records.at(-1)?.type, 'TaskPausedAsGone');
   });
 
-  test('410 to a one-shot: the task is complete, there is nothing to pause', () => {
+  test('a 410 for a one-time task completes the task instead of pausing it', () => {
     const given = claimed({ schedule: once(START_MS + MINUTE_MS) });
     assert.deepEqual(
-      given.outcome(1, answered(410)).map(({ applied }) => applied),
+      given.outcome(1, responseOutcome(410)).map(({ applied }) => applied),
       [true, false],
     );
     assert.equal(given.task.state, 'completed');
   });
 
-  test('a crash after the request: at-least-once goes on under the same id with the next attempt', () => {
+  test('an at-least-once run is retried under the same id after its node crashes', () => {
     const given = claimed();
     const { executionId } = given.run(1);
     given.outcome(1, { kind: 'lost' });
     given.claimAttempt(1);
     assert.equal(given.run(1).executionId, executionId);
     assert.equal(given.run(1).attempts.at(-1)?.number, 2);
-    assert.equal(given.run(1).failures, 0, 'a lost attempt is not held against the target');
+    assert.equal(given.run(1).failures, 0, 'a lost attempt does not count as a failure');
   });
 
-  test('a crash after the request: at-most-once is unknown and never sent again', () => {
+  test('an at-most-once run ends as unknown and is not resent after its node crashes', () => {
     const given = claimed({ delivery: 'at_most_once' });
     given.outcome(1, { kind: 'lost' });
     assert.equal(given.run(1).state, 'unknown');
     assert.equal(given.claimAttempt(1), null);
   });
 
-  test('at-most-once: a timeout is unknown, a refused connection is tried again', () => {
+  test('an at-most-once run ends as unknown after a timeout, but is retried after a refused connection', () => {
     const timedOut = claimed({ delivery: 'at_most_once' });
-    timedOut.outcome(1, unreachable(true));
+    timedOut.outcome(1, errorOutcome(true));
     assert.equal(timedOut.run(1).state, 'unknown');
     const refused = claimed({ delivery: 'at_most_once' });
-    refused.outcome(1, unreachable(false));
+    refused.outcome(1, errorOutcome(false));
     assert.equal(refused.run(1).state, 'waiting');
   });
 
-  test('an outcome that comes after the cancel is a no-op', () => {
+  test('an attempt outcome that arrives after the task was cancelled is rejected', () => {
     const given = claimed();
     const before = given.run(1);
     given.when({ type: 'CancelTask', version: null });
@@ -277,49 +277,49 @@ describe('outcomes', () => {
   });
 });
 
-describe('owner commands', () => {
-  test('a task deleted while a retry waits: the retry never goes out', () => {
+describe('client commands', () => {
+  test('cancelling a task cancels its pending retry', () => {
     const given = new Scenario().create().after(MINUTE_MS);
     given.claim();
-    given.outcome(1, answered(503), 0);
+    given.outcome(1, responseOutcome(503), 0);
     given.when({ type: 'CancelTask', version: null });
     assert.equal(given.claimAttempt(1), null);
     assert.equal(given.run(1).state, 'cancelled');
     assert.equal(given.task.state, 'cancelled');
   });
 
-  test('pause holds due times and retries; resume does not fire the past', () => {
+  test('a pause blocks due times and retries, and a resume does not fire past due times', () => {
     const given = new Scenario().create().after(MINUTE_MS);
     given.claim();
-    given.outcome(1, answered(503), 0);
+    given.outcome(1, responseOutcome(503), 0);
     given.when({ type: 'PauseTask', version: null });
     given.after(60 * MINUTE_MS);
     assert.equal(given.claim(), null);
     assert.equal(given.claimAttempt(1), null);
     given.when({ type: 'ResumeTask', version: null });
     assert.equal(given.task.nextAtMs, given.nowMs + MINUTE_MS);
-    assert.ok(given.claimAttempt(1), 'a retry that was waiting goes on');
+    assert.ok(given.claimAttempt(1), 'the pending retry continues');
   });
 
-  test('a claim decided before a pause and applied after it is a no-op', () => {
+  test('a claim that is decided before a pause and applied after it is rejected', () => {
     const given = new Scenario().create().after(MINUTE_MS);
     const other = new Scenario();
     other.state.putTask(given.task);
     other.taskId = given.taskId;
-    const pair = other.at(given.nowMs).claim();
+    const decision = other.at(given.nowMs).claim();
     given.when({ type: 'PauseTask', version: null });
-    assert.ok(pair);
-    assert.equal(given.apply(pair)[0]?.applied, false);
+    assert.ok(decision);
+    assert.equal(given.apply(decision)[0]?.applied, false);
   });
 
-  test('resuming a one-shot whose instant has passed is refused, not silent', () => {
+  test('resuming a one-time task whose instant has passed is rejected with schedule_exhausted', () => {
     const given = new Scenario().create({ schedule: once(START_MS + MINUTE_MS) });
     given.when({ type: 'PauseTask', version: null });
     given.after(2 * MINUTE_MS);
     assert.equal(given.when({ type: 'ResumeTask', version: null })?.code, 'schedule_exhausted');
   });
 
-  test('resumed for what is open alone, which ends meanwhile: refused, so that it is decided again, and not left without an end (I7)', () => {
+  test('a resume is rejected if the task’s only open run ends before it is applied (I7)', () => {
     const given = new Scenario().create({ schedule: once(START_MS + MINUTE_MS) });
     given.when({ type: 'RunTask', version: null });
     given.claimAttempt(1);
@@ -335,14 +335,14 @@ describe('owner commands', () => {
     };
     const resumed = decideChange({ type: 'ResumeTask', taskId, version: null }, task, openRuns, context);
     assert.ok(resumed.ok);
-    const asked = resumed.value.requires.map(({ type }) => type);
-    assert.deepEqual(asked, ['task-version', 'attempt-open'], 'what members of every version can read');
-    given.outcome(1, answered(200));
+    const preconditions = resumed.value.requires.map(({ type }) => type);
+    assert.deepEqual(preconditions, ['task-version', 'attempt-open'], 'preconditions that every version supports');
+    given.outcome(1, responseOutcome(200));
     assert.equal(given.apply(resumed.value)[0]?.applied, false);
     assert.equal(given.when({ type: 'ResumeTask', version: null })?.code, 'schedule_exhausted');
   });
 
-  test('update: another version is refused, a change of schedule never fires the past', () => {
+  test('an update with a wrong version is rejected, and a new schedule never fires past due times', () => {
     const given = new Scenario().create().after(MINUTE_MS);
     given.claim();
     assert.equal(given.when({ type: 'UpdateTask', version: 7, changes: {} })?.code, 'version_mismatch');
@@ -351,7 +351,7 @@ describe('owner commands', () => {
     assert.equal(given.task.nextAtMs, START_MS + 5 * MINUTE_MS);
   });
 
-  test('update: an interval that is said again, however often, goes on from where it began', () => {
+  test('an update that resubmits the same interval keeps its anchor', () => {
     const given = new Scenario().create({ schedule: '@every 3s' });
     for (const changes of [{ schedule: '@every 3s' }, { timezone: 'Europe/Berlin' }, { schedule: '@every 3000ms' }]) {
       given.after(900);
@@ -359,10 +359,10 @@ describe('owner commands', () => {
       assert.equal(given.task.nextAtMs, START_MS + 3_000);
     }
     given.when({ type: 'UpdateTask', version: null, changes: { schedule: '@every 5s' } });
-    assert.equal(given.task.nextAtMs, given.nowMs + 5_000, 'another one begins with the update');
+    assert.equal(given.task.nextAtMs, given.nowMs + 5_000, 'a different interval starts at the update');
   });
 
-  test('update: what is due and not claimed yet stays due by a schedule that is said again', () => {
+  test('an update that resubmits the same schedule keeps an unclaimed due time', () => {
     for (const schedule of ['@every 60s', '* * * * *']) {
       const given = new Scenario().create({ schedule }).after(MINUTE_MS + 5);
       given.when({ type: 'UpdateTask', version: null, changes: { schedule } });
@@ -370,7 +370,7 @@ describe('owner commands', () => {
     }
   });
 
-  test('update: what is left out stays', () => {
+  test('an update leaves omitted fields unchanged', () => {
     const given = new Scenario().create({ name: 'a', tags: ['x'] });
     given.when({ type: 'UpdateTask', version: null, changes: { name: 'b' } });
     assert.deepEqual(given.task.definition.tags, ['x']);
@@ -378,25 +378,25 @@ describe('owner commands', () => {
     assert.equal(given.task.nextAtMs, START_MS + MINUTE_MS);
   });
 
-  test('an instant that fired already does not fire again by an update', () => {
+  test('an update does not fire an instant again that has already fired', () => {
     const given = new Scenario().create({ schedule: once(START_MS + MINUTE_MS) }).after(MINUTE_MS);
     given.claim();
     const again = given.when({ type: 'UpdateTask', version: null, changes: { schedule: once(START_MS + MINUTE_MS) } });
     assert.deepEqual([again, given.task.nextAtMs, given.run(1).state], [null, null, 'attempting']);
   });
 
-  test('run now: an execution of its own, beside the schedule', () => {
+  test('RunTask creates a manual execution without affecting the schedule', () => {
     const given = new Scenario().create();
     given.when({ type: 'RunTask', version: null });
     assert.equal(given.run(1).trigger, 'manual');
     assert.equal(given.run(1).executionId, `${given.taskId}-run-1`);
     assert.equal(given.task.nextAtMs, START_MS + MINUTE_MS);
     assert.ok(given.claimAttempt(1));
-    given.outcome(1, answered(200));
+    given.outcome(1, responseOutcome(200));
     assert.equal(given.run(1).state, 'succeeded');
   });
 
-  test('what is paused or finished refuses what makes no sense, with a code', () => {
+  test('commands that are invalid for the task’s state are rejected with a specific error code', () => {
     const given = new Scenario().create();
     assert.equal(given.when({ type: 'ResumeTask', version: null })?.code, 'task_not_paused');
     given.when({ type: 'PauseTask', version: null });

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { TaskDraft } from '../../src/tasks/command.ts';
 import { draftOf } from '../../src/tasks/decide.ts';
-import { ACCEPTED, answered, reported, Scenario, START_MS, unreachable } from './scenario.ts';
+import { errorOutcome, JOB_ACCEPTED, jobReport, responseOutcome, Scenario, START_MS } from './scenario.ts';
 
 const HOUR_MS = 3_600_000;
 const at = (hour: number): string => new Date(START_MS + hour * HOUR_MS).toISOString();
@@ -10,75 +10,75 @@ const callbackTo = (url: string) => ({ url, method: 'POST', headers: {}, body: n
 const change = (given: Scenario, changes: Partial<TaskDraft>) =>
   given.when({ type: 'UpdateTask', version: null, changes });
 
-/** A reminder for ten o'clock, which is called at that time. */
-function called(more: Partial<TaskDraft> = {}): Scenario {
+/** Creates a one-time task for ten o'clock and claims its run at that time. */
+function createClaimedReminder(more: Partial<TaskDraft> = {}): Scenario {
   const given = new Scenario().create({ schedule: at(10), ...more }).at(START_MS + 10 * HOUR_MS);
   given.claim();
   return given;
 }
 const runs = ({ state }: Scenario) => [...state.executions.values()].map((run) => [run.run, run.state]);
 
-/** Fires the reminder at its new time, and answers well. */
-function arrives(given: Scenario, hour: number): void {
+/** Fires the task at its new time with a 200 response, and asserts that it completes. */
+function assertFiresAt(given: Scenario, hour: number): void {
   assert.equal(given.task.nextAtMs, START_MS + hour * HOUR_MS);
   given.at(START_MS + hour * HOUR_MS).claim();
-  given.outcome(given.task.runCount, answered(200));
+  given.outcome(given.task.runCount, responseOutcome(200));
   assert.equal(given.task.state, 'completed');
 }
 
-test('moved while it waits for a retry, the old run is cancelled, and the new one comes at the new time', () => {
-  const given = called();
-  given.outcome(1, answered(503));
+test('rescheduling a one-time task cancels its pending retry and fires at the new time', () => {
+  const given = createClaimedReminder();
+  given.outcome(1, responseOutcome(503));
   assert.equal(change(given, { schedule: at(12) }), null);
   assert.deepEqual(runs(given), [[1, 'cancelled']]);
-  arrives(given, 12);
+  assertFiresAt(given, 12);
 });
 
-test('corrected while it waits for a retry, the same run goes on', () => {
-  const given = called();
-  given.outcome(1, answered(503));
+test('changing only the callback of a one-time task keeps its pending retry', () => {
+  const given = createClaimedReminder();
+  given.outcome(1, responseOutcome(503));
   assert.equal(change(given, { schedule: at(10), callback: callbackTo('http://right/') }), null);
   assert.deepEqual([runs(given), given.task.nextAtMs], [[[1, 'waiting']], null]);
 });
 
-test('moved while it is on the wire, it is sent, and not tried again; the new one comes too', () => {
+test('rescheduling a one-time task lets its in-flight attempt finish without a retry, then fires again', () => {
   for (const outcome of [
-    answered(503),
-    unreachable(false),
+    responseOutcome(503),
+    errorOutcome(false),
     { kind: 'lost' },
     { kind: 'withheld', changed: true },
   ] as const) {
-    const given = called();
+    const given = createClaimedReminder();
     change(given, { schedule: at(12) });
     assert.deepEqual(runs(given), [[1, 'attempting']]);
     given.outcome(1, outcome);
     assert.deepEqual(runs(given), [[1, 'cancelled']], outcome.kind);
-    arrives(given, 12);
+    assertFiresAt(given, 12);
   }
-  const given = called();
+  const given = createClaimedReminder();
   change(given, { schedule: at(12) });
-  given.outcome(1, answered(200));
+  given.outcome(1, responseOutcome(200));
   assert.deepEqual(runs(given), [[1, 'succeeded']]);
-  arrives(given, 12);
+  assertFiresAt(given, 12);
 });
 
-test('moved while its target works on it, a success counts, and a failure is not tried again', () => {
+test('rescheduling a one-time task accepts the success of its running job, but does not retry a failure', () => {
   for (const [status, state] of [
     ['succeeded', 'succeeded'],
     ['failed', 'cancelled'],
   ] as const) {
-    const given = called({ completion: 'report' });
-    given.outcome(1, ACCEPTED);
+    const given = createClaimedReminder({ completion: 'report' });
+    given.outcome(1, JOB_ACCEPTED);
     change(given, { schedule: at(12) });
-    given.job(1, reported(status));
+    given.job(1, jobReport(status));
     assert.deepEqual(runs(given), [[1, state]]);
-    arrives(given, 12);
+    assertFiresAt(given, 12);
   }
 });
 
-test('corrected after it has failed, nothing is sent until somebody retries it, and that uses the correction', () => {
-  const given = called();
-  given.outcome(1, answered(404));
+test('correcting the callback of a failed one-time task sends nothing until a manual retry', () => {
+  const given = createClaimedReminder();
+  given.outcome(1, responseOutcome(404));
   assert.equal(given.task.state, 'completed');
   assert.equal(change(given, { callback: callbackTo('http://right/') }), null);
   assert.deepEqual([given.task.state, given.task.definition.callback.url], ['completed', 'http://right/']);
@@ -86,26 +86,26 @@ test('corrected after it has failed, nothing is sent until somebody retries it, 
   assert.ok(given.claimAttempt(1));
 });
 
-test('moved after it has failed or succeeded, it is called again at the new time, and the old run is never retried', () => {
+test('rescheduling a completed one-time task fires it again, and its old run cannot be retried', () => {
   for (const status of [404, 200]) {
-    const given = called();
-    given.outcome(1, answered(status));
+    const given = createClaimedReminder();
+    given.outcome(1, responseOutcome(status));
     assert.equal(change(given, { schedule: at(12) }), null);
     assert.equal(given.task.state, 'scheduled');
     assert.equal(given.when({ type: 'RetryRun', run: 1, version: null })?.code, 'run_not_failed');
-    arrives(given, 12);
+    assertFiresAt(given, 12);
   }
 });
 
-test('a line of cron that is changed leaves runs alone that have begun by the old one', () => {
+test('changing a cron expression does not affect runs that started under the old one', () => {
   const given = new Scenario().create({ schedule: '0 * * * *' }).at(START_MS + HOUR_MS);
   given.claim();
-  given.outcome(1, answered(503));
+  given.outcome(1, responseOutcome(503));
   change(given, { schedule: '30 * * * *' });
   assert.deepEqual(runs(given), [[1, 'waiting']]);
 });
 
-test('an instant of a time zone stays where it is, whatever else is set, and whichever version has stored it', () => {
+test('an at(...) instant in a time zone is unaffected by other updates, also when stored by an old version', () => {
   const written = 'at(2027-03-14T07:00:00)';
   const given = new Scenario().create({ schedule: written, timezone: 'Asia/Tokyo' });
   const atMs = Date.parse('2027-03-14T07:00:00+09:00');
@@ -118,10 +118,10 @@ test('an instant of a time zone stays where it is, whatever else is set, and whi
   assert.equal(older.schedule, '2027-03-13T22:00:00.000Z');
 });
 
-test('a repeating task that is now for one instant lists what still waited', () => {
+test('changing a recurring task to a one-time task records its overdue due times as skipped', () => {
   const given = new Scenario().create({ schedule: '@hourly' }).at(START_MS + 3.5 * HOUR_MS);
   assert.equal(change(given, { schedule: at(10) }), null);
   const { type, fromMs, throughMs } = given.task.records.at(-1) ?? assert.fail();
   assert.deepEqual([type, fromMs, throughMs], ['DueTimesSkipped', START_MS + HOUR_MS, START_MS + 3 * HOUR_MS]);
-  arrives(given, 10);
+  assertFiresAt(given, 10);
 });

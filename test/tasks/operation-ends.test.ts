@@ -1,24 +1,28 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { CommandId } from '../../src/tasks/command.ts';
-import type { Pair } from '../../src/tasks/entry.ts';
-import type { OperationEnd } from '../../src/tasks/operation.ts';
+import type { LogDecision } from '../../src/tasks/entry.ts';
+import type { AdminOperationOutcome } from '../../src/tasks/operation.ts';
 import { Scenario } from './scenario.ts';
 
 const operation = { type: 'promote-member', nodeId: 'n2' } as const;
 const requestId = 'a' as CommandId;
-const asked: Pair = { requires: [], events: [{ type: 'OperationRequested', requestId, operation }], by: 'token' };
-const ended = (end: OperationEnd): Pair => ({
+const requested: LogDecision = {
+  requires: [],
+  events: [{ type: 'OperationRequested', requestId, operation }],
+  by: 'token',
+};
+const ended = (end: AdminOperationOutcome): LogDecision => ({
   requires: [{ type: 'operation-open', requestId }],
   events: [{ type: 'OperationEnded', requestId, operation, end }],
   by: 'node:n1',
 });
-const DONE: OperationEnd = { kind: 'done' };
-const REFUSED: OperationEnd = { kind: 'refused', reason: 'not now' };
+const DONE: AdminOperationOutcome = { kind: 'done' };
+const REFUSED: AdminOperationOutcome = { kind: 'refused', reason: 'not now' };
 
-test('an operation ends once: the first word of it stands', () => {
+test('the audit log records only the first outcome of an admin operation', () => {
   const scenario = new Scenario();
-  const results = scenario.apply(ended(DONE), asked, ended(REFUSED), ended(DONE));
+  const results = scenario.apply(ended(DONE), requested, ended(REFUSED), ended(DONE));
   assert.deepEqual(
     results.map(({ applied }) => applied),
     [false, true, true, false],
@@ -28,9 +32,9 @@ test('an operation ends once: the first word of it stands', () => {
   assert.equal(record?.ended?.atMs, scenario.state.meta().logTimeMs);
 });
 
-test('of two under the same id, hours apart, the later is meant', () => {
+test('an outcome applies to the later of two admin operations with the same request id', () => {
   const scenario = new Scenario();
-  scenario.apply(asked, ended(REFUSED), asked);
+  scenario.apply(requested, ended(REFUSED), requested);
   scenario.apply(ended(DONE));
   const ends = scenario.state.meta().operations?.map((record) => record.ended?.end);
   assert.deepEqual(ends, [REFUSED, DONE]);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { schedulePlanner } from '../../src/node/due/schedule-planner.ts';
 import type { ChangeCommand, UpdateTask } from '../../src/tasks/command.ts';
-import { asItWasMade } from '../../src/tasks/decide.ts';
+import { reconstructTaskAtVersion } from '../../src/tasks/decide.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import type { Task } from '../../src/tasks/task.ts';
 import { Scenario } from './scenario.ts';
@@ -12,8 +12,8 @@ type Step = {
 }[ChangeCommand['type']];
 const update = (changes: UpdateTask['changes']): Step => ({ type: 'UpdateTask', version: null, changes });
 
-/** The part of a task that its owner sees and bases the next change on. */
-const seen = ({ version, state, finishedAtMs, definition: { name, schedule } }: Task) => ({
+/** The part of a task that a client sees and bases its next change on. */
+const clientViewOf = ({ version, state, finishedAtMs, definition: { name, schedule } }: Task) => ({
   version,
   state,
   isFinished: finishedAtMs !== null,
@@ -21,7 +21,7 @@ const seen = ({ version, state, finishedAtMs, definition: { name, schedule } }: 
   schedule: schedule.format,
 });
 
-test('a change that is told late is told as its own, whatever others did since', () => {
+test('a retried change returns its own version and values, regardless of later changes', () => {
   const steps: readonly Step[] = [
     update({ name: 'mine' }),
     { type: 'PauseTask', version: null },
@@ -31,7 +31,7 @@ test('a change that is told late is told as its own, whatever others did since',
     { type: 'CancelTask', version: null },
   ];
   const given = new Scenario().create({ name: 'first' });
-  const told = steps.map((step) => {
+  const results = steps.map((step) => {
     assert.equal(given.when(step), null);
     return given.task;
   });
@@ -43,13 +43,13 @@ test('a change that is told late is told as its own, whatever others did since',
     by: 'test',
     level: ENTRY_VERSION,
   };
-  for (const [at, then] of told.entries()) {
+  for (const [at, then] of results.entries()) {
     const command = { ...steps[at], taskId } as ChangeCommand;
-    const late = asItWasMade(task, then.version, command, context);
-    const { version, state: life, isFinished } = seen(then);
+    const late = reconstructTaskAtVersion(task, then.version, command, context);
+    const { version, state: taskState, isFinished } = clientViewOf(then);
     assert.deepEqual(
-      { ...seen(late), name: '', schedule: '' },
-      { version, state: life, isFinished, name: '', schedule: '' },
+      { ...clientViewOf(late), name: '', schedule: '' },
+      { version, state: taskState, isFinished, name: '', schedule: '' },
     );
     if (command.type !== 'UpdateTask') continue;
     if (command.changes.name !== undefined) assert.equal(late.definition.name, command.changes.name);
@@ -57,7 +57,7 @@ test('a change that is told late is told as its own, whatever others did since',
   }
 });
 
-test('an instant that has passed since does not keep the answer from saying the rest', () => {
+test('a retried update whose instant has since passed still returns its other changes', () => {
   const given = new Scenario().create();
   const schedule = new Date(given.nowMs + 1_000).toISOString();
   given.when(update({ schedule, name: 'mine' }));
@@ -73,6 +73,6 @@ test('an instant that has passed since does not keep the answer from saying the 
     level: ENTRY_VERSION,
   };
   const command = { type: 'UpdateTask', taskId, version: null, changes: { schedule, name: 'mine' } } as const;
-  const late = asItWasMade(task, version, command, context);
+  const late = reconstructTaskAtVersion(task, version, command, context);
   assert.deepEqual([late.version, late.definition.name], [version, 'mine']);
 });

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { TaskDraft } from '../../src/tasks/command.ts';
 import { ENTRY_VERSION, RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
-import { answered, eventsOf, Scenario, START_MS } from './scenario.ts';
+import { eventTypesOf, responseOutcome, Scenario, START_MS } from './scenario.ts';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -11,49 +11,50 @@ const HOUR_MS = 60 * MINUTE_MS;
 const minutesOf = (given: Scenario): number[] =>
   [...given.state.executions.values()].map(({ scheduledAtMs }) => (scheduledAtMs - START_MS) / MINUTE_MS);
 
-/** Handles everything that is due as the leader does: first the policies, then the claims. Each run ends at once. */
+/** Processes all due times as the leader does: first the policies, then the claims. Each run succeeds immediately. */
 function fireAll(given: Scenario): number[] {
   const before = minutesOf(given).length;
   for (;;) {
-    if (given.passOver() !== null) continue;
+    if (given.skipDueTimes() !== null) continue;
     if (given.claim() === null) break;
-    given.outcome(given.task.runCount, answered(200));
+    given.outcome(given.task.runCount, responseOutcome(200));
   }
   return minutesOf(given).slice(before);
 }
 
-describe('after an outage of two hours, every minute, back at :30', () => {
-  const back = (changes: Partial<TaskDraft>) => new Scenario().create(changes).at(START_MS + 2 * HOUR_MS + 30_000);
+describe('misfire policies for a minutely task after a two-hour downtime', () => {
+  const afterDowntime = (changes: Partial<TaskDraft>) =>
+    new Scenario().create(changes).at(START_MS + 2 * HOUR_MS + 30_000);
 
-  test('skip sends none, lists them, and goes on with the next', () => {
-    const given = back({ misfire: 'skip' });
+  test('misfire skip sends no missed run, records the skip, and continues with the next due time', () => {
+    const given = afterDowntime({ misfire: 'skip' });
     assert.deepEqual(fireAll(given), []);
     assert.equal(given.task.nextAtMs, START_MS + 121 * MINUTE_MS);
     const [, missed] = given.task.records;
     assert.deepEqual([missed?.type, missed?.fromMs], ['DueTimesSkipped', START_MS + MINUTE_MS]);
   });
 
-  test('skip keeps what is less than ten seconds old', () => {
+  test('misfire skip still sends a due time that is less than ten seconds old', () => {
     const given = new Scenario().create({ misfire: 'skip' }).at(START_MS + 2 * HOUR_MS + 5_000);
     assert.deepEqual(fireAll(given), [120]);
   });
 
-  test('all sends every one, each for its own time; misfire_max the newest of them', () => {
+  test('misfire all sends every missed due time, limited to the newest misfire_max', () => {
     assert.deepEqual(
-      fireAll(back({ misfire: 'all', misfireMax: 200 })),
+      fireAll(afterDowntime({ misfire: 'all', misfireMax: 200 })),
       Array.from({ length: 120 }, (_, at) => at + 1),
     );
-    assert.deepEqual(fireAll(back({ misfire: 'all', misfireMax: 3 })), [118, 119, 120]);
-    assert.deepEqual(fireAll(back({ misfire: 'all', misfireMax: 1 })), [120]);
-    assert.equal(fireAll(back({ misfire: 'all' })).length, 100);
+    assert.deepEqual(fireAll(afterDowntime({ misfire: 'all', misfireMax: 3 })), [118, 119, 120]);
+    assert.deepEqual(fireAll(afterDowntime({ misfire: 'all', misfireMax: 1 })), [120]);
+    assert.equal(fireAll(afterDowntime({ misfire: 'all' })).length, 100);
   });
 
-  test('skip sends an instant that had just passed when it was asked for', () => {
+  test('misfire skip still sends an instant that had just passed when the task was created', () => {
     const schedule = new Date(START_MS - 30_000).toISOString();
     assert.deepEqual(fireAll(new Scenario().create({ schedule, misfire: 'skip' })), [-0.5]);
   });
 
-  test('an instant that was missed with skip ends its task', () => {
+  test('misfire skip completes a one-time task whose instant was missed', () => {
     const schedule = new Date(START_MS + MINUTE_MS).toISOString();
     const given = new Scenario().create({ schedule, misfire: 'skip' }).at(START_MS + HOUR_MS);
     assert.deepEqual(fireAll(given), []);
@@ -61,84 +62,84 @@ describe('after an outage of two hours, every minute, back at :30', () => {
   });
 });
 
-describe('a run is due while an earlier one is not over', () => {
+describe('overlap policies', () => {
   const running = (overlap: TaskDraft['overlap']): Scenario => {
     const given = new Scenario().create({ overlap }).after(MINUTE_MS);
     assert.ok(given.claim());
     return given.after(MINUTE_MS);
   };
 
-  test('skip leaves it out', () => {
+  test('overlap skip skips a due time while an earlier run is open', () => {
     const given = running('skip');
-    assert.deepEqual(eventsOf(given.passOver()), ['DueTimesSkipped']);
+    assert.deepEqual(eventTypesOf(given.skipDueTimes()), ['DueTimesSkipped']);
     assert.equal(given.claim(), null);
-    given.outcome(1, answered(200));
+    given.outcome(1, responseOutcome(200));
     assert.equal(given.task.nextAtMs, START_MS + 3 * MINUTE_MS);
     assert.deepEqual(fireAll(given.after(MINUTE_MS)), [3]);
   });
 
-  test('queue lets one wait: of those that came due, the latest', () => {
+  test('overlap queue sends only the latest of the due times that waited', () => {
     const given = running('queue').after(2 * MINUTE_MS);
-    assert.equal(given.passOver(), null);
+    assert.equal(given.skipDueTimes(), null);
     assert.equal(given.claim(), null);
-    given.outcome(1, answered(200));
+    given.outcome(1, responseOutcome(200));
     assert.deepEqual(fireAll(given), [4]);
   });
 
-  test('queue sends what waited for long, although missed due times are skipped', () => {
+  test('overlap queue sends a long-queued due time even with misfire skip', () => {
     const given = new Scenario().create({ overlap: 'queue', misfire: 'skip' }).after(MINUTE_MS);
     assert.ok(given.claim());
-    given.presentSinceMs = START_MS;
+    given.schedulingSinceMs = START_MS;
     given.after(90_000);
-    assert.equal(given.passOver(), null);
-    given.outcome(1, answered(200));
+    assert.equal(given.skipDueTimes(), null);
+    given.outcome(1, responseOutcome(200));
     assert.deepEqual(fireAll(given), [2]);
-    given.presentSinceMs = null;
+    given.schedulingSinceMs = null;
     assert.deepEqual(fireAll(given.after(10 * MINUTE_MS)), [], 'these were missed');
   });
 
-  test('what waits for room at its target is not missed, however long that takes', () => {
+  test('a due time that waits for a slot at its target is not a misfire', () => {
     const given = new Scenario().create({ misfire: 'skip' });
-    given.presentSinceMs = START_MS;
+    given.schedulingSinceMs = START_MS;
     assert.deepEqual(fireAll(given.after(MINUTE_MS + 30_000)), [1]);
   });
 
-  test('replace cancels the earlier one', () => {
+  test('overlap replace cancels the earlier run', () => {
     const given = running('replace');
-    assert.deepEqual(eventsOf(given.claim()), ['ExecutionsWithdrawn', 'ExecutionClaimed']);
+    assert.deepEqual(eventTypesOf(given.claim()), ['ExecutionsWithdrawn', 'ExecutionClaimed']);
     assert.deepEqual([given.run(1).state, given.run(2).state], ['cancelled', 'attempting']);
     assert.deepEqual(given.task.openRuns, [2]);
   });
 
-  test('a run that waits for its next attempt is not over', () => {
+  test('overlap skip treats a run that is waiting for a retry as open', () => {
     const given = running('skip');
-    given.outcome(1, answered(500));
-    assert.ok(given.passOver());
+    given.outcome(1, responseOutcome(500));
+    assert.ok(given.skipDueTimes());
   });
 });
 
-describe('a number of runs', () => {
-  test('ends the task; a run by hand does not count', () => {
+describe('max_runs', () => {
+  test('max_runs completes the task, and manual runs do not count', () => {
     const given = new Scenario().create({ maxRuns: 2 });
     assert.equal(given.when({ type: 'RunTask', version: null }), null);
     given.claimAttempt(1);
-    given.outcome(1, answered(200));
+    given.outcome(1, responseOutcome(200));
     assert.deepEqual(fireAll(given.at(START_MS + MINUTE_MS)), [1]);
     assert.equal(given.task.state, 'scheduled');
     assert.deepEqual(fireAll(given.after(MINUTE_MS)), [2]);
     assert.equal(given.task.state, 'completed');
   });
 
-  test('is not exceeded by a pause, and a finished task with a key does not begin again', () => {
+  test('pausing and resuming a task does not let it exceed max_runs', () => {
     const given = new Scenario().create({ maxRuns: 1 }).after(MINUTE_MS);
     assert.ok(given.claim());
     given.when({ type: 'PauseTask', version: null });
     assert.equal(given.when({ type: 'ResumeTask', version: null }), null);
-    given.outcome(1, answered(200));
+    given.outcome(1, responseOutcome(200));
     assert.deepEqual([given.task.state, given.task.runCount], ['completed', 1]);
   });
 
-  test('goes on where it is raised during the last run', () => {
+  test('raising max_runs during the last run lets the task continue', () => {
     const given = new Scenario().create({ maxRuns: 1 }).after(MINUTE_MS);
     assert.ok(given.claim());
     assert.equal(given.task.nextAtMs, null);
@@ -147,7 +148,7 @@ describe('a number of runs', () => {
     assert.equal(given.task.nextAtMs, START_MS + 2 * MINUTE_MS);
   });
 
-  test('can be raised, and not set to what has run already', () => {
+  test('max_runs can be removed, but not lowered to the number of runs so far', () => {
     const given = new Scenario().create({ maxRuns: 3 });
     fireAll(given.at(START_MS + MINUTE_MS));
     fireAll(given.after(MINUTE_MS));
@@ -158,7 +159,7 @@ describe('a number of runs', () => {
   });
 });
 
-test('what restricts a schedule can be changed and taken away', () => {
+test('ends_at survives unrelated updates and can be removed', () => {
   const endsAtMs = START_MS + 3 * MINUTE_MS;
   const given = new Scenario().create({ endsAtMs });
   assert.equal(given.when({ type: 'UpdateTask', version: null, changes: { name: 'x' } }), null);
@@ -172,28 +173,28 @@ test('what restricts a schedule can be changed and taken away', () => {
   assert.equal('within' in given.task.definition.schedule, false);
 });
 
-describe('another jitter moves the run of today', () => {
+describe('jitter updates', () => {
   const HOURLY = { schedule: '0 * * * *', jitterMs: 30 * MINUTE_MS };
   const change = (given: Scenario, jitterMs: number | null) =>
     assert.equal(given.when({ type: 'UpdateTask', version: null, changes: { jitterMs } }), null);
 
-  test('and sends it only once', () => {
+  test('adding jitter does not resend a run that was already sent', () => {
     const given = new Scenario().create({ schedule: '0 * * * *' }).at(START_MS + HOUR_MS);
     assert.deepEqual(fireAll(given), [60]);
     change(given, HOURLY.jitterMs);
     assert.ok((given.task.nextAtMs ?? 0) >= START_MS + 2 * HOUR_MS);
   });
 
-  test('and does not lose it', () => {
+  test('removing jitter does not lose a delayed run', () => {
     const given = new Scenario().create(HOURLY);
     const delayedMs = (given.task.nextAtMs ?? 0) - START_MS - HOUR_MS;
-    assert.ok(delayedMs > 0 && delayedMs <= 30 * MINUTE_MS, 'a time from before the task was made does not count');
+    assert.ok(delayedMs > 0 && delayedMs <= 30 * MINUTE_MS, 'a due time before the task was created does not count');
     change(given.at(START_MS + HOUR_MS + 1_000), null);
     assert.deepEqual(fireAll(given), [60]);
   });
 });
 
-test('an interval in days begins exactly when it starts, also in an hour that comes twice', () => {
+test('a day interval first fires exactly at starts_at, even in a repeated DST hour', () => {
   for (const [start, timezone] of [
     ['2027-01-04T09:00:00.500Z', 'UTC'],
     ['2027-10-31T01:30:00.000Z', 'Europe/Berlin'],
@@ -203,15 +204,15 @@ test('an interval in days begins exactly when it starts, also in an hour that co
   }
 });
 
-test('an interval of an older version gets a time zone when its runs move to workdays', () => {
-  const life = new Scenario();
-  life.version = RUNS_LEVEL;
-  life.create({ schedule: '@every 1d', timezone: 'Europe/Berlin' }).after(3_600_000);
-  life.version = ENTRY_VERSION;
-  assert.equal(life.when({ type: 'UpdateTask', version: null, changes: { otherwise: 'next_workday' } }), null);
+test('an interval stored by an older version gets a time zone when its runs move to workdays', () => {
+  const scenario = new Scenario();
+  scenario.version = RUNS_LEVEL;
+  scenario.create({ schedule: '@every 1d', timezone: 'Europe/Berlin' }).after(3_600_000);
+  scenario.version = ENTRY_VERSION;
+  assert.equal(scenario.when({ type: 'UpdateTask', version: null, changes: { otherwise: 'next_workday' } }), null);
 });
 
-test('an interval keeps the time zone of the days that it leaves out', () => {
+test('an interval keeps the time zone of its excluded days across an update', () => {
   const except = [{ fromDay: 30_000, throughDay: 30_000 }];
   const given = new Scenario().create({ schedule: '@every 1h', timezone: 'Asia/Tokyo', except });
   const before = given.task.definition.schedule;
@@ -221,7 +222,7 @@ test('an interval keeps the time zone of the days that it leaves out', () => {
   assert.deepEqual(after.within?.except, before.within?.except);
 });
 
-test('an instant that was sent is not sent again after a clock was set back, however its task is paused and resumed', () => {
+test('pause and resume after a backward clock step do not resend a one-time run', () => {
   const schedule = new Date(START_MS + HOUR_MS).toISOString();
   const given = new Scenario().create({ schedule }).at(START_MS + HOUR_MS);
   assert.deepEqual(fireAll(given), [60]);

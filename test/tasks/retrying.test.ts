@@ -5,13 +5,13 @@ import type { TaskDraft } from '../../src/tasks/command.ts';
 import { DEFAULT_RETRY, FIRST_DEFAULT_RETRY } from '../../src/tasks/limits.ts';
 import { failureKindOf } from '../../src/tasks/outage.ts';
 import { type AttemptOutcome, decideOutcome } from '../../src/tasks/outcome.ts';
-import { earliestRetryMs, mayWake } from '../../src/tasks/retrying.ts';
+import { earliestRetryMs, mayExpediteRetry } from '../../src/tasks/retrying.ts';
 import type { RetryPolicy } from '../../src/tasks/task.ts';
-import { answered, Scenario, START_MS } from './scenario.ts';
+import { responseOutcome, Scenario, START_MS } from './scenario.ts';
 
 const MINUTE_MS = 60_000;
 const DAY_MS = 1_440 * MINUTE_MS;
-/** No run in these tests has a reason for more attempts. */
+/** A safety limit: no run in these tests should need more attempts. */
 const ATTEMPTS_MAX = 1_000;
 const UNAVAILABLE = [502, 503, 520, 521, 522, 523, 525, 526, 530] as const;
 const NO_RESPONSE = [504, 524, 'total_timeout', 'connection_closed'] as const;
@@ -25,7 +25,7 @@ interface Step {
   /** The application has just responded to another run of the route. */
   readonly hasResponded?: boolean;
   readonly isRouteDown?: boolean;
-  /** Who tries to send the next attempt early. */
+  /** The trigger that tries to send the next attempt early. */
   readonly wokenBy?: 'success' | 'operator' | null;
 }
 
@@ -39,7 +39,7 @@ function fail(given: Scenario, { failure, random = 0.5, hasResponded = false, is
   const times = { startedAtMs: given.nowMs, endedAtMs: given.after(5).nowMs };
   const outcome: AttemptOutcome =
     typeof failure === 'number'
-      ? { ...answered(failure), ...times }
+      ? { ...responseOutcome(failure), ...times }
       : { kind: 'error', error: failure, detail: '', sent: failure !== 'connect_refused', ...times };
   const { nowMs } = given;
   const target = { unreachableSinceMs: null, respondedAtMs: hasResponded ? nowMs : 0, isRouteDown };
@@ -56,7 +56,7 @@ function failToTheEnd(given: Scenario, steps: readonly Step[]): readonly (Step &
     const { task, sender, taskId } = given;
     const run = given.run(1);
     if (run.state !== 'waiting') return requests;
-    const isWoken = step.wokenBy != null && mayWake(task, run, step.wokenBy);
+    const isWoken = step.wokenBy != null && mayExpediteRetry(task, run, step.wokenBy);
     // An open circuit breaker holds the run after a failed connection.
     const heldUntilMs = given.nowMs + (step.failure === 'connect_refused' ? 5 * MINUTE_MS : 0);
     given.at(Math.max(heldUntilMs, isWoken ? earliestRetryMs(task, run) : (run.nextAttemptAtMs ?? 0)));
@@ -82,8 +82,8 @@ const TARGET_FAILURES: readonly Failure[] = [...UNAVAILABLE, ...NO_RESPONSE, 'co
 const ALL_FAILURES: readonly Failure[] = [...TARGET_FAILURES, 429, 500];
 const isUnavailable = ({ failure }: Step): boolean => UNAVAILABLE.some((status) => status === failure);
 
-describe('a run with the default policy', () => {
-  test('gets at most 48 requests, of which at most 16 end in anything other than "unavailable"', () =>
+describe('the default retry policy', () => {
+  test('the default policy makes at most 48 requests, of which at most 16 are not "unavailable"', () =>
     fc.assert(
       fc.property(fc.constantFrom(DEFAULT_RETRY, FIRST_DEFAULT_RETRY), createSteps(ALL_FAILURES), (retry, steps) => {
         const given = createRun({ retry });
@@ -94,7 +94,7 @@ describe('a run with the default policy', () => {
       }),
     ));
 
-  test('uses its spare attempts only while the application is silent behind "unavailable"', () => {
+  test('the default policy uses spare attempts only for "unavailable" with no application response', () => {
     const count = (step: Step): number => failToTheEnd(createRun(), [step]).length;
     assert.equal(count({ failure: 502 }), 48);
     // The first failure has no earlier request to compare the response with.
@@ -102,7 +102,7 @@ describe('a run with the default policy', () => {
     for (const failure of [...NO_RESPONSE, 500]) assert.equal(count({ failure }), 16, String(failure));
   });
 
-  test('outlasts a day of failed connections, timeouts and gateway errors, however often it is woken', () =>
+  test('the default policy survives a day of target failures, however often retries are expedited', () =>
     fc.assert(
       fc.property(createSteps(TARGET_FAILURES), (steps) => {
         const given = createRun();
@@ -111,21 +111,21 @@ describe('a run with the default policy', () => {
       }),
     ));
 
-  test('makes its last attempt before `give_up_after`', () => {
+  test('the default policy makes its last attempt before `give_up_after`', () => {
     const requests = failToTheEnd(createRun({ giveUpAfterMs: 10 * MINUTE_MS }), [{ failure: 504 }]);
     const lastMs = (requests.at(-1)?.atMs ?? 0) - START_MS;
     assert.ok(lastMs > 9 * MINUTE_MS && lastMs < 10 * MINUTE_MS, `after ${lastMs} ms`);
   });
 });
 
-describe('an explicit policy', () => {
+describe('an explicit retry policy', () => {
   const policies: fc.Arbitrary<RetryPolicy> = fc.record({
     attempts: fc.oneof(fc.integer({ min: 1, max: 30 }), fc.constant(DEFAULT_RETRY.attempts)),
     backoffMs: fc.constantFrom(100, 2_000, 10 * MINUTE_MS),
     backoffMaxMs: fc.constantFrom(10 * MINUTE_MS, 60 * MINUTE_MS),
   });
 
-  test('is never exceeded', () =>
+  test('an explicit policy never makes more requests than its attempt limit', () =>
     fc.assert(
       fc.property(policies, createSteps(ALL_FAILURES), (retry, steps) => {
         const { length } = failToTheEnd(createRun({ retry }), steps);
@@ -133,7 +133,7 @@ describe('an explicit policy', () => {
       }),
     ));
 
-  test('is never hurried, by a success or by an operator', () =>
+  test('an explicit backoff is never shortened by a success or by an operator', () =>
     fc.assert(
       fc.property(policies, createSteps(ALL_FAILURES), (retry, steps) => {
         const requests = failToTheEnd(createRun({ retry }), steps);
@@ -145,13 +145,13 @@ describe('an explicit policy', () => {
       }),
     ));
 
-  test('counts every request that may have reached the application', () => {
+  test('an explicit policy counts every request that may have reached the application', () => {
     const retry = { ...DEFAULT_RETRY, attempts: 3 };
     for (const failure of [...UNAVAILABLE, ...NO_RESPONSE])
       assert.equal(failToTheEnd(createRun({ retry }), [{ failure }]).length, 3, String(failure));
   });
 
-  test('does not count a failed connection, unless it has a single attempt', () => {
+  test('an explicit policy does not count a failed connection, unless it has a single attempt', () => {
     const afterRefusal = (attempts: number) => {
       const given = createRun({ retry: { ...DEFAULT_RETRY, attempts } });
       fail(given, { failure: 'connect_refused' });
@@ -162,7 +162,7 @@ describe('an explicit policy', () => {
   });
 });
 
-test('the statuses of gateways, including those of Cloudflare, are failures of the target', () => {
+test('gateway statuses, including those of Cloudflare, are classified as target failures', () => {
   const kindOf = (failure: Failure) => {
     const given = createRun();
     fail(given, { failure });
@@ -174,12 +174,15 @@ test('the statuses of gateways, including those of Cloudflare, are failures of t
   assert.equal(kindOf('connect_refused'), 'unreachable');
 });
 
-test('a 503 with Retry-After uses an attempt, and nothing wakes its retry early', () => {
+test('a 503 with Retry-After uses an attempt, and its retry cannot be expedited', () => {
   const given = createRun();
   const target = { unreachableSinceMs: null, respondedAtMs: 0, isRouteDown: true };
   const context = { nowMs: given.after(5).nowMs, random: 0.5, target };
-  given.apply(...decideOutcome(given.task, given.run(1), answered(503, MINUTE_MS), context));
+  given.apply(...decideOutcome(given.task, given.run(1), responseOutcome(503, MINUTE_MS), context));
   const run = given.run(1);
   assert.deepEqual([run.failures, run.nextAttemptAtMs], [1, given.nowMs + MINUTE_MS]);
-  assert.deepEqual([mayWake(given.task, run, 'success'), mayWake(given.task, run, 'operator')], [false, false]);
+  assert.deepEqual(
+    [mayExpediteRetry(given.task, run, 'success'), mayExpediteRetry(given.task, run, 'operator')],
+    [false, false],
+  );
 });

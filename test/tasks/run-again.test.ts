@@ -8,44 +8,44 @@ import { Scenario, START_MS } from './scenario.ts';
 
 const SECOND_MS = 1_000;
 const times = { startedAtMs: START_MS, endedAtMs: START_MS, retryAfterMs: null, excerpt: null };
-const answered = (status: number): AttemptOutcome => ({ kind: 'response', status, ...times });
+const responseOutcome = (status: number): AttemptOutcome => ({ kind: 'response', status, ...times });
 
-/** A task that should run once, and whose run has ended. */
-function completed(status = 400): Scenario {
+/** Creates a one-time task whose run has ended. */
+function createCompletedTask(status = 400): Scenario {
   const given = new Scenario().create({ schedule: new Date(START_MS + SECOND_MS).toISOString() });
   given.after(SECOND_MS).claim();
-  given.outcome(1, answered(status));
+  given.outcome(1, responseOutcome(status));
   assert.equal(given.task.state, 'completed');
   return given;
 }
 
-test('a completed task that is run again is open until that run has ended, retries and pauses included', () => {
-  const given = completed();
+test('RunTask reopens a completed task until that run ends, across retries and pauses', () => {
+  const given = createCompletedTask();
   const finishedAtMs = given.task.finishedAtMs;
   given.after(SECOND_MS);
   assert.equal(given.when({ type: 'RunTask', version: 1 }), null);
   assert.deepEqual([given.task.state, given.task.finishedAtMs, given.task.version], ['scheduled', null, 1]);
   assert.equal(given.run(2).trigger, 'manual');
   assert.ok(given.claimAttempt(2) !== null);
-  given.outcome(2, answered(503));
+  given.outcome(2, responseOutcome(503));
   assert.equal(given.run(2).state, 'waiting');
   given.when({ type: 'PauseTask', version: null });
   given.after(60 * SECOND_MS);
   assert.equal(given.claimAttempt(2), null);
   assert.equal(given.when({ type: 'ResumeTask', version: null }), null);
   assert.ok(given.claimAttempt(2) !== null);
-  given.outcome(2, answered(200));
+  given.outcome(2, responseOutcome(200));
   assert.equal(given.task.state, 'completed');
   assert.ok((given.task.finishedAtMs ?? 0) > (finishedAtMs ?? 0));
-  assert.equal(given.run(1).state, 'failed', 'what failed before stays as it was');
+  assert.equal(given.run(1).state, 'failed', 'the earlier failed run is unchanged');
 });
 
-test('a cancelled task is not run again, and neither is one while a member could not read that', () => {
+test('RunTask is rejected for a cancelled task, and for a completed task during an upgrade', () => {
   const cancelled = new Scenario().create();
   cancelled.when({ type: 'CancelTask', version: null });
   assert.equal(cancelled.when({ type: 'RunTask', version: null })?.code, 'task_finished');
 
-  const { task, taskId, nowMs, state } = completed();
+  const { task, taskId, nowMs, state } = createCompletedTask();
   const context = { nowMs, logTimeMs: state.meta().logTimeMs, planner: schedulePlanner, by: 'test' };
   const run = { type: 'RunTask', taskId, version: null } as const;
   const early = decideChange(run, task, [], { ...context, level: RUNS_LEVEL - 1 });
@@ -53,8 +53,8 @@ test('a cancelled task is not run again, and neither is one while a member could
   assert.ok(decideChange(run, task, [], { ...context, level: ENTRY_VERSION }).ok);
 });
 
-test('of two runs that were decided on at the same time, the second is decided again', () => {
-  const given = completed();
+test('the second of two concurrent RunTask decisions on a completed task is rejected', () => {
+  const given = createCompletedTask();
   const { task, taskId, nowMs, state } = given;
   const context = {
     nowMs,

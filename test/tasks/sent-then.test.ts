@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ENTRY_VERSION, RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
-import { callbackThen } from '../../src/tasks/sent-then.ts';
+import { callbackAtLastAttempt } from '../../src/tasks/sent-then.ts';
 import type { Callback } from '../../src/tasks/task.ts';
 import { Scenario } from './scenario.ts';
 
@@ -12,98 +12,102 @@ const callback = (changes: Partial<Callback> = {}): Callback => ({
   body: '{"v":1}',
   ...changes,
 });
-const answered = { kind: 'response', status: 200, startedAtMs: 0, endedAtMs: 0 } as const;
+const SUCCESS = { kind: 'response', status: 200, startedAtMs: 0, endedAtMs: 0 } as const;
 
-function ran(first = callback(), version?: number) {
-  const life = new Scenario();
-  if (version !== undefined) life.version = version;
-  life.create({ schedule: '* * * * *', callback: first });
+function createFixture(first = callback(), version?: number) {
+  const scenario = new Scenario();
+  if (version !== undefined) scenario.version = version;
+  scenario.create({ schedule: '* * * * *', callback: first });
   const fire = () => {
-    assert.ok(life.after(60_000).claim());
-    life.outcome(life.task.runCount, answered);
+    assert.ok(scenario.after(60_000).claim());
+    scenario.outcome(scenario.task.runCount, SUCCESS);
   };
   const change = (next: Callback) =>
-    assert.equal(life.when({ type: 'UpdateTask', version: null, changes: { callback: next } }), null);
-  const then = (run: number) => callbackThen(life.task, life.run(run));
-  return { life, fire, change, then };
+    assert.equal(scenario.when({ type: 'UpdateTask', version: null, changes: { callback: next } }), null);
+  const callbackOfRun = (run: number) => callbackAtLastAttempt(scenario.task, scenario.run(run));
+  return { scenario, fire, change, callbackOfRun };
 }
 
-test('each run knows what was sent for it, whatever the task has become', () => {
-  const { life, fire, change, then } = ran();
+test('the callback history returns what was sent for each run after the task has changed', () => {
+  const { scenario, fire, change, callbackOfRun } = createFixture();
   const bodies = Array.from({ length: 7 }, (_, at) => `{"v":${at + 1}}`);
   for (const body of bodies) {
     if (body !== bodies[0]) change(callback({ body }));
     fire();
-    assert.equal(life.when({ type: 'PauseTask', version: null }), null);
-    assert.equal(life.when({ type: 'ResumeTask', version: null }), null);
+    assert.equal(scenario.when({ type: 'PauseTask', version: null }), null);
+    assert.equal(scenario.when({ type: 'ResumeTask', version: null }), null);
     fire();
   }
-  const told = bodies.flatMap((_, at) => [then(2 * at + 1)?.body ?? null, then(2 * at + 2)?.body ?? null]);
-  // Only the last five callbacks are kept, and the present one.
-  assert.deepEqual(told, [null, null, ...bodies.slice(1).flatMap((body) => [body, body])]);
+  const sentBodies = bodies.flatMap((_, at) => [
+    callbackOfRun(2 * at + 1)?.body ?? null,
+    callbackOfRun(2 * at + 2)?.body ?? null,
+  ]);
+  // Only the current callback and the five before it are retained.
+  assert.deepEqual(sentBodies, [null, null, ...bodies.slice(1).flatMap((body) => [body, body])]);
 });
 
-test('a callback that was never sent, is long, or had secrets that were taken out is not kept', () => {
-  const moved = ran();
+test('the callback history omits a callback that was never sent, is too long, or had plaintext secrets', () => {
+  const moved = createFixture();
   moved.change(callback({ body: '2' }));
-  assert.equal(moved.life.task.records.at(-1)?.sent, undefined);
+  assert.equal(moved.scenario.task.records.at(-1)?.sent, undefined);
 
-  const long = ran(callback({ body: JSON.stringify('x'.repeat(5_000)) }));
+  const long = createFixture(callback({ body: JSON.stringify('x'.repeat(5_000)) }));
   long.fire();
   long.change(callback());
-  assert.equal(long.then(1), null);
+  assert.equal(long.callbackOfRun(1), null);
 
-  const open = ran(callback({ headers: { authorization: 'Bearer sesame' } }));
-  open.fire();
-  open.change(callback({ headers: { authorization: 'Bearer $' + '{secret:billing}' } }));
-  assert.equal(open.then(1), null);
-  assert.doesNotMatch(JSON.stringify(open.life.task), /sesame/);
+  const plaintext = createFixture(callback({ headers: { authorization: 'Bearer sesame' } }));
+  plaintext.fire();
+  plaintext.change(callback({ headers: { authorization: 'Bearer $' + '{secret:billing}' } }));
+  assert.equal(plaintext.callbackOfRun(1), null);
+  assert.doesNotMatch(JSON.stringify(plaintext.scenario.task), /sesame/);
 });
 
-test('a secret that is named now leaves the history as well, whatever was changed before', () => {
-  const open = ran(callback({ headers: { authorization: 'Bearer sesame' } }));
-  open.fire();
-  open.change(callback({ headers: { authorization: 'Bearer sesame' }, body: '2' }));
-  open.fire();
-  open.change(callback({ headers: { authorization: 'Bearer $' + '{secret:billing}' }, body: '2' }));
-  assert.deepEqual([open.then(1), open.then(2)], [null, null]);
-  assert.doesNotMatch(JSON.stringify(open.life.task), /sesame/);
+test('replacing a plaintext secret with a reference removes it from all earlier history records', () => {
+  const plaintext = createFixture(callback({ headers: { authorization: 'Bearer sesame' } }));
+  plaintext.fire();
+  plaintext.change(callback({ headers: { authorization: 'Bearer sesame' }, body: '2' }));
+  plaintext.fire();
+  plaintext.change(callback({ headers: { authorization: 'Bearer $' + '{secret:billing}' }, body: '2' }));
+  assert.deepEqual([plaintext.callbackOfRun(1), plaintext.callbackOfRun(2)], [null, null]);
+  assert.doesNotMatch(JSON.stringify(plaintext.scenario.task), /sesame/);
 });
 
-test('nobody is told a later callback when the history has lost the change', () => {
-  const { life, fire, change, then } = ran();
+test('the callback of a run is unknown once the history has evicted the change', () => {
+  const { scenario, fire, change, callbackOfRun } = createFixture();
   const pause = (times: number) => {
     for (let time = 0; time < times; time += 1)
-      for (const type of ['PauseTask', 'ResumeTask'] as const) assert.equal(life.when({ type, version: null }), null);
+      for (const type of ['PauseTask', 'ResumeTask'] as const)
+        assert.equal(scenario.when({ type, version: null }), null);
   };
   fire();
   change(callback({ body: '2' }));
   fire();
   pause(15);
   change(callback({ body: '3' }));
-  assert.deepEqual([then(1)?.body, then(2)?.body], ['{"v":1}', '2']);
+  assert.deepEqual([callbackOfRun(1)?.body, callbackOfRun(2)?.body], ['{"v":1}', '2']);
   pause(30);
-  assert.deepEqual([then(1), then(2)], [null, null]);
+  assert.deepEqual([callbackOfRun(1), callbackOfRun(2)], [null, null]);
   fire();
-  assert.equal(then(3)?.body, '3');
+  assert.equal(callbackOfRun(3)?.body, '3');
 });
 
-test('a change of an older version stands before one that is kept', () => {
-  const { life, fire, change, then } = ran(callback(), RUNS_LEVEL);
+test('the callback of a run is unknown if an older version recorded the change that followed it', () => {
+  const { scenario, fire, change, callbackOfRun } = createFixture(callback(), RUNS_LEVEL);
   fire();
   change(callback({ body: '2' }));
   fire();
-  life.version = ENTRY_VERSION;
+  scenario.version = ENTRY_VERSION;
   change(callback({ body: '3' }));
-  assert.deepEqual([then(1), then(2)?.body], [null, '2']);
+  assert.deepEqual([callbackOfRun(1), callbackOfRun(2)?.body], [null, '2']);
 });
 
-test('while older members are there, nothing is kept, and nobody is told something else', () => {
-  const { life, fire, change, then } = ran(callback(), RUNS_LEVEL);
+test('during an upgrade no callback is retained, and an earlier run’s callback is reported as unknown', () => {
+  const { scenario, fire, change, callbackOfRun } = createFixture(callback(), RUNS_LEVEL);
   fire();
   change(callback({ body: '2' }));
-  assert.equal(life.task.records.at(-1)?.sent, undefined);
-  assert.equal(then(1), null);
+  assert.equal(scenario.task.records.at(-1)?.sent, undefined);
+  assert.equal(callbackOfRun(1), null);
   fire();
-  assert.equal(then(2)?.body, '2');
+  assert.equal(callbackOfRun(2)?.body, '2');
 });

@@ -5,21 +5,21 @@ import { schedulePlanner } from '../../src/node/due/schedule-planner.ts';
 import { encodeTaskDefinition } from '../../src/store/state/rows.ts';
 import type { TaskChanges, TaskDraft } from '../../src/tasks/command.ts';
 import { decideChange, decideCreate } from '../../src/tasks/decide.ts';
-import { applyEntry, type Pair } from '../../src/tasks/entry.ts';
-import { decodeEntry, encodePair, joinPairs } from '../../src/tasks/entry-text.ts';
+import { applyEntry, type LogDecision } from '../../src/tasks/entry.ts';
+import { decodeEntry, encodeDecision, joinEncodedDecisions } from '../../src/tasks/entry-text.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { createSeededRandom } from '../store/log-image.ts';
-import { EntitiesInMaps } from './entities-in-maps.ts';
+import { InMemoryEntities } from './entities-in-maps.ts';
 import { draft, START_MS } from './scenario.ts';
 
 const TASK_ID = '127434563994517504' as TaskId;
-const DRAFTS = 1_000;
+const DRAFT_COUNT = 1_000;
 
 /**
- * Hashes of all that is stored for the drafts below, by the version of entries. They never change, because members of
- * different versions compare the hashes of their states. The drafts do not have fields that are newer than version 9.
+ * Hashes of everything that is stored for the drafts below, by entry version. They must never change, because members
+ * of different versions compare state hashes. The drafts have no fields newer than version 9.
  */
-const STORED: Readonly<Record<number, string>> = {
+const EXPECTED_HASHES: Readonly<Record<number, string>> = {
   5: 'd98b8e4c75e24c9d',
   6: '367f17f724b30084',
   7: '71586dd8f6f8432d',
@@ -27,7 +27,7 @@ const STORED: Readonly<Record<number, string>> = {
   9: 'bb4e4faabacf9f0a',
 };
 
-/** Usual values, others, and null, which sets a field back. Fields that are not named are absent. */
+/** Default values, other values, and null, which resets a field. Fields that are not listed are absent. */
 const VALUES: { readonly [K in keyof TaskDraft]?: readonly TaskDraft[K][] } = {
   name: [null, 'daily', 'ä "b"'],
   tags: [[], ['b', 'a']],
@@ -62,26 +62,26 @@ const VALUES: { readonly [K in keyof TaskDraft]?: readonly TaskDraft[K][] } = {
   jitterMs: [null, 20_000],
 };
 
-/** Some fields, each with one of its values. */
-const drawn = (below: (count: number) => number): TaskChanges =>
+/** Picks a random subset of the fields, each with one of its values. */
+const randomFields = (below: (count: number) => number): TaskChanges =>
   Object.fromEntries(
     Object.entries(VALUES).flatMap(([field, values]) =>
       below(2) === 0 ? [] : [[field, values[below(values.length)]] as const],
     ),
   );
 
-test('tasks and changes are stored as ever, in entries of each version and in rows', () => {
+test('the stored form of creations and updates is unchanged for every entry version', () => {
   const stored: Record<number, string> = {};
   for (const version of [5, 6, 7, 8, 9]) {
     const below = createSeededRandom(version);
     const hash = createHash('sha256');
     const context = { logTimeMs: 0, planner: schedulePlanner, by: 'test', level: version, limits: { mail: {} } };
-    for (let made = 0; made < DRAFTS; ) {
-      const state = new EntitiesInMaps();
-      const store = (pair: Pair, atMs: number) => {
-        // Entries of version 5 are still read, but not written any more. They had no short forms.
-        const encoded = version === 5 ? JSON.stringify(pair) : encodePair(pair, version);
-        const text = joinPairs(version, atMs, [encoded]);
+    for (let createdCount = 0; createdCount < DRAFT_COUNT; ) {
+      const state = new InMemoryEntities();
+      const store = (decision: LogDecision, atMs: number) => {
+        // Version 5 entries are still read, but no longer written. They had no compact forms.
+        const encoded = version === 5 ? JSON.stringify(decision) : encodeDecision(decision, version);
+        const text = joinEncodedDecisions(version, atMs, [encoded]);
         const entry = decodeEntry(text);
         assert.ok(entry.ok);
         applyEntry(state, entry.value);
@@ -91,17 +91,17 @@ test('tasks and changes are stored as ever, in entries of each version and in ro
         return task;
       };
       const idempotency = below(4) === 0 ? { key: 'k', fingerprint: 'f' } : null;
-      const command = { type: 'CreateTask', draft: draft(drawn(below)), idempotency } as const;
+      const command = { type: 'CreateTask', draft: draft(randomFields(below)), idempotency } as const;
       const created = decideCreate(command, TASK_ID, { ...context, nowMs: START_MS });
-      // An instant, for example, takes no restrictions.
+      // Some drafts are invalid, such as an instant with restrictions.
       if (!created.ok) continue;
-      made += 1;
+      createdCount += 1;
       const task = store(created.value, START_MS);
-      const change = { type: 'UpdateTask', taskId: TASK_ID, version: null, changes: drawn(below) } as const;
+      const change = { type: 'UpdateTask', taskId: TASK_ID, version: null, changes: randomFields(below) } as const;
       const changed = decideChange(change, task, [], { ...context, nowMs: START_MS + 1_000 });
       if (changed.ok) store(changed.value, START_MS + 1_000);
     }
     stored[version] = hash.digest('hex').slice(0, 16);
   }
-  assert.deepEqual(stored, STORED);
+  assert.deepEqual(stored, EXPECTED_HASHES);
 });

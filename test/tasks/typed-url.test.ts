@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readUrl, typedUrl } from '../../src/tasks/typed-url.ts';
+import { normalizeUrl, parseCallbackUrl } from '../../src/tasks/typed-url.ts';
 
 const URL = 'https://example.com/hook';
 const refusalOf = (text: string): string => {
-  const typed = typedUrl(text);
+  const typed = normalizeUrl(text);
   return typed.ok ? `read as ${typed.value}` : typed.error;
 };
 
-test('what was copied along with a URL is taken off at its ends', () => {
-  const unseen = [
+test('URL normalization trims pasted whitespace, invisible characters and quotation marks', () => {
+  const invisible = [
     ' ',
     '\t',
     '\r\n',
@@ -24,16 +24,16 @@ test('what was copied along with a URL is taken off at its ends', () => {
     '\u2060',
   ];
   const marks = ['”', '“', '’', '‘', '„', '»', '«', '›', '" ', ' ”\n', '\u200b”\u200b'];
-  for (const around of [...unseen, ...marks]) {
-    assert.deepEqual(typedUrl(URL + around), { ok: true, value: URL }, JSON.stringify(around));
+  for (const around of [...invisible, ...marks]) {
+    assert.deepEqual(normalizeUrl(URL + around), { ok: true, value: URL }, JSON.stringify(around));
     if (around.includes('"')) continue;
-    assert.deepEqual(typedUrl(around + URL + around), { ok: true, value: URL }, JSON.stringify(around));
+    assert.deepEqual(normalizeUrl(around + URL + around), { ok: true, value: URL }, JSON.stringify(around));
   }
   for (const quoted of [`"${URL}"`, `“${URL}”`, `${URL}"`, `<${URL}>`])
-    assert.deepEqual(typedUrl(quoted), { ok: true, value: URL });
+    assert.deepEqual(normalizeUrl(quoted), { ok: true, value: URL });
 });
 
-test('what cannot be meant inside a URL is refused by its name', () => {
+test('an invisible or typographic character inside a URL is rejected and named in the error', () => {
   const within: readonly (readonly [character: string, named: RegExp])[] = [
     [' ', /is a blank: remove it, or write %20 /],
     ['\n', /U\+000A, a tab or a line break/],
@@ -64,11 +64,11 @@ test('what cannot be meant inside a URL is refused by its name', () => {
       assert.match(refusalOf(url), named, JSON.stringify(url));
   }
   assert.match(refusalOf(' https://example.com/re\u200bport'), /^character 23 of the URL is U\+200B/);
-  // A link that was cut short for display would be called without its end.
+  // A link that was truncated for display would be called without its end.
   assert.match(refusalOf(`${URL}/T01…`), /U\+2026/);
 });
 
-test('a URL with two beginnings is refused', () => {
+test('a URL with a duplicated scheme is rejected', () => {
   const twice = [
     'http://http://a.example/x',
     'https://https:/a.example/x',
@@ -80,14 +80,14 @@ test('a URL with two beginnings is refused', () => {
   for (const url of twice) assert.match(refusalOf(url), /two beginnings/, url);
 });
 
-test('a URL names secrets in its path and query, also as libraries write them', () => {
+test('secret references are accepted in a URL’s path and query, even percent-encoded, but not in its host', () => {
   const named = `${URL}/\${secret:a}?token=\${secret:billing.key-2}`;
   for (const typed of [
     named,
     `${URL}/$%7Bsecret:a%7D?token=$%7bSecret:billing.key-2%7d`,
     `${URL}/%24%7Bsecret%3Aa%7D?token=%24%7Bsecret%3Abilling.key-2%7D`,
   ])
-    assert.deepEqual(typedUrl(typed), { ok: true, value: named });
+    assert.deepEqual(normalizeUrl(typed), { ok: true, value: named });
   for (const url of [
     `\${secret:hook}`,
     `\${secret:hook}/x`,
@@ -97,11 +97,11 @@ test('a URL names secrets in its path and query, also as libraries write them', 
     `https://\${secret:user}@a.example/x`,
   ])
     assert.match(refusalOf(url), /in the path and the query of a URL/, url);
-  assert.ok(typedUrl(`${URL}?q=secret:x`).ok);
+  assert.ok(normalizeUrl(`${URL}?q=secret:x`).ok);
 });
 
-test('a URL that somebody can mean stays as it is', () => {
-  const meant = [
+test('URL normalization leaves unusual but valid URLs unchanged', () => {
+  const valid = [
     URL,
     'http://http/hook',
     'http://https:8080//hook',
@@ -124,22 +124,22 @@ test('a URL that somebody can mean stays as it is', () => {
     'https://example.com/葛\u{e0100}',
     '',
   ];
-  for (const url of meant) assert.deepEqual(typedUrl(url), { ok: true, value: url }, url);
+  for (const url of valid) assert.deepEqual(normalizeUrl(url), { ok: true, value: url }, url);
 });
 
-test('a URL that a task has already is not read again', () => {
+test('a task’s existing URL is not normalized again, but is still validated', () => {
   const checks = { refuseUrl: (url: string) => (url.startsWith('http') ? null : 'not HTTP') };
   const old = 'http://a.example/re\u200bport ';
-  assert.deepEqual(readUrl(old, checks, old), { ok: true, value: old });
-  assert.ok(!readUrl(old, checks, 'http://a.example/').ok);
-  assert.deepEqual(readUrl('ftp://a/', checks, 'ftp://a/'), { ok: false, error: 'not HTTP' });
+  assert.deepEqual(parseCallbackUrl(old, checks, old), { ok: true, value: old });
+  assert.ok(!parseCallbackUrl(old, checks, 'http://a.example/').ok);
+  assert.deepEqual(parseCallbackUrl('ftp://a/', checks, 'ftp://a/'), { ok: false, error: 'not HTTP' });
 });
 
-test('a long text is read in a time that grows with its length', () => {
-  // With the square of the length, this would not end within the time that a test has.
+test('URL normalization takes linear time on long input', () => {
+  // With quadratic complexity, this test would time out.
   for (const one of [' ', '”', '"', 'a:', ':/', '\u200d', '❤\u200d', 'http:', '/'])
     for (const text of [one.repeat(200_000), `http://${one.repeat(200_000)}x`, `x${one.repeat(200_000)}@`]) {
-      const read = typedUrl(text);
+      const read = normalizeUrl(text);
       assert.ok(!read.ok || read.value.length <= text.length);
     }
 });

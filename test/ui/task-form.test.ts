@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { printDuration } from '../../src/duration.ts';
-import { FIELDS } from '../../src/tasks/fields/task-fields.ts';
+import { TASK_FIELD_ENTRIES } from '../../src/tasks/fields/task-fields.ts';
 import { DEFAULT_RETRY, DEFAULT_TIMEOUT_MS } from '../../src/tasks/limits.ts';
 import type { ReadTask } from '../../src/ui/api/answers.ts';
 import { dependsOnZone, tooLong, withFreshTime } from '../../src/ui/tasks/schedule-text.ts';
@@ -110,9 +110,9 @@ describe('the request of a new task', () => {
     });
   });
 
-  for (const [name, { example, words = {}, label = name }] of FIELDS)
+  for (const [name, { example, choiceLabels = {}, label = name }] of TASK_FIELD_ENTRIES)
     test(`has what is typed at "${label}", and the form of that task shows it again`, () => {
-      const typed = example ?? Object.keys(words).at(-1) ?? '7';
+      const typed = example ?? Object.keys(choiceLabels).at(-1) ?? '7';
       const asked = JSON.parse(createRequest({ ...FORM, [name]: typed }).text);
       assert.equal(formOf({ ...TASK, [name]: asked[name] })[name], typed);
     });

@@ -1,4 +1,4 @@
-import { FIELDS } from '../../src/tasks/fields/task-fields.ts';
+import { TASK_FIELD_ENTRIES } from '../../src/tasks/fields/task-fields.ts';
 import { SECRET_NAME } from './serving-here.ts';
 
 /**
@@ -6,7 +6,9 @@ import { SECRET_NAME } from './serving-here.ts';
  * example of its table.
  */
 export const EVERY_FIELD = {
-  ...Object.fromEntries(FIELDS.map(([name, { example, typed }]) => [name, example && typed(example)])),
+  ...Object.fromEntries(
+    TASK_FIELD_ENTRIES.map(([name, { example, parseInput }]) => [name, example && parseInput(example)]),
+  ),
   key: 'full',
   name: 'Month’s end',
   tags: ['billing', 'eu'],

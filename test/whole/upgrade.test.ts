@@ -13,7 +13,7 @@ import type { TargetList } from '../../src/client/types.ts';
 import type { NodeEvents } from '../../src/node/node-parts.ts';
 import { readIdentity } from '../../src/store/data-directory.ts';
 import { STORE_FORMAT, storeFormatFor } from '../../src/store/store-format.ts';
-import { ENTRY_VERSION, FIRST_RELEASED, NAMESPACES_LEVEL } from '../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION, FIRST_RELEASED_ENTRY_VERSION, NAMESPACES_LEVEL } from '../../src/tasks/entry-version.ts';
 import { runHere } from '../cli/running.ts';
 import { serving } from '../http/serving.ts';
 import { unheard } from '../node/ignored-events.ts';
@@ -181,7 +181,7 @@ describe('data of an earlier version', () => {
 
 describe('a cluster that is upgraded node by node', () => {
   /** The level of the first released version, which had no limits. */
-  const EARLIER = { feature_level: FIRST_RELEASED };
+  const EARLIER = { feature_level: FIRST_RELEASED_ENTRY_VERSION };
   let cluster: Awaited<ReturnType<typeof openClusterHere>>;
   let sink: Sink;
   before(async () => {

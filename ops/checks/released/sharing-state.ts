@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { NAMESPACES_LEVEL, NOTICE_CALLS_LEVEL, OUTAGES_LEVEL } from '../../../src/tasks/entry-version.ts';
-import { FIELDS } from '../../../src/tasks/fields/task-fields.ts';
+import { NAMESPACES_LEVEL, NOTIFICATION_OPTIONS_LEVEL, OUTAGES_LEVEL } from '../../../src/tasks/entry-version.ts';
+import { TASK_FIELD_ENTRIES } from '../../../src/tasks/fields/task-fields.ts';
 import { YEARLY } from '../../../test/whole/client.ts';
 import { EVERY_FIELD } from '../../../test/whole/every-field.ts';
 import { call } from '../../faults/call.ts';
@@ -15,9 +15,11 @@ const FAILED_MS_MAX = 60_000;
 
 /** A task with every field that this version of entries supports. Newer fields are refused in a mixed cluster. */
 function createFullTask(entryVersion: number): object {
-  const later = new Set<string>(FIELDS.filter(([, { since }]) => since > entryVersion).map(([name]) => name));
+  const later = new Set<string>(
+    TASK_FIELD_ENTRIES.filter(([, { since }]) => since > entryVersion).map(([name]) => name),
+  );
   const { key: _, ...known } = Object.fromEntries(Object.entries(EVERY_FIELD).filter(([name]) => !later.has(name)));
-  if (entryVersion >= NOTICE_CALLS_LEVEL) return known;
+  if (entryVersion >= NOTIFICATION_OPTIONS_LEVEL) return known;
   const { on_failure, on_success } = EVERY_FIELD;
   return { ...known, on_failure: { url: on_failure.url }, on_success: { url: on_success.url } };
 }

@@ -1,5 +1,5 @@
 import { cutAt } from '../../http/requests/json-body.ts';
-import { withoutBlanks } from '../../tasks/callback-text.ts';
+import { minifyJson } from '../../tasks/callback-text.ts';
 import { DEFAULTS } from './export.ts';
 import { type Fields, isFields } from './task-files.ts';
 
@@ -42,7 +42,7 @@ function partsOf(json: string, changed: readonly string[]): ReadonlyMap<string, 
   };
   for (const field of changed) add(field, whole[field] ?? null);
   const body = cutAt(json, ['callback', 'body']);
-  if (body !== null && changed.includes('callback')) parts.set('callback.body', withoutBlanks(body));
+  if (body !== null && changed.includes('callback')) parts.set('callback.body', minifyJson(body));
   return parts;
 }
 

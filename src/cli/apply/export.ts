@@ -2,7 +2,7 @@ import { stringify as tomlOf } from 'smol-toml';
 import { type ScalarTag, type Tags, stringify as yamlOf } from 'yaml';
 import { printDuration } from '../../duration.ts';
 import { cutAt } from '../../http/requests/json-body.ts';
-import { FIELDS } from '../../tasks/fields/task-fields.ts';
+import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { DEFAULT_RETRY } from '../../tasks/limits.ts';
 import { type Asked, EXIT, type ExitCode } from '../action.ts';
 import { openClient, type ServerOptions, sayFailure } from '../client/server-options.ts';
@@ -76,7 +76,7 @@ export const DEFAULTS: Fields = {
   tags: [],
   timezone: null,
   dst: 'once',
-  ...Object.fromEntries(FIELDS.map(([name, { show, usual }]) => [name, show(usual)])),
+  ...Object.fromEntries(TASK_FIELD_ENTRIES.map(([name, { show, defaultValue }]) => [name, show(defaultValue)])),
   method: 'POST',
   headers: {},
   retry: {

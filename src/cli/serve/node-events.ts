@@ -3,7 +3,7 @@ import type { NodeEvents } from '../../node/node-parts.ts';
 import type { NatsEvents } from '../../node/start-node.ts';
 import type { ClusterOperation } from '../../tasks/operation.ts';
 import type { Outage } from '../../tasks/outage.ts';
-import { backInWords, downInWords } from '../../tasks/target-notice.ts';
+import { formatDownTargets, formatRecoveredTargets } from '../../tasks/target-notice.ts';
 import { createOnce } from './node-log.ts';
 import { isFull, storageTrouble } from './storage-failure.ts';
 
@@ -68,9 +68,9 @@ export function nodeEvents(log: Logger, dataDir: string, broken: Broken, { full,
       if (down.length > 0)
         log.warn(
           { targets: down.map(targets) },
-          `${downInWords(down, nowMs).join('; ')}: failed runs are retried until it is back`,
+          `${formatDownTargets(down, nowMs).join('; ')}: failed runs are retried until it is back`,
         );
-      if (back.length > 0) log.warn({ targets: back.map(targets) }, backInWords(back).join('; '));
+      if (back.length > 0) log.warn({ targets: back.map(targets) }, formatRecoveredTargets(back).join('; '));
     },
     heartbeat(problem) {
       if (problem === null) log.info('the monitor at --heartbeat-url answers again');

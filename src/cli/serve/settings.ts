@@ -15,8 +15,8 @@ import {
 import { parseCidrs, SECRET_NAME } from '../../node/sending/callback-guard.ts';
 import { findZone } from '../../schedule/time-zone.ts';
 import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
-import { NOTICE_FORMATS, type NoticeFormat } from '../../tasks/fields/choices.ts';
-import { typedUrl } from '../../tasks/typed-url.ts';
+import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../tasks/fields/choices.ts';
+import { normalizeUrl } from '../../tasks/typed-url.ts';
 import { strayText } from '../spelling.ts';
 import { isWildcard } from './listening.ts';
 
@@ -135,11 +135,11 @@ const httpUrl = text(
 /** Its ends are checked as those of all settings, and what is inside as in requests. */
 const callbackUrl: Kind<string> = {
   ...kind('URL', `an http or https URL without a user, up to ${HTTP_URL_CHARS_MAX} characters`, (given) => {
-    const typed = /^https?:\/\/[^\s@]+$/.test(given) && isUrl(given) ? typedUrl(given) : null;
+    const typed = /^https?:\/\/[^\s@]+$/.test(given) && isUrl(given) ? normalizeUrl(given) : null;
     return typed?.ok === true ? typed.value : null;
   }),
   why(given) {
-    const typed = typedUrl(given);
+    const typed = normalizeUrl(given);
     return typed.ok ? null : typed.error;
   },
 };
@@ -332,8 +332,8 @@ export const SETTINGS = {
     callbackUrl,
     'URL to call with GET each minute while callbacks can be sent, so that a monitor elsewhere notices if they cannot; set it alike on every node',
   ),
-  noticeFormat: setting<NoticeFormat>(
-    oneOf(NOTICE_FORMATS),
+  noticeFormat: setting<NotificationFormat>(
+    oneOf(NOTIFICATION_FORMATS),
     'json',
     'what --on-failure-url and --on-target-url get: json, or chat for {"text": "…"}, which most chats take',
   ),

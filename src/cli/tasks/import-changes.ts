@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { shellWord } from '../../shell-word.ts';
-import { asTyped, type Checks } from '../../tasks/fields/kinds.ts';
-import { FIELDS } from '../../tasks/fields/task-fields.ts';
+import { type FieldValidators, formatFieldValue } from '../../tasks/fields/kinds.ts';
+import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { member, text } from '../client/task-answer.ts';
 import { listed } from '../terminal.ts';
 import { type MadeTask, plainSchedule } from './import-plan.ts';
@@ -41,12 +41,12 @@ export function changesOf({ body, job, isPaused }: ImportLine, task: MadeTask): 
   const attempts = text(member(asked, 'retry'), 'attempts');
   if (attempts !== '')
     compare('attempts', text(member(task.item, 'retry'), 'attempts'), attempts, undefined, 'retry-attempts');
-  for (const [name, field] of FIELDS) {
+  for (const [name, field] of TASK_FIELD_ENTRIES) {
     const [given, has] = [member(asked, name), member(task.item, name)];
     // An older node does not know all fields.
     if (given === undefined || given === null || has === undefined) continue;
     const read = field.read(given, UNCHECKED);
-    compare(name, asTyped(has), asTyped(read.ok ? field.show(read.value ?? undefined) : given));
+    compare(name, formatFieldValue(has), formatFieldValue(read.ok ? field.show(read.value ?? undefined) : given));
   }
 
   const [sent, sends] = [asked, task.item].map((one) => member(member(one, 'callback'), 'body'));
@@ -63,7 +63,7 @@ export function changesOf({ body, job, isPaused }: ImportLine, task: MadeTask): 
 }
 
 /** The node checks what it is given; here both sides only have to be written alike. */
-const UNCHECKED: Checks = {
+const UNCHECKED: FieldValidators = {
   refuseUrl: () => null,
   refuseHeaders: () => [],
   refuseSignature: () => null,

@@ -1,7 +1,7 @@
 import { EXECUTION_PAGE_ITEMS_MAX, PAGE_ITEMS_MAX } from '../../http/limits.ts';
-import { asTyped } from '../../tasks/fields/kinds.ts';
-import { FIELDS } from '../../tasks/fields/task-fields.ts';
-import { isCalledBy, isPartOf, targetsIn } from '../../tasks/outage.ts';
+import { formatFieldValue } from '../../tasks/fields/kinds.ts';
+import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
+import { isPathOfOrigin, parseTargetKeys, targetCoversUrl } from '../../tasks/outage.ts';
 import { type Asked, EXIT, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { openClient, type ServerOptions, sayFailure, sayUsage } from '../client/server-options.ts';
@@ -112,7 +112,8 @@ async function awayTargetOf({ url }: TaskAnswer, client: ApiClient): Promise<unk
   const checks = answer.ok ? member(answer.json, 'health_checks') : undefined;
   const prefixes = Array.isArray(checks) ? checks.map((check) => text(check, 'prefix')) : [];
   const covers = (name: string): boolean =>
-    isCalledBy(name, url) || (prefixes.includes(name) && isPartOf(`${targetsIn(url).location}/`, name));
+    targetCoversUrl(name, url) ||
+    (prefixes.includes(name) && isPathOfOrigin(`${parseTargetKeys(url).location}/`, name));
   return targets.find((target) => text(target, 'state') === 'down' && covers(text(target, 'target')));
 }
 
@@ -129,9 +130,9 @@ type Row = readonly [label: string, value: string];
 
 /** The fields of the table (task-fields.ts) that are set, and those that matter for every task. */
 const fieldRows = (answer: unknown): readonly Row[] =>
-  FIELDS.flatMap(([name, { label, show }]) => {
-    const value = asTyped(member(answer, name));
-    const isTold = value !== '' && (label === undefined || value !== asTyped(show(undefined)));
+  TASK_FIELD_ENTRIES.flatMap(([name, { label, show }]) => {
+    const value = formatFieldValue(member(answer, name));
+    const isTold = value !== '' && (label === undefined || value !== formatFieldValue(show(undefined)));
     return isTold ? [[name.replaceAll('_', ' '), value]] : [];
   });
 

@@ -2,7 +2,7 @@ import type { IncomingMessage, Server } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Clock, Timer } from '../../clock.ts';
-import { receiverWithin } from '../../tasks/receiver.ts';
+import { qualifyReceiverName } from '../../tasks/receiver.ts';
 import type { Admission, Caller } from '../admission.ts';
 import { type ApiError, apiError } from '../answers/api-error.ts';
 import { TOKEN_LOOK_MS } from '../limits.ts';
@@ -57,7 +57,7 @@ export function takeReceivers({
     }
     const { url = '' } = request;
     const [, namespace, name = ''] = PATH.exec(url.startsWith(basePath) ? url.slice(basePath.length) : '') ?? [];
-    const receiver = receiverWithin(namespace, name);
+    const receiver = qualifyReceiverName(namespace, name);
     const admitted = admission.refuseHead(request) ?? (await admission.admit(request));
     if ('failed' in admitted) {
       endWith(socket, admitted);

@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { crc32 } from 'node:zlib';
 import { ok, type Result, refused } from '../../result.ts';
-import type { Conditions, TaskVersion } from '../../tasks/command.ts';
+import type { RequestConditions, TaskVersion } from '../../tasks/command.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { type ApiError, apiError } from '../answers/api-error.ts';
 import type { Answer, HeaderParameter } from '../operation.ts';
@@ -43,7 +43,7 @@ const TAG = /(W\/)?"([^"]*)"/g;
 export function readConditions({
   'if-match': match,
   'if-none-match': noneMatch,
-}: IncomingHttpHeaders): Result<Conditions | null, ApiError> {
+}: IncomingHttpHeaders): Result<RequestConditions | null, ApiError> {
   if (match === undefined && noneMatch === undefined) return ok(null);
   // A weak tag never fits If-Match: something on the way has changed the answer that it came with.
   const [expected, excluded] = [versionsIn(match, false), versionsIn(noneMatch, true)];
@@ -58,7 +58,7 @@ export function readConditions({
 }
 
 /** Null if the header cannot be read. Tags that are not ours fit no task, so they are left out. */
-function versionsIn(header: string | undefined, withWeak: boolean): Conditions['match'] | null {
+function versionsIn(header: string | undefined, withWeak: boolean): RequestConditions['match'] | null {
   if (header === undefined) return undefined;
   if (header.trim() === '*') return 'any';
   const tags = [...header.matchAll(TAG)];

@@ -1,6 +1,6 @@
 import type { Consistency, SchedulerNode } from '../../node/api.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import { nameInWords, parseTaskName, type TaskName } from '../../tasks/task-name.ts';
+import { describeTaskName, parseTaskName, type TaskName } from '../../tasks/task-name.ts';
 import { type ApiError, apiError, unavailableError } from '../answers/api-error.ts';
 import type { ApiRequest } from '../operation.ts';
 
@@ -12,7 +12,7 @@ export const readTaskName = ({ params }: ApiRequest): TaskName | null => parseTa
 export const notFound = (request: ApiRequest): ApiError => noSuchTask(readTaskName(request));
 
 export const noSuchTask = (name: TaskName | null): ApiError =>
-  apiError('task_not_found', `no task has ${nameInWords(name)}`);
+  apiError('task_not_found', `no task has ${describeTaskName(name)}`);
 
 export const findTask = (
   request: ApiRequest,

@@ -6,7 +6,7 @@ import { qualifyCalendarName, serializeCalendarDays, stripCalendarNamespace } fr
 import type { Calendars } from '../../schedule/types.ts';
 import { CALENDAR_NAME_PATTERN, DAYS_PATTERN } from '../../tasks/fields/kinds.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import { nameInWords } from '../../tasks/task-name.ts';
+import { describeTaskName } from '../../tasks/task-name.ts';
 import {
   type ApiError,
   apiError,
@@ -209,7 +209,7 @@ async function refuseUsed(whole: string, known: Calendars, node: SchedulerNode):
       );
     });
     if (user !== undefined) {
-      const named = nameInWords(user.definition.key === undefined ? user.taskId : { key: user.definition.key });
+      const named = describeTaskName(user.definition.key === undefined ? user.taskId : { key: user.definition.key });
       return apiError('operation_refused', `the task with ${named} names this calendar in "except": change it first`);
     }
     if (read.value.length < LOOKED_AT) return null;

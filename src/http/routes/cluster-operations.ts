@@ -4,7 +4,7 @@ import type { ControlError, Verb, VerbInput } from '../../control/verb.ts';
 import { VERBS } from '../../control/verbs.ts';
 import { ok, type Result } from '../../result.ts';
 import type { CommandId } from '../../tasks/command.ts';
-import { COMMAND_RESULTS_KEPT_MS } from '../../tasks/limits.ts';
+import { COMMAND_RESULT_RETENTION_MS } from '../../tasks/limits.ts';
 import { type ApiError, apiError, outcomeUnknown, unavailableError } from '../answers/api-error.ts';
 import { CATALOGUE } from '../answers/error-catalogue.ts';
 import type { ApiRequest, HeaderParameter, Operation } from '../operation.ts';
@@ -25,7 +25,7 @@ const readCluster: Operation = {
 /** Unlike the header for new tasks: keys are remembered for a shorter time, and reusing one is never refused. */
 const REPEATING_HEADER: HeaderParameter = {
   name: 'Idempotency-Key',
-  description: `Makes the operation safe to repeat for ${COMMAND_RESULTS_KEPT_MS / 60_000} minutes: the same request with the same key is carried out only once. After that time, or with a different body, it counts as a new operation.`,
+  description: `Makes the operation safe to repeat for ${COMMAND_RESULT_RETENTION_MS / 60_000} minutes: the same request with the same key is carried out only once. After that time, or with a different body, it counts as a new operation.`,
   form: keyForm(),
 };
 

@@ -1,4 +1,4 @@
-import { recordsOf } from '../../tasks/evolve.ts';
+import { taskHistoryOf } from '../../tasks/evolve.ts';
 import { executionSchema, pageOf, recordSchema } from '../answers/answer-schema.ts';
 import { apiError, unavailableError } from '../answers/api-error.ts';
 import { executionJson, pageJson, recordJson, wholeExecutionJson } from '../answers/task-json.ts';
@@ -71,7 +71,7 @@ const listEvents: Operation = {
   async handle(request, { node }) {
     const task = await findTask(request, node, consistencyOf(request.query));
     if ('failed' in task) return task;
-    return { status: 200, body: pageJson(recordsOf(task).map(recordJson), null) };
+    return { status: 200, body: pageJson(taskHistoryOf(task).map(recordJson), null) };
   },
 };
 

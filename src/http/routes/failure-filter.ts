@@ -2,9 +2,9 @@ import { Type } from 'typebox';
 import type { Consistency, DeadLetter, RunFailure, SchedulerNode } from '../../node/api.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { DELIVERIES } from '../../tasks/fields/choices.ts';
-import { isFoundBy } from '../../tasks/notice.ts';
-import { targetsIn } from '../../tasks/outage.ts';
-import { calledUrl } from '../../tasks/receiver.ts';
+import { matchesTagFilter } from '../../tasks/notice.ts';
+import { parseTargetKeys } from '../../tasks/outage.ts';
+import { effectiveCallbackUrl } from '../../tasks/receiver.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { type ApiError, fieldError, unavailableError } from '../answers/api-error.ts';
 import { FAILURES_GROUPED_MAX, FAILURES_READ_AT_ONCE, NAME_CHARS_MAX, TAG_CHARS_MAX } from '../limits.ts';
@@ -56,15 +56,15 @@ export const FAILURE_FILTER = {
 export type FailureFilter = { readonly [Field in keyof typeof FAILURE_FILTER]?: string };
 
 /** Scheme, host and port. A program without an address has a name instead. */
-export const originOf = ({ definition }: Task): string => targetsIn(calledUrl(definition)).origin;
+export const originOf = ({ definition }: Task): string => parseTargetKeys(effectiveCallbackUrl(definition)).origin;
 
 export function matchesTask(task: Task, { task_id, tag, name, target, origin, delivery }: FailureFilter): boolean {
   const { taskId, definition } = task;
   return (
     (task_id === undefined || taskId === task_id) &&
-    (tag === undefined || isFoundBy(tag, definition.tags)) &&
+    (tag === undefined || matchesTagFilter(tag, definition.tags)) &&
     (name === undefined || (definition.name ?? definition.key ?? '').toLowerCase().includes(name.toLowerCase())) &&
-    (target === undefined || calledUrl(definition).startsWith(target)) &&
+    (target === undefined || effectiveCallbackUrl(definition).startsWith(target)) &&
     (delivery === undefined || definition.delivery === delivery) &&
     (origin === undefined || originOf(task) === origin)
   );

@@ -2,16 +2,16 @@ import { setImmediate as othersTurn } from 'node:timers/promises';
 import { type Static, Type } from 'typebox';
 import type { SchedulerNode } from '../../node/api.ts';
 import { ok, type Result, refused } from '../../result.ts';
-import { isYetToCome } from '../../tasks/ahead.ts';
+import { isFutureRun } from '../../tasks/ahead.ts';
 import {
-  type AskedBackfill,
-  type FoundDueTimes,
-  findDueTimes,
-  NOTHING_FOUND,
+  type BackfillRequest,
+  type BackfillScan,
+  EMPTY_BACKFILL_SCAN,
   replannedAtMs,
+  scanBackfillDueTimes,
 } from '../../tasks/backfill.ts';
 import type { DecisionContext } from '../../tasks/decide.ts';
-import { lookAtMs } from '../../tasks/due-times.ts';
+import { nextPollAtMs } from '../../tasks/due-times.ts';
 import { type Execution, hasOpenAttempt } from '../../tasks/execution.ts';
 import type { Task } from '../../tasks/task.ts';
 import { taskSchema } from '../answers/answer-schema.ts';
@@ -177,8 +177,8 @@ async function newestOf(
 }
 
 function nextOf(task: Task, newest: readonly Execution[], nowMs: number): number | null {
-  const held = newest.filter((execution) => hasOpenAttempt(execution) && isYetToCome(execution, nowMs));
-  const nextAtMs = lookAtMs(task);
+  const held = newest.filter((execution) => hasOpenAttempt(execution) && isFutureRun(execution, nowMs));
+  const nextAtMs = nextPollAtMs(task);
   const times = [...held.map(({ scheduledAtMs }) => scheduledAtMs), ...(nextAtMs === null ? [] : [nextAtMs])];
   return times.length === 0 ? null : Math.min(...times);
 }
@@ -188,7 +188,7 @@ const wasSkipped = ({ records }: Task, atMs: number): boolean =>
 
 const skipped = (task: Task, atMs: number) => ({
   status: 200,
-  body: JSON.stringify({ skipped_at: new Date(atMs).toISOString(), next_at: instantJson(lookAtMs(task)) }),
+  body: JSON.stringify({ skipped_at: new Date(atMs).toISOString(), next_at: instantJson(nextPollAtMs(task)) }),
 });
 
 /** Runs for due times in the past. Each request looks at a limited number of them, and says where to go on. */
@@ -273,7 +273,7 @@ const backfillTask: Operation = {
   },
 };
 
-type Range = AskedBackfill & { readonly limit: number };
+type Range = BackfillRequest & { readonly limit: number };
 
 function readRange(
   { from, to, again = false, limit = BACKFILL_TIMES_MAX }: Static<typeof backfillBody>,
@@ -293,11 +293,11 @@ async function find(
   newest: readonly Execution[],
   { limit, ...range }: Range,
   { nowMs, planner }: Pick<DecisionContext, 'nowMs' | 'planner'>,
-): Promise<FoundDueTimes> {
-  let found = NOTHING_FOUND;
+): Promise<BackfillScan> {
+  let found = EMPTY_BACKFILL_SCAN;
   for (let looked = 0; looked < limit; looked += BACKFILL_SLICE_TIMES) {
     const until = Math.min(limit, looked + BACKFILL_SLICE_TIMES);
-    found = findDueTimes(task, newest, range, { nowMs, planner, limit: until }, found);
+    found = scanBackfillDueTimes(task, newest, range, { nowMs, planner, limit: until }, found);
     // It is at its end, or has as many separate ranges as it may have.
     if (found.nextFromMs === null || found.count + found.ranAlready < until) break;
     await othersTurn();
@@ -307,7 +307,7 @@ async function find(
 
 const printed = (ms: number | null | undefined): string | null => (ms == null ? null : new Date(ms).toISOString());
 
-const told = ({ spans, count, ranAlready, nextFromMs }: FoundDueTimes, done: number) => ({
+const told = ({ spans, count, ranAlready, nextFromMs }: BackfillScan, done: number) => ({
   status: 200,
   body: JSON.stringify({
     matched: count,

@@ -10,14 +10,14 @@ import {
   decideChange,
   decideCreate,
   decideUpdate,
-  OF_SCHEDULE,
-  zoneOf,
+  SCHEDULE_FIELDS,
+  scheduleZoneOf,
 } from '../../tasks/decide.ts';
 import type { SchedulePlanner } from '../../tasks/due-times.ts';
 import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
 import { createTask } from '../../tasks/new-task.ts';
-import { type Upcoming, upcomingRuns } from '../../tasks/preview.ts';
-import { judgePut } from '../../tasks/put.ts';
+import { previewRuns, type UpcomingRun } from '../../tasks/preview.ts';
+import { planPut } from '../../tasks/put.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { previewSchema } from '../answers/answer-schema.ts';
 import { type ApiError, apiError, fieldError } from '../answers/api-error.ts';
@@ -91,7 +91,7 @@ function previewOfNew(
   const context = contextAt(nowMs, planner);
   const created = createdAs(draft.value, context);
   if (!created.ok) return answerRefused(created.error, draft.value);
-  const schedule = planner.whole(created.value.definition.schedule);
+  const schedule = planner.resolveCalendars(created.value.definition.schedule);
   // Jitter depends on the id, but it does not change which times there are.
   const plain = draft.value.jitterMs == null ? created : createdAs({ ...draft.value, jitterMs: null }, context);
   const shownIn = { count: countOf(query), timezone: draft.value.timezone };
@@ -147,17 +147,17 @@ const previewTask: Operation = {
       task = changed.value;
     }
     const { resumed, note } = goingOn(task, context, node.status().schedulingPaused);
-    const timezone = zoneOf(task.definition.schedule) ?? defaults.timezone;
+    const timezone = scheduleZoneOf(task.definition.schedule) ?? defaults.timezone;
     return answerOf(timesOf(resumed, context, { count: countOf(request.query), timezone }), inWords(task), note);
   },
 };
 
 /** The task with another schedule. An interval goes on as before if it is the same, and runs that were made count. */
 function changedTo(draft: TaskDraft, task: Task, context: DecisionContext): Result<Task, Refusal> {
-  const judged = judgePut({ draft: { ...draft, key: '' }, version: null }, task, context);
+  const judged = planPut({ draft: { ...draft, key: '' }, version: null }, task, context);
   if (!judged.ok) return judged;
   if (judged.value.kind !== 'change') return ok(task);
-  const ofTimes: readonly string[] = [...OF_SCHEDULE, 'maxRuns'];
+  const ofTimes: readonly string[] = [...SCHEDULE_FIELDS, 'maxRuns'];
   const changes = Object.fromEntries(Object.entries(judged.value.changes).filter(([field]) => ofTimes.includes(field)));
   const decided = decideUpdate({ type: 'UpdateTask', taskId: task.taskId, version: null, changes }, task, [], context);
   if (!decided.ok) return decided;
@@ -184,7 +184,7 @@ function goingOn(
   return { resumed: { ...task, state: 'scheduled', nextAtMs }, note };
 }
 
-interface Shown extends Upcoming {
+interface Shown extends UpcomingRun {
   readonly local: string;
 }
 
@@ -194,10 +194,10 @@ function timesOf(
   { count, timezone }: { readonly count: number; readonly timezone: string },
 ): readonly Shown[] {
   const { maxRuns } = task.definition;
-  const schedule = planner.whole(task.definition.schedule);
+  const schedule = planner.resolveCalendars(task.definition.schedule);
   const shown: Shown[] = [];
   let beforeMs = Math.min(nowMs, (task.nextAtMs ?? nowMs) - 1);
-  for (const { atMs, notes } of upcomingRuns(task, nowMs, planner)) {
+  for (const { atMs, notes } of previewRuns(task, nowMs, planner)) {
     // One more is computed, to know whether this is the last one.
     if (shown.length === count) return shown;
     const { local, note } = describeFire(schedule, beforeMs, atMs, timezone);

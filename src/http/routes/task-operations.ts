@@ -10,8 +10,8 @@ import type {
   TaskFilter,
 } from '../../node/api.ts';
 import type { CancelTask, PauseTask, ResumeTask } from '../../tasks/command.ts';
-import { refuseUnexpected } from '../../tasks/conditions.ts';
-import { lookAtMs } from '../../tasks/due-times.ts';
+import { checkConditions } from '../../tasks/conditions.ts';
+import { nextPollAtMs } from '../../tasks/due-times.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
 import { NAMED_BY_KEY_PATTERN, TASK_KEY_CHARS_MAX } from '../../tasks/task-name.ts';
@@ -248,7 +248,7 @@ export const updateTask: Operation = {
       const { taskId, version } = task;
       const changes = draftChanges(json, task, defaults, rules);
       if (!changes.ok) return changes.error;
-      const unexpected = refuseUnexpected(expected.value, task);
+      const unexpected = checkConditions(expected.value, task);
       if (unexpected !== null) return refusalError(unexpected);
       const traced = { ...changes.value, ...traceIn(request.headers) };
       const outcome = await node.submit({ type: 'UpdateTask', taskId, version, changes: traced }, asked);
@@ -442,7 +442,7 @@ function listByNextRun(context: ApiContext, asked: AskedList, after: DuePosition
     if (!found.ok) return found;
     const rows = found.value.rows.map((task) => ({
       task,
-      place: { dueAtMs: lookAtMs(task) ?? 0, taskId: task.taskId, run: 0 },
+      place: { dueAtMs: nextPollAtMs(task) ?? 0, taskId: task.taskId, run: 0 },
     }));
     return { ok: true, value: { rows, through: found.value.through } };
   };

@@ -1,4 +1,4 @@
-import { isReceiver, NOT_CONNECTED } from '../../tasks/receiver.ts';
+import { isReceiverUrl, NOT_CONNECTED } from '../../tasks/receiver.ts';
 import {
   PROBE_INTERVAL_MAX_MS,
   PROBE_INTERVAL_MIN_MS,
@@ -65,7 +65,7 @@ export class CircuitBreaker extends TrackedTarget {
     }
     if (this.kind.type === 'origin' && !wasOpen) {
       // The connection of a worker is its own probe.
-      if (!isReceiver(this.name)) this.probeAtMs = nowMs;
+      if (!isReceiverUrl(this.name)) this.probeAtMs = nowMs;
       this.#scheduleTrial(nowMs);
     }
     // Runs that were in flight together fail together, and count as one failure.
@@ -106,7 +106,7 @@ export class CircuitBreaker extends TrackedTarget {
   expedite(nowMs: number): void {
     if (this.state !== 'down') return;
     if (this.kind.type === 'at_most_once') this.#trialAtMs = nowMs;
-    else if (!isReceiver(this.name)) this.probeAtMs = nowMs;
+    else if (!isReceiverUrl(this.name)) this.probeAtMs = nowMs;
     this.#wake(this.gate);
   }
 

@@ -1,31 +1,31 @@
 import { type PathSpeeds, SLOW_REQUEST_MS } from '../../dispatch/target-places.ts';
 import type { DuePosition, Projection } from '../../store/state/projection.ts';
-import { mayBeClaimedAhead } from '../../tasks/ahead.ts';
+import { mayBePreclaimed } from '../../tasks/ahead.ts';
 import {
   type ClaimContext,
   decideAttempt,
   decideClaim,
-  decideLeavingOut,
-  decidePassingOver,
-  keptUntilMs,
-  type PassingContext,
-  putOff,
+  decidePostpone,
+  decideSkipDueTimes,
+  decideSkipMissedRun,
+  type MisfireContext,
+  postponedUntilMs,
 } from '../../tasks/claim.ts';
-import { lookAtMs, sinceChanged } from '../../tasks/due-times.ts';
+import { nextPollAtMs, restrictToCurrentSchedule } from '../../tasks/due-times.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
-import type { EntryContent, Pair, PairResult } from '../../tasks/entry.ts';
+import type { ApplyResult, EntryContent, LogDecision } from '../../tasks/entry.ts';
 import { DAYS_OFF_LEVEL } from '../../tasks/entry-version.ts';
 import type { TaskEvent } from '../../tasks/event.ts';
 import { openRun } from '../../tasks/evolve.ts';
 import type { Execution } from '../../tasks/execution.ts';
-import { decideGivingUp } from '../../tasks/giving-up.ts';
-import { decideMoreTime } from '../../tasks/job.ts';
+import { decideExpiry } from '../../tasks/giving-up.ts';
+import { decideDeadlineExtension } from '../../tasks/job.ts';
 import { DEFAULT_TIMEOUT_MS } from '../../tasks/limits.ts';
-import { calledUrl, isReceiver, NOT_CONNECTED, receiverOf } from '../../tasks/receiver.ts';
-import { replanFromBehind } from '../../tasks/replan.ts';
-import { earliestRetryMs, isAwaitingRetry, lastChanceMs, mayWake } from '../../tasks/retrying.ts';
+import { effectiveCallbackUrl, isReceiverUrl, NOT_CONNECTED, receiverNameOf } from '../../tasks/receiver.ts';
+import { replanAfterForwardStep } from '../../tasks/replan.ts';
+import { earliestRetryMs, finalAttemptAtMs, isAwaitingRetry, mayExpediteRetry } from '../../tasks/retrying.ts';
 import type { Task, TaskDefinition, TaskId } from '../../tasks/task.ts';
-import { decideWaiting, decideYielding } from '../../tasks/waiting-for-target.ts';
+import { decideBacklogWait, decideSupersededRetry } from '../../tasks/waiting-for-target.ts';
 import type { DecideEnd, WithNotices } from '../deciding-ends.ts';
 import { randomKey } from '../job-tokens.ts';
 import { CATCH_UP_MAX, ENDING_SLOW_MS, LANE_REVIEW_INTERVAL_MS, ON_TIME_MS, WAITING_LOOK_MS } from '../limits.ts';
@@ -61,7 +61,7 @@ export interface ClaimerOptions
   readonly workers: WorkerSlots;
 }
 
-type Context = ClaimContext & PassingContext;
+type Context = ClaimContext & MisfireContext;
 
 interface DueRun extends QueuedRun {
   readonly task: Task;
@@ -115,7 +115,7 @@ export class Claimer {
   }
 
   /** Every node calls this for each entry, so that a new leader knows the state of the targets. */
-  applied(content: EntryContent, results: readonly PairResult[]): void {
+  applied(content: EntryContent, results: readonly ApplyResult[]): void {
     this.rateHolders.applied(content, results);
     for (const [at, { events }] of content.pairs.entries())
       if (results[at]?.applied === true) for (const event of events) this.#recordDuration(event, content.atMs);
@@ -130,7 +130,7 @@ export class Claimer {
     const { callback } = task.definition;
     const target = targetOf({ callback });
     speeds.note(target, callback.url, tookMs, clock.monotonicMs());
-    if (tookMs >= SLOW_REQUEST_MS && limiter.openClaims > 0 && !isReceiver(target)) this.#slowTargets.add(target);
+    if (tookMs >= SLOW_REQUEST_MS && limiter.openClaims > 0 && !isReceiverUrl(target)) this.#slowTargets.add(target);
   }
 
   /** Moves the open claims of paths that have turned out to be slow to their lane. */
@@ -156,13 +156,13 @@ export class Claimer {
       return;
     const execution = run === 0 ? undefined : projection.entities.execution(taskId, run);
     if (run !== 0 && execution === undefined) return;
-    const replanned = run === 0 ? replanFromBehind(stored, projection.entities.meta(), context.planner) : null;
+    const replanned = run === 0 ? replanAfterForwardStep(stored, projection.entities.meta(), context.planner) : null;
     if (replanned !== null) {
       this.#propose(position, replanned);
       return;
     }
-    const due: DueRun = { position, key, task: sinceChanged(stored), execution };
-    const worker = receiverOf(calledUrl(stored.definition));
+    const due: DueRun = { position, key, task: restrictToCurrentSchedule(stored), execution };
+    const worker = receiverNameOf(effectiveCallbackUrl(stored.definition));
     if (worker !== null && workers.of(worker) === 0) health.onNoWorker(stored.definition, context.nowMs);
     const breaker = health.breakerOf(stored.definition);
     const { waitedSinceMs: _, ...unwaited } = context;
@@ -180,7 +180,7 @@ export class Claimer {
     if (this.#endIfStale(task, execution, context)) return;
     const isDue = (execution.nextAttemptAtMs ?? Number.POSITIVE_INFINITY) <= nowMs;
     const admit = (isTimed: boolean): void =>
-      this.#applyBreaker({ ...due, isTimed }, { ...context, isAwaited: true }, breaker);
+      this.#applyBreaker({ ...due, isTimed }, { ...context, isWaitingForTarget: true }, breaker);
     const park = (): void => {
       if (retries.park(task, execution, nowMs, true)) return;
       if (isDue) admit(true);
@@ -193,10 +193,13 @@ export class Claimer {
       else scanner.refresh(task.taskId, execution.run);
     } else if (key.kind === 'released') {
       const earliestMs = earliestRetryMs(task, execution);
-      if (!isDue && !mayWake(task, execution, 'operator')) park();
+      if (!isDue && !mayExpediteRetry(task, execution, 'operator')) park();
       else if (earliestMs > nowMs) queues.put(key, { ...position, dueAtMs: earliestMs }, 'blocked');
       else admit(false);
-    } else if (isDue && (key.gate !== null || breaker?.state === 'down' || nowMs >= lastChanceMs(task, execution))) {
+    } else if (
+      isDue &&
+      (key.gate !== null || breaker?.state === 'down' || nowMs >= finalAttemptAtMs(task, execution))
+    ) {
       if (breaker?.state !== 'down') key.gate?.take(nowMs);
       admit(true);
     } else park();
@@ -206,7 +209,7 @@ export class Claimer {
     const { health, withNotices } = this.#options;
     const { taskId, run, scheduledAtMs } = execution;
     const use = isAwaitingRetry(execution) ? health.useOf(task.definition) : undefined;
-    const ended = decideYielding(task, execution, context, use?.streak.isOutage === true);
+    const ended = decideSupersededRetry(task, execution, context, use?.streak.isOutage === true);
     if (ended === null) return false;
     if (use?.gate.oldestScheduledAtMs === scheduledAtMs) use.gate.oldestScheduledAtMs = Number.POSITIVE_INFINITY;
     const position = { dueAtMs: context.nowMs, taskId, run };
@@ -251,7 +254,7 @@ export class Claimer {
       this.#applyPolicies(due, context);
       return;
     }
-    const verdict = decideWaiting(task, execution, {
+    const verdict = decideBacklogWait(task, execution, {
       ...context,
       awaySinceMs: breaker.sinceMs,
       hasNoWorker: breaker.reason === NOT_CONNECTED,
@@ -276,15 +279,16 @@ export class Claimer {
     const { position, task, execution } = due;
     const skipped =
       execution === undefined
-        ? decidePassingOver(task, context)
-        : (decideWithoutReport(task, execution, context, this.#options) ?? decideLeavingOut(task, execution, context));
+        ? decideSkipDueTimes(task, context)
+        : (decideWithoutReport(task, execution, context, this.#options) ??
+          decideSkipMissedRun(task, execution, context));
     // Older members cannot postpone a run to the end of days off.
-    const untilMs = (context.level ?? 0) < DAYS_OFF_LEVEL ? null : keptUntilMs(task, execution, context);
-    const expired = skipped === null ? decideGivingUp(task, execution, context, untilMs) : null;
+    const untilMs = (context.level ?? 0) < DAYS_OFF_LEVEL ? null : postponedUntilMs(task, execution, context);
+    const expired = skipped === null ? decideExpiry(task, execution, context, untilMs) : null;
     const decision =
       (expired && withNotices(expired.pair, task, expired.run)) ??
       skipped ??
-      (untilMs === null ? null : putOff(task, execution, untilMs)) ??
+      (untilMs === null ? null : decidePostpone(task, execution, untilMs)) ??
       keyForReports(task, projection.entities.meta(), this.#options);
     if (decision === null) this.#startOrEnqueue(due, context);
     else this.#propose(position, decision);
@@ -363,7 +367,7 @@ export class Claimer {
     this.#options.queues.put(key, { ...position, dueAtMs: nowMs + WAITING_LOOK_MS }, 'blocked');
   }
 
-  #propose(position: DuePosition, pair: Pair): void {
+  #propose(position: DuePosition, pair: LogDecision): void {
     this.#deciding.add(keyOfPosition(position));
     this.#options.replica.propose(pair, ({ kind }) => {
       this.#deciding.delete(keyOfPosition(position));
@@ -382,12 +386,12 @@ export class Claimer {
     const key = this.#slotKeyOf({ position, key: from, task, execution: undefined });
     const mayClaim =
       position.run === 0 &&
-      lookAtMs(task) === position.dueAtMs &&
-      mayBeClaimedAhead(task.definition) &&
+      nextPollAtMs(task) === position.dueAtMs &&
+      mayBePreclaimed(task.definition) &&
       // After the clock was set back, log time may be past this due time. The claim would then be sent at once.
       projection.entities.meta().logTimeMs < position.dueAtMs &&
       // The leader cannot know which workers will be free by then.
-      !isReceiver(key.target) &&
+      !isReceiverUrl(key.target) &&
       health.breakerOf(task.definition) === null &&
       limiter.freeForTask(key, task.taskId) > 0;
     const free = mayClaim ? limiter.freeAhead(key) : 0;
@@ -410,7 +414,7 @@ export class Claimer {
     const { senders, limiter, workers } = this.#options;
     const { limit } = key;
     if (limit !== null && limiter.hasRate(limit)) {
-      const worker = receiverOf(key.target);
+      const worker = receiverNameOf(key.target);
       const reaches = (nodeId: string): boolean => worker === null || workers.at(nodeId, worker) > 0;
       const before = this.rateHolders.of(limit);
       return {
@@ -470,7 +474,7 @@ export class Claimer {
 
 /** A claim that can be proposed. */
 interface Claim {
-  readonly pair: Pair;
+  readonly pair: LogDecision;
   readonly run: number;
   readonly dueAtMs: number;
 }
@@ -483,7 +487,7 @@ function decideDueTimes(task: Task, claimsMax: number, context: ClaimContext): r
   const claims: Claim[] = [];
   let after = task;
   while (claims.length < claimsMax) {
-    const decided = decideClaim(after, claims.length === 0 ? context : { ...context, goesOn: true });
+    const decided = decideClaim(after, claims.length === 0 ? context : { ...context, isContinuation: true });
     if (!decided.ok) return claims.length === 0 && decided.error === 'not-due' ? 'not-due' : claims;
     const { pair, claimed } = decided.value;
     claims.push({ pair, run: claimed.run, dueAtMs: claimed.scheduledAtMs });
@@ -530,12 +534,12 @@ export interface DecidingJobs {
 function decideWithoutReport(
   task: Task,
   execution: Execution | undefined,
-  { nowMs, presentSinceMs }: { readonly nowMs: number; readonly presentSinceMs: number },
+  { nowMs, schedulingSinceMs }: { readonly nowMs: number; readonly schedulingSinceMs: number },
   { decideEnd }: DecidingJobs,
-): Pair | null {
+): LogDecision | null {
   if (execution?.state !== 'running' || task.state !== 'scheduled') return null;
   if (execution.nextAttemptAtMs === null || execution.nextAttemptAtMs > nowMs) return null;
-  const moreTime = decideMoreTime(task, execution, presentSinceMs, nowMs);
+  const moreTime = decideDeadlineExtension(task, execution, schedulingSinceMs, nowMs);
   return moreTime ?? decideEnd(task, execution, { kind: 'silent' })[0] ?? null;
 }
 
@@ -544,7 +548,7 @@ function keyForReports(
   { definition }: Task,
   { reportKey }: StateMeta,
   { newKey = randomKey }: DecidingJobs,
-): Pair | null {
+): LogDecision | null {
   if (definition.completion === undefined || reportKey !== undefined) return null;
   return { requires: [], events: [{ type: 'ReportKeyChosen', reportKey: newKey() }], by: 'schedule' };
 }

@@ -2,7 +2,7 @@ import type { Clock } from '../../clock.ts';
 import type { DuePosition, Projection, RoutedPosition } from '../../store/state/projection.ts';
 import { endOfInstant } from '../../store/state/projection.ts';
 import { executionDueAtOf } from '../../store/state/row-columns.ts';
-import { lookAtMs } from '../../tasks/due-times.ts';
+import { nextPollAtMs } from '../../tasks/due-times.ts';
 import { type EntityRef, refsOfRun } from '../../tasks/entry.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import {
@@ -228,7 +228,7 @@ export class DueScanner {
     const task = entities.task(taskId);
     if (task?.state !== 'scheduled') this.update(taskId, run, null);
     else if (run === 0) {
-      this.update(taskId, 0, lookAtMs(task));
+      this.update(taskId, 0, nextPollAtMs(task));
       // The task's backfill may have waited for another run.
       const backfill = task.backfills?.[0];
       if (backfill !== undefined) this.refresh(taskId, backfill.run);

@@ -1,7 +1,17 @@
-import type { EntryContent, Pair, PairResult } from '../../tasks/entry.ts';
-import { decideExpected, judgeExpected, notExpected, watchFrom } from '../../tasks/expecting.ts';
+import type { ApplyResult, EntryContent, LogDecision } from '../../tasks/entry.ts';
+import {
+  checkSuccessDeadline,
+  decideClearDeadline,
+  decideSuccessDeadline,
+  nextDeadlineWatch,
+} from '../../tasks/expecting.ts';
 import type { TaskId } from '../../tasks/task.ts';
-import { EXPECTED_FROM_MS, EXPECTED_THROUGH_MS, watchedIn, watchOf } from '../../tasks/watched-tasks.ts';
+import {
+  DEADLINE_ROWS_FROM_MS,
+  DEADLINE_ROWS_THROUGH_MS,
+  deadlineWatchOf,
+  taskIdOfDeadlineRow,
+} from '../../tasks/watched-tasks.ts';
 import { EXPECTED_AGAIN_MS, EXPECTED_PAGE, EXPECTED_RUNS } from '../limits.ts';
 import { proposed } from '../log/proposal-queue.ts';
 import type { SharedParts } from '../shared-parts.ts';
@@ -50,7 +60,7 @@ export class ExpectingSuccess {
     await this.#look();
   }
 
-  applied({ pairs }: EntryContent, results: readonly PairResult[]): void {
+  applied({ pairs }: EntryContent, results: readonly ApplyResult[]): void {
     if (!this.#isLeading) return;
     for (const [at, { events }] of pairs.entries()) {
       if (results[at]?.applied !== true) continue;
@@ -78,19 +88,19 @@ export class ExpectingSuccess {
     this.#nextAtMs = Number.POSITIVE_INFINITY;
     try {
       for (;;) {
-        const untilMs = EXPECTED_FROM_MS + clock.nowMs() + 1;
-        const rows = await projection.keysExpiredBefore(untilMs, EXPECTED_PAGE, EXPECTED_FROM_MS);
-        const done = await Promise.all(rows.map((row) => this.#judge(watchedIn(row), row)));
+        const untilMs = DEADLINE_ROWS_FROM_MS + clock.nowMs() + 1;
+        const rows = await projection.keysExpiredBefore(untilMs, EXPECTED_PAGE, DEADLINE_ROWS_FROM_MS);
+        const done = await Promise.all(rows.map((row) => this.#judge(taskIdOfDeadlineRow(row), row)));
         if (this.#round !== round) return;
         // The state has changed in between, or this node cannot decide now.
         if (done.includes(false)) this.#nextAtMs = clock.nowMs() + EXPECTED_AGAIN_MS;
         // After a time without a node, a task may be due again right after somebody has looked at it.
         if (rows.length === 0 || done.includes(false)) break;
       }
-      const [next] = await projection.keysExpiredBefore(EXPECTED_THROUGH_MS, 1, EXPECTED_FROM_MS);
+      const [next] = await projection.keysExpiredBefore(DEADLINE_ROWS_THROUGH_MS, 1, DEADLINE_ROWS_FROM_MS);
       const record = next === undefined ? undefined : await projection.readKey(next);
       if (this.#round === round && record !== undefined)
-        this.#nextAtMs = Math.min(this.#nextAtMs, Math.max(watchOf(record).checkAtMs, clock.nowMs() + 1));
+        this.#nextAtMs = Math.min(this.#nextAtMs, Math.max(deadlineWatchOf(record).checkAtMs, clock.nowMs() + 1));
     } finally {
       this.isLooking = false;
     }
@@ -103,14 +113,15 @@ export class ExpectingSuccess {
     if (record === undefined) return true;
     const task = await projection.readTask(taskId);
     const newest = task === undefined ? [] : await projection.listExecutions(taskId, null, EXPECTED_RUNS);
-    const decide = (): Pair => {
-      if (task === undefined) return notExpected(taskId);
+    const decide = (): LogDecision => {
+      if (task === undefined) return decideClearDeadline(taskId);
       const nowMs = clock.nowMs();
-      const { sinceMs } = watchOf(record);
+      const { sinceMs } = deadlineWatchOf(record);
       // Clocks were set back since. What is expected begins anew.
-      if (sinceMs > nowMs) return decideExpected(task, { missing: null, watch: watchFrom(task, nowMs, planner) });
-      const judged = judgeExpected(task, sinceMs, { nowMs, planner, newest });
-      const pair = decideExpected(task, judged);
+      if (sinceMs > nowMs)
+        return decideSuccessDeadline(task, { missing: null, watch: nextDeadlineWatch(task, nowMs, planner) });
+      const judged = checkSuccessDeadline(task, sinceMs, { nowMs, planner, newest });
+      const pair = decideSuccessDeadline(task, judged);
       return judged.missing === null ? pair : withNotices(pair, task, judged.missing);
     };
     return (await proposed(replica, decide())).kind === 'applied';

@@ -4,11 +4,11 @@ import { isRecentlyActive } from '../../raft/progress.ts';
 import { memberIdOf } from '../../raft/quorum.ts';
 import type { Configuration, Member, MemberId } from '../../raft/types.ts';
 import type { Projection } from '../../store/state/projection.ts';
-import type { Election, KnownMember } from '../../tasks/cluster-history.ts';
+import type { Election, RecordedMember } from '../../tasks/cluster-history.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import { HISTORY_LEVEL } from '../../tasks/entry-version.ts';
 import type { TaskEvent } from '../../tasks/event.ts';
-import { askedBy, memberChanges } from '../../tasks/member-changes.ts';
+import { diffMembers, findRequester } from '../../tasks/member-changes.ts';
 import { HISTORY_LOOK_MS, MEMBER_SILENT_MS, NODE_LOST_MS, PRESENCE_LOOK_MS } from '../limits.ts';
 import { proposed } from '../log/proposal-queue.ts';
 import type { Replica } from '../log/replica.ts';
@@ -100,18 +100,18 @@ export class KeepingHistory {
     const meta = this.#options.projection.entities.meta();
     const isLook = core.monotonicMs >= this.#presenceAtMs;
     if (isLook) this.#presenceAtMs = core.monotonicMs + PRESENCE_LOOK_MS;
-    const members = configuration.members.map((member): KnownMember => {
+    const members = configuration.members.map((member): RecordedMember => {
       const { nodeId, instance, kind } = member;
       const known = meta.members?.find((one) => one.nodeId === nodeId && one.instance === instance)?.away;
       const away = isLook ? this.#awayOf(member, known) : known;
       return { nodeId, instance, kind, ...(away === undefined ? {} : { away }) };
     });
-    const changes = memberChanges(meta, members);
+    const changes = diffMembers(meta, members);
     return changes.length === 0 ? [] : [{ type: 'MembersRecorded', members, changes }];
   }
 
   /** In between, when a node was not heard for a moment, nothing changes. */
-  #awayOf(member: Member, known: KnownMember['away']): KnownMember['away'] {
+  #awayOf(member: Member, known: RecordedMember['away']): RecordedMember['away'] {
     const { replica, isRetired } = this.#options;
     const { leading, self, monotonicMs, responsiveSinceMs } = replica.core;
     const progress = leading?.peers.get(memberIdOf(member));
@@ -145,7 +145,7 @@ function electionOf(
     return leadsAgain ? { before: nodeId, cause: 'silent', by: null } : { before, cause: 'none_known', by: null };
   }
   const name = before.split('/')[0] ?? '';
-  if (!its.isMember) return { before: name, cause: 'removed', by: askedBy(meta, 'remove-member', name) };
+  if (!its.isMember) return { before: name, cause: 'removed', by: findRequester(meta, 'remove-member', name) };
   if (!wasHandedOver) return { before: name, cause: isGone ? 'process_ended' : 'silent', by: null };
   const sinceMs = history.findLast(({ type }) => type === 'leader')?.atMs ?? 0;
   const asked = operations.findLast(
@@ -153,6 +153,6 @@ function electionOf(
   );
   if (asked !== undefined && asked.ended?.end.kind !== 'refused')
     return { before: name, cause: 'handed_over', by: asked.by };
-  if (drained.includes(name)) return { before: name, cause: 'drained', by: askedBy(meta, 'drain-node', name) };
+  if (drained.includes(name)) return { before: name, cause: 'drained', by: findRequester(meta, 'drain-node', name) };
   return { before: name, cause: its.isStopping ? 'stopped' : 'handed_over', by: null };
 }

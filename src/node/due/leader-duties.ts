@@ -1,9 +1,9 @@
 import type { Clock } from '../../clock.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
 import type { Projection, RunRef } from '../../store/state/projection.ts';
-import { isOfAnEarlierStart } from '../../tasks/claim.ts';
+import { isFromEarlierIncarnation } from '../../tasks/claim.ts';
 import type { SchedulePlanner } from '../../tasks/due-times.ts';
-import { type Pair, refsOfRun } from '../../tasks/entry.ts';
+import { type LogDecision, refsOfRun } from '../../tasks/entry.ts';
 import { CLOCK_JUMPS_LEVEL, HISTORY_LEVEL } from '../../tasks/entry-version.ts';
 import type { ClaimHolder, TaskEvent } from '../../tasks/event.ts';
 import { hasOpenAttempt } from '../../tasks/execution.ts';
@@ -179,7 +179,7 @@ export class LeaderDuties {
         scheduler.adopt(task, execution);
         // The target works on it, whatever has become of the node.
         if (execution.state === 'running') continue;
-        if (scheduler.senders.isOver(held) || isOfAnEarlierStart(held, projection.entities.meta()))
+        if (scheduler.senders.isOver(held) || isFromEarlierIncarnation(held, projection.entities.meta()))
           over.push({ taskId, run });
       }
     }
@@ -262,14 +262,14 @@ function* groupsOf(claims: readonly RunRef[]): Generator<readonly RunRef[]> {
 /** Returns null if this node cannot decide anything any more. */
 async function settleAmong(claims: readonly RunRef[], options: SettlingOptions): Promise<number | null> {
   const { projection, replica, decideEnd, isLost, lost } = options;
-  const pairs = claims.flatMap(({ taskId, run }): readonly Pair[] => {
+  const pairs = claims.flatMap(({ taskId, run }): readonly LogDecision[] => {
     // If it is not in memory any more, the next look finds it.
     if (projection.findMissing(refsOfRun(taskId, run)).length > 0) return [];
     const task = projection.entities.task(taskId);
     const execution = projection.entities.execution(taskId, run);
     const held = execution?.attempts.at(-1);
     if (task === undefined || held === undefined || !hasOpenAttempt(execution)) return [];
-    if (!isLost(held) && !isOfAnEarlierStart(held, projection.entities.meta())) return [];
+    if (!isLost(held) && !isFromEarlierIncarnation(held, projection.entities.meta())) return [];
     return decideEnd(task, execution, { kind: 'lost' });
   });
   const outcomes = await Promise.all(pairs.map((pair) => proposed(replica, pair)));

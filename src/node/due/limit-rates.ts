@@ -1,9 +1,9 @@
 import type { Clock } from '../../clock.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
-import type { EntryContent, PairResult } from '../../tasks/entry.ts';
+import type { ApplyResult, EntryContent } from '../../tasks/entry.ts';
 import type { ClaimHolder } from '../../tasks/event.ts';
-import { pauseMs } from '../../tasks/named-limits.ts';
+import { rateIntervalMs } from '../../tasks/named-limits.ts';
 import type { NamedLimit } from '../../tasks/operation.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { LIMIT_PAUSE_MAX_MS, RATE_FAILING_MS, SEND_LEASE_OVER_MS } from '../limits.ts';
@@ -51,7 +51,7 @@ export class LimitGates {
     else
       this.#pausedUntilMs.set(
         name,
-        Math.max(this.#pausedUntilMs.get(name) ?? 0, nowMs - BEHIND_MS) + pauseMs(rate, SPARE_MS) / this.#share,
+        Math.max(this.#pausedUntilMs.get(name) ?? 0, nowMs - BEHIND_MS) + rateIntervalMs(rate, SPARE_MS) / this.#share,
       );
   }
 
@@ -124,7 +124,7 @@ export class RateHolders {
   }
 
   /** Called on every node for each entry. */
-  applied({ pairs }: EntryContent, results: readonly PairResult[]): void {
+  applied({ pairs }: EntryContent, results: readonly ApplyResult[]): void {
     if (this.#options.projection.entities.meta().limits === undefined) return;
     for (const [at, { events }] of pairs.entries()) {
       if (results[at]?.applied !== true) continue;

@@ -2,7 +2,7 @@ import { placesOfEach, roomAtTarget } from '../../dispatch/target-places.ts';
 import type { RunRef } from '../../store/state/projection.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import type { ClaimHolder } from '../../tasks/event.ts';
-import { isReceiver, receiverOf } from '../../tasks/receiver.ts';
+import { isReceiverUrl, receiverNameOf } from '../../tasks/receiver.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { YoungMap } from '../../young-map.ts';
 import {
@@ -240,7 +240,7 @@ export class Limiter {
   mayAssign(key: SlotKey, nodeId: string): boolean {
     const pool = this.#pools.get(poolOf(key));
     const held = pool?.dueByNode.get(nodeId) ?? 0;
-    const worker = receiverOf(key.target);
+    const worker = receiverNameOf(key.target);
     if (worker !== null) return held < this.#options.workers.at(nodeId, worker);
     if (pool === undefined) return true;
     const failedAtMs = pool.failedAtMs.get(nodeId) ?? Number.NEGATIVE_INFINITY;
@@ -439,7 +439,7 @@ export class Limiter {
     const queuedAtSenders = this.#holders.open - this.#slotsHeld;
     const mayQueue =
       !key.needsFreeSlot &&
-      !isReceiver(key.target) &&
+      !isReceiverUrl(key.target) &&
       queuedAtSenders < this.#capacity.slots &&
       !this.#options.needsFreeSlot(poolOf(key));
     const concurrency = this.#concurrencyOf(key);
@@ -448,7 +448,7 @@ export class Limiter {
 
   /** How many requests the nodes that get claims may send to this pool at a time. */
   #concurrencyOf({ target, limit, lane }: PoolKey): number {
-    const worker = receiverOf(target);
+    const worker = receiverNameOf(target);
     if (worker !== null) return this.#options.workers.of(worker);
     const { nodes, members, targets } = this.#capacity;
     const places = nodes * placesOfEach(targets?.[target]?.concurrency ?? TARGET_CLAIMS_MAX, members);

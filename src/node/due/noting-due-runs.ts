@@ -1,8 +1,8 @@
 import type { Clock } from '../../clock.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
 import type { Projection } from '../../store/state/projection.ts';
-import { decideFallenDue } from '../../tasks/claim.ts';
-import { HELD_LEVEL } from '../../tasks/entry-version.ts';
+import { decidePreclaimDue } from '../../tasks/claim.ts';
+import { PRECLAIM_STATE_LEVEL } from '../../tasks/entry-version.ts';
 import { FALLEN_DUE_AFTER_MS, HELD_LOOK_MS } from '../limits.ts';
 import type { Replica } from '../log/replica.ts';
 import type { Scheduler } from './scheduler.ts';
@@ -40,7 +40,7 @@ export class NotingDueRuns {
     const { projection, replica, clock, scheduler, failed } = this.#options;
     const throughMs = replica.core.monotonicMs - FALLEN_DUE_AFTER_MS;
     if (this.#throughMs === null || throughMs < this.#throughMs + HELD_LOOK_MS) return;
-    if (featureLevelOf(replica.core.configuration) < HELD_LEVEL) return;
+    if (featureLevelOf(replica.core.configuration) < PRECLAIM_STATE_LEVEL) return;
     const claims = scheduler.claimsBetween(this.#throughMs, throughMs);
     if (claims === null) return;
     this.#throughMs = throughMs;
@@ -50,7 +50,7 @@ export class NotingDueRuns {
         .then((execution) => {
           const holder = execution?.attempts.at(-1);
           if (execution === undefined || holder === undefined || this.#throughMs === null) return;
-          const pair = scheduler.senders.isLost(holder) ? null : decideFallenDue(execution, clock.nowMs());
+          const pair = scheduler.senders.isLost(holder) ? null : decidePreclaimDue(execution, clock.nowMs());
           if (pair !== null) replica.propose(pair, () => {});
         })
         .catch((error: Error) => {

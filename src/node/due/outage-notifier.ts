@@ -1,11 +1,11 @@
 import { featureLevelOf } from '../../raft/membership.ts';
-import type { ToldOutage } from '../../tasks/entities.ts';
+import type { RecordedOutage } from '../../tasks/entities.ts';
 import type { Precondition } from '../../tasks/entry.ts';
 import { OUTAGES_LEVEL } from '../../tasks/entry-version.ts';
 import type { TargetsChanged, TaskCreated, WaitingTold } from '../../tasks/event.ts';
 import { OUTAGES_KEPT } from '../../tasks/limits.ts';
-import { isPartOf, type Outage, type TargetReturn, targetsIn } from '../../tasks/outage.ts';
-import { noticeOfTargets, noticeOfWaiting } from '../../tasks/target-notice.ts';
+import { isPathOfOrigin, type Outage, parseTargetKeys, type TargetRecovery } from '../../tasks/outage.ts';
+import { buildBacklogNotification, buildOutageNotification } from '../../tasks/target-notice.ts';
 import type { TaskDefinition } from '../../tasks/task.ts';
 import {
   AWAY_TOLD_AFTER_MS,
@@ -94,7 +94,9 @@ export class OutageNotifier {
       return;
     }
     const notifications =
-      url === null || !hasChanges ? [] : [noticeOfTargets(changes, { url, isChat: noticeFormat === 'chat', nowMs })];
+      url === null || !hasChanges
+        ? []
+        : [buildOutageNotification(changes, { url, isChat: noticeFormat === 'chat', nowMs })];
     const requires = [...changes.down.map(isKnown(false)), ...[...back, ...abandoned].map(isKnown(true))];
     const forsaken = abandoned.map(({ target }) => target);
     const down = [...changes.down, ...this.#findNested(changes.down, [...back, ...abandoned])];
@@ -112,7 +114,7 @@ export class OutageNotifier {
     const replaced = new Set(ended.map(({ target }) => target));
     return (this.#options.meta().outages ?? [])
       .filter(({ target }) => {
-        const above = replaced.has(target) ? [] : down.filter((parent) => isPartOf(target, parent.target));
+        const above = replaced.has(target) ? [] : down.filter((parent) => isPathOfOrigin(target, parent.target));
         return above.length > 0 && above.every((parent) => this.#originOfRoute(parent.target) !== null);
       })
       .map(({ target, sinceMs, reason }) => ({ target, sinceMs, reason }));
@@ -147,10 +149,10 @@ export class OutageNotifier {
   }
 
   /** `abandoned`: nothing calls these targets any more, so it is unknown whether they are back. */
-  #findEnds(outages: readonly TrackedTarget[], nowMs: number): { back: TargetReturn[]; abandoned: ToldOutage[] } {
+  #findEnds(outages: readonly TrackedTarget[], nowMs: number): { back: TargetRecovery[]; abandoned: RecordedOutage[] } {
     const { health, meta } = this.#options;
     const byName = new Map(outages.map((target) => [target.name, target]));
-    const ends = { back: [] as TargetReturn[], abandoned: [] as ToldOutage[] };
+    const ends = { back: [] as TargetRecovery[], abandoned: [] as RecordedOutage[] };
     for (const outage of meta().outages ?? []) {
       const { target, sinceMs } = outage;
       // The outage of its origin, or of a health check, replaces it.
@@ -173,7 +175,7 @@ export class OutageNotifier {
 
   /** Null for an origin, and for the prefix of a health check. */
   #originOfRoute(target: string): string | null {
-    const { origin } = targetsIn(target);
+    const { origin } = parseTargetKeys(target);
     return target === origin || this.#options.meta().healthChecks?.[target] !== undefined ? null : origin;
   }
 
@@ -191,7 +193,7 @@ export class OutageNotifier {
   }
 
   /** Notifies the owners of runs that have waited for long, once per URL and outage. */
-  #notifyOwners(stored: readonly ToldOutage[], nowMs: number): void {
+  #notifyOwners(stored: readonly RecordedOutage[], nowMs: number): void {
     if (Math.abs(nowMs - this.#watchedAtMs) < TARGETS_TOLD_EVERY_MS) return;
     this.#watchedAtMs = nowMs;
     for (const [target, runs] of Map.groupBy(this.#options.retries.listWatched(), (run) => run.target)) {
@@ -235,7 +237,7 @@ export class OutageNotifier {
 }
 
 /** A circuit breaker that opens resets the routes under it. The stored outage of a route lasts until it responds. */
-function returnOf(route: Route | undefined, { target, sinceMs, reason }: Outage): TargetReturn | undefined {
+function returnOf(route: Route | undefined, { target, sinceMs, reason }: Outage): TargetRecovery | undefined {
   if (route === undefined || route.respondedAtMs <= sinceMs) return undefined;
   return { target, sinceMs, reason, backAtMs: route.respondedAtMs, delivered: 0, tookMs: 0, waiting: route.waiting };
 }
@@ -274,7 +276,7 @@ function createWaitingNotifications(
       const oldestDueAtMs = runs.reduce((oldestMs, run) => Math.min(oldestMs, run.scheduledAtMs), nowMs);
       const target = { target: name, sinceMs: state === 'down' ? sinceMs : oldestDueAtMs, reason };
       const waiting = { target, waiting: runs.length, oldestDueAtMs };
-      return [url, noticeOfWaiting(waiting, receiver, isOfOne ? { ...labels, tags } : { tags }, nowMs)];
+      return [url, buildBacklogNotification(waiting, receiver, isOfOne ? { ...labels, tags } : { tags }, nowMs)];
     }),
   );
 }

@@ -1,6 +1,6 @@
 import type { Lane, PathSpeeds } from '../../dispatch/target-places.ts';
 import type { DuePosition, TaskRouting } from '../../store/state/projection.ts';
-import { calledUrl, isReceiver } from '../../tasks/receiver.ts';
+import { effectiveCallbackUrl, isReceiverUrl } from '../../tasks/receiver.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { ORIGINS_REMEMBERED_MAX } from '../limits.ts';
 import type { QueueKind, WaitReason } from './queue-kinds.ts';
@@ -74,7 +74,7 @@ export const idOfKey = ({ namespace, target, limit, lane, kind, gate, needsFreeS
  * limit of an origin separately. A worker has one pool.
  */
 export const poolOf = ({ target, limit, lane }: PoolKey): string =>
-  (limit ?? lane) === null || isReceiver(target) ? target : `${target}|${limit ?? lane}`;
+  (limit ?? lane) === null || isReceiverUrl(target) ? target : `${target}|${limit ?? lane}`;
 
 export const hasSlots = (key: QueueKey): key is SlotKey =>
   key.target !== null && (key.kind === 'first_attempt' || key.kind === 'retry');
@@ -95,7 +95,7 @@ export class QueueRouter {
   slotKey(routing: TaskRouting, kind: 'first_attempt' | 'retry'): SlotKey {
     const { namespace = null, limit = null, callback, delivery, completion } = routing;
     const target = targetOf(routing);
-    const hasLanes = limit === null && !isReceiver(target);
+    const hasLanes = limit === null && !isReceiverUrl(target);
     const lane = hasLanes ? (this.#speeds.lineOf(target, callback.url, this.#monotonicMs()) ?? null) : null;
     const needsFreeSlot = delivery !== 'at_least_once' || completion !== undefined;
     return { namespace, target, limit, lane, kind, gate: null, needsFreeSlot, taskId: null };
@@ -109,7 +109,7 @@ export class QueueRouter {
   initialKey(routing: TaskRouting | null, run: number): QueueKey {
     if (routing === null) return SHARED_KEY;
     const key = this.slotKey(routing, 'first_attempt');
-    const isPlain = run === 0 && routing.overlap === 'allow' && !key.needsFreeSlot && !isReceiver(key.target);
+    const isPlain = run === 0 && routing.overlap === 'allow' && !key.needsFreeSlot && !isReceiverUrl(key.target);
     return isPlain ? key : uncheckedKey(key);
   }
 }
@@ -123,14 +123,14 @@ let latest: { readonly prefix: string; readonly origin: string } | null = null;
 
 /** Returns the origin that a task calls, or `xcron://NAME` for a worker. */
 export function targetOf(routing: Pick<TaskRouting, 'namespace' | 'callback'>): string {
-  const url = calledUrl(routing);
+  const url = effectiveCallbackUrl(routing);
   if (latest !== null && url.startsWith(latest.prefix)) return latest.origin;
   // An unusual spelling like `http:///host` is parsed as a whole, as it is when the request is sent.
   const [written = url] = /^[^/]*\/\/[^/?#\\]+/.exec(url) ?? [];
   let origin = origins.get(written);
   if (origin === undefined) {
     // Only the schemes of browsers have an origin.
-    origin = isReceiver(written) ? written : (URL.parse(written)?.origin ?? written);
+    origin = isReceiverUrl(written) ? written : (URL.parse(written)?.origin ?? written);
     if (origins.size === ORIGINS_REMEMBERED_MAX) origins.clear();
     origins.set(written, origin);
   }

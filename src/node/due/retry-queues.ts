@@ -1,11 +1,17 @@
 import type { DuePosition } from '../../store/state/projection.ts';
 import type { SchedulePlanner } from '../../tasks/due-times.ts';
 import type { Execution } from '../../tasks/execution.ts';
-import { type Alarm, alarmOfWaiting } from '../../tasks/notice.ts';
+import { type BacklogAlert, backlogAlertOf } from '../../tasks/notice.ts';
 import { failureKindOf } from '../../tasks/outage.ts';
-import { isAwaitingRetry, lastChanceMs, mayWake, previousStartMs, startedAtMs } from '../../tasks/retrying.ts';
+import {
+  finalAttemptAtMs,
+  isAwaitingRetry,
+  mayExpediteRetry,
+  previousAttemptStartMs,
+  runStartedAtMs,
+} from '../../tasks/retrying.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import { staleAtMs } from '../../tasks/waiting-for-target.ts';
+import { supersededAtMs } from '../../tasks/waiting-for-target.ts';
 import { CLAIM_BATCH, DOWN_FAILURES, FAILING_TASKS_MAX, OWN_FAILURES_MAX, RELAPSE_MS, WAKE_MS } from '../limits.ts';
 import type { CircuitBreaker } from './circuit-breaker.ts';
 import { PositionHeap } from './position-heap.ts';
@@ -43,7 +49,7 @@ interface Wake {
 /** A waiting run whose owner wants a notification if it waits for long. */
 export interface WatchedRun {
   readonly position: DuePosition;
-  readonly alarm: Alarm;
+  readonly alarm: BacklogAlert;
   readonly target: TrackedTarget;
   readonly scheduledAtMs: number;
   readonly waitingSinceMs: number;
@@ -81,16 +87,17 @@ export class RetryQueues {
     if (use === undefined || last === undefined || nextAttemptAtMs === null) return false;
     const position = { dueAtMs: nextAttemptAtMs, taskId, run };
     const isWakeable =
-      mayWake(task, execution, 'success') && (this.#ownFailures.get(keyOfPosition(position)) ?? 0) < OWN_FAILURES_MAX;
+      mayExpediteRetry(task, execution, 'success') &&
+      (this.#ownFailures.get(keyOfPosition(position)) ?? 0) < OWN_FAILURES_MAX;
     queues.put(isWakeable ? use.wakeable : use.dormant, position, 'pinned');
     noteOldest(use.gate, scheduledAtMs);
     const isOfTarget = failureKindOf(last) !== null;
     const deadlines = [
-      lastChanceMs(task, execution),
-      isOfTarget ? staleAtMs(task, execution, planner) : Number.POSITIVE_INFINITY,
+      finalAttemptAtMs(task, execution),
+      isOfTarget ? supersededAtMs(task, execution, planner) : Number.POSITIVE_INFINITY,
     ];
     this.#setDeadline(position, Math.min(...deadlines.filter((atMs) => !isChecked || atMs > nowMs)));
-    if (isOfTarget) this.#watch(position, task, execution, use.route, startedAtMs(execution));
+    if (isOfTarget) this.#watch(position, task, execution, use.route, runStartedAtMs(execution));
     // The target came back while this request was in flight, or before this node had read the run.
     if (isWakeable && !isChecked && use.wokenAtMs > last.claimedAtMs) this.wake([use], nowMs);
     return true;
@@ -99,7 +106,7 @@ export class RetryQueues {
   /** A retry whose time has come has a slot. Returns false, and queues the run again, if its route gets too many. */
   admitClaim(task: Task, execution: Execution, nowMs: number): boolean {
     const use = this.#options.health.useOf(task.definition);
-    if (use === undefined || use.budget.isEarning(nowMs) || nowMs >= lastChanceMs(task, execution)) return true;
+    if (use === undefined || use.budget.isEarning(nowMs) || nowMs >= finalAttemptAtMs(task, execution)) return true;
     const { claimRate } = use.route;
     if (claimRate.nextAtMs(nowMs) > nowMs) {
       use.budget.pauseUntil(claimRate.nextAtMs(nowMs));
@@ -125,7 +132,7 @@ export class RetryQueues {
       kind: 'circuit_breaker',
       gate,
     };
-    const dueAtMs = Math.min(position.dueAtMs, execution === undefined ? position.dueAtMs : startedAtMs(execution));
+    const dueAtMs = Math.min(position.dueAtMs, execution === undefined ? position.dueAtMs : runStartedAtMs(execution));
     this.#options.queues.put(key, { ...position, dueAtMs }, 'pinned');
     noteOldest(gate, execution?.scheduledAtMs ?? dueAtMs);
     this.#setDeadline(position, untilMs);
@@ -153,7 +160,7 @@ export class RetryQueues {
     const key = keyOfPosition({ dueAtMs: 0, ...execution });
     const before = this.#ownFailures.get(key) ?? 0;
     this.#ownFailures.delete(key);
-    if (execution.state === 'waiting' && use.wokenAtMs >= (previousStartMs(execution) ?? nowMs))
+    if (execution.state === 'waiting' && use.wokenAtMs >= (previousAttemptStartMs(execution) ?? nowMs))
       setBounded(this.#ownFailures, key, before + 1);
     const wake = this.#wakes.get(wakeIdOf(use));
     if (wake === undefined) return;
@@ -267,7 +274,7 @@ export class RetryQueues {
     target: TrackedTarget,
     waitingSinceMs: number,
   ): void {
-    const alarm = alarmOfWaiting(task.definition, execution !== undefined);
+    const alarm = backlogAlertOf(task.definition, execution !== undefined);
     const scheduledAtMs = execution?.scheduledAtMs ?? position.dueAtMs;
     if (alarm !== null)
       setBounded(this.#watched, keyOfPosition(position), { position, alarm, target, scheduledAtMs, waitingSinceMs });

@@ -52,7 +52,7 @@ export const schedulePlanner: SchedulePlanner = {
   movedFireMs,
   offUntilMs: daysOffEndMs,
   isSameRun,
-  whole: (schedule) => schedule,
+  resolveCalendars: (schedule) => schedule,
 };
 
 const NO_CALENDARS: Calendars = {};
@@ -72,6 +72,6 @@ export function plannerWith(planner: SchedulePlanner, known: () => Calendars | u
     movedFireMs: (before, after, fireMs) => planner.movedFireMs(whole(before), whole(after), fireMs),
     offUntilMs: (schedule, atMs) => planner.offUntilMs(whole(schedule), atMs),
     isSameRun: (schedule, ...about) => planner.isSameRun(whole(schedule), ...about),
-    whole,
+    resolveCalendars: whole,
   };
 }

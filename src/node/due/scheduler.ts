@@ -6,15 +6,15 @@ import { invariant } from '../../invariant.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
 import type { Configuration } from '../../raft/types.ts';
 import type { Projection, RunRef } from '../../store/state/projection.ts';
-import { isHeld } from '../../tasks/ahead.ts';
+import { isPreclaimed } from '../../tasks/ahead.ts';
 import type { SchedulePlanner } from '../../tasks/due-times.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
-import type { EntryContent, PairResult } from '../../tasks/entry.ts';
-import { HELD_LEVEL, LOOK_AHEAD_LEVEL } from '../../tasks/entry-version.ts';
+import type { ApplyResult, EntryContent } from '../../tasks/entry.ts';
+import { LOOK_AHEAD_LEVEL, PRECLAIM_STATE_LEVEL } from '../../tasks/entry-version.ts';
 import type { AttemptLost, ClaimHolder, ExecutionDoubted, JobAwaited, TaskEvent } from '../../tasks/event.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import { OPEN_RUNS_MAX } from '../../tasks/limits.ts';
-import { isReceiver, receiverOf } from '../../tasks/receiver.ts';
+import { isReceiverUrl, receiverNameOf } from '../../tasks/receiver.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import {
   AHEAD_TOGETHER_MS,
@@ -199,7 +199,7 @@ export class Scheduler {
     if (key.kind === 'unchecked' || key.kind === 'released') return null;
     if (!hasSlots(key)) return this.#limiter.limitBlocker(key);
     // Without a connected worker, the runs move on to its circuit breaker.
-    const worker = receiverOf(key.target);
+    const worker = receiverNameOf(key.target);
     return worker !== null && this.#workers.of(worker) === 0 ? null : this.#limiter.blockerOf(key);
   }
 
@@ -294,8 +294,8 @@ export class Scheduler {
   /** Workers have connected or disconnected. */
   placesChanged(): void {
     if (!this.#active) return;
-    this.#health.onWorkersChanged((target) => this.#workers.of(receiverOf(target) ?? '') > 0, this.#clock.nowMs());
-    this.#queues.wakeWhere(({ target }) => target !== null && isReceiver(target));
+    this.#health.onWorkersChanged((target) => this.#workers.of(receiverNameOf(target) ?? '') > 0, this.#clock.nowMs());
+    this.#queues.wakeWhere(({ target }) => target !== null && isReceiverUrl(target));
     this.#arm();
   }
 
@@ -329,8 +329,8 @@ export class Scheduler {
         holder,
         taskId,
         execution.run,
-        isHeld(execution) ? execution.scheduledAtMs : holder.claimedAtMs,
-        isHeld(execution),
+        isPreclaimed(execution) ? execution.scheduledAtMs : holder.claimedAtMs,
+        isPreclaimed(execution),
       );
     }
   }
@@ -402,8 +402,8 @@ export class Scheduler {
     const level = featureLevelOf(this.#replica.core.configuration);
     const startedAtMs = this.#clock.monotonicMs();
     const before = this.claimer.deciding;
-    const presentSinceMs = this.#presentSinceMs;
-    const waitedSinceMs = Math.max(presentSinceMs, Math.min(this.#noSenderAtMs, nowMs));
+    const schedulingSinceMs = this.#presentSinceMs;
+    const waitedSinceMs = Math.max(schedulingSinceMs, Math.min(this.#noSenderAtMs, nowMs));
     const planner = this.#planner;
     while (this.claimer.deciding - before < CLAIM_BATCH && this.#queues.hasRunnable) {
       if (this.#clock.monotonicMs() - startedAtMs > CLAIMING_MS) return CLAIM_BATCH;
@@ -415,7 +415,7 @@ export class Scheduler {
       }
       const run = this.#queues.take();
       if (run === null) break;
-      this.claimer.decide(run, { nowMs, presentSinceMs, waitedSinceMs, aheadMs: 0, planner, sender, level });
+      this.claimer.decide(run, { nowMs, schedulingSinceMs, waitedSinceMs, aheadMs: 0, planner, sender, level });
     }
     return this.claimer.deciding - before;
   }
@@ -442,7 +442,7 @@ export class Scheduler {
     if (!mayLookAhead(this.#replica.core.configuration, this.#projection.entities.meta())) return 0;
     if (this.#senders.count !== 1) return this.#lookAheadMs;
     // Older entries cannot say that a held run has begun.
-    const isKnown = featureLevelOf(this.#replica.core.configuration) >= HELD_LEVEL;
+    const isKnown = featureLevelOf(this.#replica.core.configuration) >= PRECLAIM_STATE_LEVEL;
     return isKnown ? Math.min(this.#lookAheadMs, ALONE_AHEAD_MS) : 0;
   }
 
@@ -455,7 +455,7 @@ export class Scheduler {
     this.#arm();
   }
 
-  applied(content: EntryContent, results: readonly PairResult[]): void {
+  applied(content: EntryContent, results: readonly ApplyResult[]): void {
     this.claimer.applied(content, results);
     for (const [at, { events }] of content.pairs.entries())
       if (results[at]?.applied === true) for (const event of events) this.#recordResult(event, content.atMs);

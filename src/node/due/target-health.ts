@@ -1,15 +1,15 @@
-import type { StateMeta, ToldOutage } from '../../tasks/entities.ts';
+import type { RecordedOutage, StateMeta } from '../../tasks/entities.ts';
 import type { Execution } from '../../tasks/execution.ts';
-import { NOTICE_TAG } from '../../tasks/notice.ts';
+import { NOTIFICATION_TAG } from '../../tasks/notice.ts';
 import {
   type FailureKind,
   isGatewayError,
-  isPartOf,
+  isPathOfOrigin,
   isUnreachable,
-  type TargetReturn,
-  targetsIn,
+  parseTargetKeys,
+  type TargetRecovery,
 } from '../../tasks/outage.ts';
-import { calledUrl, isReceiver, NOT_CONNECTED } from '../../tasks/receiver.ts';
+import { effectiveCallbackUrl, isReceiverUrl, NOT_CONNECTED } from '../../tasks/receiver.ts';
 import type { TargetView } from '../../tasks/retrying.ts';
 import type { Task, TaskDefinition, TaskId } from '../../tasks/task.ts';
 import {
@@ -78,8 +78,8 @@ export class TargetHealth {
   readonly #usesByNamespace = new Map<string | null, number>();
   #uses = 0;
   #breakers = 0;
-  readonly #names = new Map<string, ReturnType<typeof targetsIn>>();
-  readonly #returns: TargetReturn[] = [];
+  readonly #names = new Map<string, ReturnType<typeof parseTargetKeys>>();
+  readonly #returns: TargetRecovery[] = [];
   readonly #recovering = new Set<TrackedTarget>();
   #sweptAtMs = 0;
   #cleanedAtMs = 0;
@@ -114,7 +114,7 @@ export class TargetHealth {
     this.configure(undefined, 0);
   }
 
-  #restore({ target: name, sinceMs, reason }: ToldOutage, nowMs: number): void {
+  #restore({ target: name, sinceMs, reason }: RecordedOutage, nowMs: number): void {
     const { origin } = this.#namesIn(name);
     const isOfOrigin = name === origin && (reason === NOT_CONNECTED || isUnreachable(reason));
     const check = isOfOrigin ? undefined : this.#checks.get(name);
@@ -162,8 +162,8 @@ export class TargetHealth {
 
   /** The longest prefix counts. Notifications are exempt, because they may report that very check. */
   #checkOf(called: Called): CircuitBreaker | null {
-    if (this.#checks.size === 0 || called.tags.includes(NOTICE_TAG)) return null;
-    let prefix = this.#namesIn(calledUrl(called)).location;
+    if (this.#checks.size === 0 || called.tags.includes(NOTIFICATION_TAG)) return null;
+    let prefix = this.#namesIn(effectiveCallbackUrl(called)).location;
     for (let end = prefix.length; end > prefix.indexOf('//') + 1; end = prefix.lastIndexOf('/')) {
       prefix = prefix.slice(0, end);
       const check = this.#checks.get(prefix);
@@ -175,7 +175,7 @@ export class TargetHealth {
   useOf(called: Called): RouteUse | undefined {
     const routes = this.#origins.get(targetOf(called))?.routes;
     if (routes === undefined || routes.size === 0) return undefined;
-    return routes.get(this.#namesIn(calledUrl(called)).path)?.namespaces.get(called.namespace ?? null);
+    return routes.get(this.#namesIn(effectiveCallbackUrl(called)).path)?.namespaces.get(called.namespace ?? null);
   }
 
   /** Creates the state of the task's route if necessary. Undefined past the limit, of which a namespace gets half. */
@@ -184,7 +184,7 @@ export class TargetHealth {
     const known = this.useOf(called);
     const ofNamespace = this.#usesByNamespace.get(namespace) ?? 0;
     if (known !== undefined || this.#uses >= ROUTES_MAX || 2 * ofNamespace >= ROUTES_MAX) return known;
-    const { origin, path } = this.#namesIn(calledUrl(called));
+    const { origin, path } = this.#namesIn(effectiveCallbackUrl(called));
     const route = this.#route(origin, path);
     const use = new RouteUse(route, namespace);
     route.namespaces.set(namespace, use);
@@ -215,7 +215,7 @@ export class TargetHealth {
   /** A success may precede the first failure on its route, for example beside requests that hang. */
   noteSuccess(called: Called, nowMs: number): void {
     if (this.#succeededAtMs.size === ROUTES_MAX) this.#succeededAtMs.clear();
-    this.#succeededAtMs.set(this.#namesIn(calledUrl(called)).path, nowMs);
+    this.#succeededAtMs.set(this.#namesIn(effectiveCallbackUrl(called)).path, nowMs);
   }
 
   /** Records the result of the execution's last attempt. */
@@ -230,7 +230,7 @@ export class TargetHealth {
     }
     const origin = targetOf(definition);
     if (kind !== 'unreachable') this.#onReached(origin, claimedAtMs, nowMs);
-    else if (!isReceiver(origin)) this.#onUnreachable(origin, reason, nodeId, claimedAtMs, nowMs);
+    else if (!isReceiverUrl(origin)) this.#onUnreachable(origin, reason, nodeId, claimedAtMs, nowMs);
     for (const breaker of this.#breakersOf(definition)) breaker.onResult(kind === 'success', nowMs);
     if (kind === 'success' || kind === 'response') this.#onResponse(task, execution, kind === 'success', nowMs);
     else {
@@ -290,7 +290,7 @@ export class TargetHealth {
     const own =
       routes === undefined || routes.size === 0
         ? []
-        : [routes.get(this.#namesIn(calledUrl(definition)).path), routes.get(name)];
+        : [routes.get(this.#namesIn(effectiveCallbackUrl(definition)).path), routes.get(name)];
     for (const route of own) {
       if (route === undefined || (route.state === 'down' && claimedAtMs < route.sinceMs)) continue;
       route.respondedAtMs = nowMs;
@@ -338,7 +338,7 @@ export class TargetHealth {
   /** Closes the breakers of the workers that are connected now. */
   onWorkersChanged(isConnected: (target: string) => boolean, nowMs: number): void {
     for (const [name, { breaker }] of this.#origins)
-      if (breaker?.state === 'down' && isReceiver(name) && isConnected(name)) this.#close(breaker, nowMs);
+      if (breaker?.state === 'down' && isReceiverUrl(name) && isConnected(name)) this.#close(breaker, nowMs);
   }
 
   /** `failure` is the status or error of a probe that has failed. */
@@ -396,7 +396,7 @@ export class TargetHealth {
   }
 
   /** How the outage ended that began at this time. Undefined if nothing calls the target any more. */
-  returnSince(name: string, sinceMs: number): TargetReturn | undefined {
+  returnSince(name: string, sinceMs: number): TargetRecovery | undefined {
     return this.#returns.findLast(({ target, backAtMs }) => target === name && backAtMs >= sinceMs);
   }
 
@@ -462,7 +462,7 @@ export class TargetHealth {
   #routesUnder(prefix: string): readonly Route[] {
     const { origin, path } = this.#namesIn(prefix);
     const routes = [...(this.#origins.get(origin)?.routes.values() ?? [])];
-    return prefix === origin ? routes : routes.filter(({ name }) => name === path || isPartOf(name, path));
+    return prefix === origin ? routes : routes.filter(({ name }) => name === path || isPathOfOrigin(name, path));
   }
 
   *#all(): Iterable<TrackedTarget> {
@@ -499,11 +499,11 @@ export class TargetHealth {
     return route;
   }
 
-  #namesIn(url: string): ReturnType<typeof targetsIn> {
+  #namesIn(url: string): ReturnType<typeof parseTargetKeys> {
     let names = this.#names.get(url);
     if (names === undefined) {
       if (this.#names.size === ORIGINS_REMEMBERED_MAX) this.#names.clear();
-      names = targetsIn(url);
+      names = parseTargetKeys(url);
       this.#names.set(url, names);
     }
     return names;

@@ -1,5 +1,5 @@
-import { moveTarget, type TargetState } from '../../tasks/lifecycle.ts';
-import type { TargetReturn } from '../../tasks/outage.ts';
+import { type TargetState, transitionTarget } from '../../tasks/lifecycle.ts';
+import type { TargetRecovery } from '../../tasks/outage.ts';
 import { IDLE_TARGET_KEPT_MS, RECOVERY_MAX_MS, RECOVERY_QUIET_MS } from '../limits.ts';
 import type { Gate } from './queue-key.ts';
 
@@ -45,13 +45,13 @@ export abstract class TrackedTarget {
   goDown(reason: string, sinceMs: number): void {
     this.reason = reason;
     if (this.state === 'down') return;
-    this.state = moveTarget(this.state, 'FALL');
+    this.state = transitionTarget(this.state, 'FALL');
     this.sinceMs = sinceMs;
     this.#delivered = 0;
   }
 
   recover(nowMs: number): void {
-    this.state = moveTarget(this.state, 'ANSWER');
+    this.state = transitionTarget(this.state, 'ANSWER');
     this.backAtMs = nowMs;
     this.#deliveredAtMs = nowMs;
   }
@@ -69,7 +69,7 @@ export abstract class TrackedTarget {
   }
 
   finishRecovery(): void {
-    this.state = moveTarget(this.state, 'CATCH_UP');
+    this.state = transitionTarget(this.state, 'CATCH_UP');
     this.notified.clear();
   }
 
@@ -90,7 +90,7 @@ export abstract class TrackedTarget {
     this.#deliveredAtMs = Math.min(this.#deliveredAtMs, nowMs);
   }
 
-  toReturn(): TargetReturn {
+  toReturn(): TargetRecovery {
     const { name: target, sinceMs, reason, backAtMs, waiting } = this;
     return {
       target,

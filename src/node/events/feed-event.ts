@@ -3,8 +3,8 @@ import type { ClusterId, Configuration, Entry, LogIndex, Member, Term } from '..
 import { ok, type Result, refused } from '../../result.ts';
 import type { EntryContent } from '../../tasks/entry.ts';
 import { decodeEntry } from '../../tasks/entry-text.ts';
-import type { AttemptMeasured, ExecutionFailed, TaskEvent } from '../../tasks/event.ts';
-import { limitInWords } from '../../tasks/named-limits.ts';
+import type { AttemptMeasurement, ExecutionFailed, TaskEvent } from '../../tasks/event.ts';
+import { toLimitJson } from '../../tasks/named-limits.ts';
 import type { ClusterOperation } from '../../tasks/operation.ts';
 import type { TaskDefinition, TaskId } from '../../tasks/task.ts';
 
@@ -191,7 +191,7 @@ function detailsOf(event: TaskEvent): EventDetails | null {
     case 'NodeUndrained':
       return { node_id: event.nodeId };
     case 'LimitSet':
-      return { name: event.name, limit: limitInWords(event.limit) };
+      return { name: event.name, limit: toLimitJson(event.limit) };
     case 'LimitRemoved':
       return { name: event.name };
     case 'CalendarSet':
@@ -251,13 +251,13 @@ const labels = ({ namespace, name, tags }: TaskDefinition): EventDetails => ({
   tags,
 });
 
-const attempt = ({ taskId, run, attempt }: Pick<AttemptMeasured, 'taskId' | 'run' | 'attempt'>): EventDetails => ({
+const attempt = ({ taskId, run, attempt }: Pick<AttemptMeasurement, 'taskId' | 'run' | 'attempt'>): EventDetails => ({
   task_id: taskId,
   run,
   attempt,
 });
 
-const measured = (event: AttemptMeasured | ExecutionFailed): EventDetails => ({
+const measured = (event: AttemptMeasurement | ExecutionFailed): EventDetails => ({
   ...attempt(event),
   started_at: instant(event.startedAtMs),
   ended_at: instant(event.endedAtMs),

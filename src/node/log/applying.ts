@@ -8,12 +8,12 @@ import type { LogStore } from '../../store/log/log-store.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import { NEWER_DATA_REMEDY } from '../../store/store-format.ts';
 import {
+  type ApplyResult,
   applyEntry,
   type EntityRef,
   type EntryContent,
-  needsOf,
-  type PairResult,
-  refusedPlaces,
+  entityRefsOf,
+  rejectedIndexes,
 } from '../../tasks/entry.ts';
 import { decodeEntry } from '../../tasks/entry-text.ts';
 import { CLOCK_JUMPS_LEVEL } from '../../tasks/entry-version.ts';
@@ -51,7 +51,7 @@ export interface AppliedEntry {
   readonly index: LogIndex;
   readonly content: EntryContent;
   /** The result of each pair. */
-  readonly results: readonly PairResult[];
+  readonly results: readonly ApplyResult[];
 }
 
 export class Applying {
@@ -134,7 +134,7 @@ export class Applying {
         projection.markApplied(index);
         this.#tellWhatWasLeft(index, []);
       } else {
-        const missing = projection.findMissing(needsOf(said.content));
+        const missing = projection.findMissing(entityRefsOf(said.content));
         if (missing.length > 0) {
           this.#load([...missing, ...this.#entries.missingBehind(index)]);
           return;
@@ -152,7 +152,7 @@ export class Applying {
   #fold(index: LogIndex, { data, content }: Said): AppliedEntry {
     const { projection } = this.#options;
     const results = applyEntry(projection.entities, content);
-    projection.rejectedDecisions.add(index, refusedPlaces(results));
+    projection.rejectedDecisions.add(index, rejectedIndexes(results));
     projection.markApplied(index, data);
     this.#lastLogTimeMs =
       content.v >= CLOCK_JUMPS_LEVEL
@@ -176,7 +176,7 @@ export class Applying {
   }
 
   /** Answers those who have waited since this node stopped leading. */
-  #tellWhatWasLeft(index: LogIndex, results: readonly PairResult[]): void {
+  #tellWhatWasLeft(index: LogIndex, results: readonly ApplyResult[]): void {
     const { core, proposals } = this.#options;
     if (!proposals.hasLeft) return;
     const term = termAt(core.log, index);
@@ -277,7 +277,7 @@ class CommittedEntries {
     for (let next = index + 1; next <= through && chars < APPLY_AHEAD_CHARS_MAX; next += 1) {
       const said = this.#peek(next);
       if (said === undefined) break;
-      const missing = said === null ? [] : projection.findMissing(needsOf(said.content));
+      const missing = said === null ? [] : projection.findMissing(entityRefsOf(said.content));
       if (refs.length + missing.length > APPLY_AHEAD_REFS_MAX) break;
       refs.push(...missing);
       chars += said?.data.length ?? 0;

@@ -6,7 +6,7 @@ import type { Message, SnapshotMetadata } from '../../raft/messages.ts';
 import type { Configuration, LogIndex, MemberId, Term } from '../../raft/types.ts';
 import type { Command, CommandId } from '../../tasks/command.ts';
 import type { JobReport } from '../../tasks/job.ts';
-import type { ClusterOperation, OperationEnd } from '../../tasks/operation.ts';
+import type { AdminOperationOutcome, ClusterOperation } from '../../tasks/operation.ts';
 import type { AttemptOutcome } from '../../tasks/outcome.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { BATCH_BYTES_MAX } from '../../transport/limits.ts';
@@ -29,7 +29,7 @@ export type Ask =
   | {
       readonly type: 'operation-ended';
       readonly requestId: CommandId;
-      readonly end: OperationEnd;
+      readonly end: AdminOperationOutcome;
       readonly nodeId: string;
     }
   /** The targets that are away. With a URL, they are also tried now. */

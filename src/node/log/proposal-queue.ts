@@ -2,8 +2,8 @@ import { invariant } from '../../invariant.ts';
 import type { Proposal } from '../../raft/ports.ts';
 import type { RaftRole } from '../../raft/role.ts';
 import type { LogIndex, Term } from '../../raft/types.ts';
-import type { EntryContent, Pair, PairResult, Precondition } from '../../tasks/entry.ts';
-import { encodePair, joinPairs } from '../../tasks/entry-text.ts';
+import type { ApplyResult, EntryContent, LogDecision, Precondition } from '../../tasks/entry.ts';
+import { encodeDecision, joinEncodedDecisions } from '../../tasks/entry-text.ts';
 import {
   ENTRY_BYTES_MAX,
   ENTRY_PAIRS_MAX,
@@ -30,8 +30,10 @@ export type ProposeOutcome =
 export type Settle = (outcome: ProposeOutcome) => void;
 
 /** Like `propose`, but returns a promise. Creations and claims do not use it, because there are too many of them. */
-export const proposed = (replica: { propose(pair: Pair, settle: Settle): void }, pair: Pair): Promise<ProposeOutcome> =>
-  new Promise((settle) => replica.propose(pair, settle));
+export const proposed = (
+  replica: { propose(pair: LogDecision, settle: Settle): void },
+  pair: LogDecision,
+): Promise<ProposeOutcome> => new Promise((settle) => replica.propose(pair, settle));
 
 /** The author of a decision: the node itself, or a client. */
 export type Proposer = 'node' | 'client';
@@ -42,7 +44,7 @@ export type Proposer = 'node' | 'client';
 export type OnceDeposed = 'doubt' | 'follow';
 
 interface Waiting {
-  readonly pair: Pair;
+  readonly pair: LogDecision;
   readonly encoded: string;
   readonly settle: Settle;
   readonly onceDeposed: OnceDeposed;
@@ -80,9 +82,9 @@ export class ProposalQueue {
     return this.#waiting.length >= PROPOSALS_WAITING_MAX || this.#waitingChars >= PROPOSALS_WAITING_CHARS_MAX;
   }
 
-  add(pair: Pair, settle: Settle, from: Proposer, onceDeposed: OnceDeposed = 'doubt'): void {
+  add(pair: LogDecision, settle: Settle, from: Proposer, onceDeposed: OnceDeposed = 'doubt'): void {
     this.#writeForAll();
-    const encoded = encodePair(pair, this.#version);
+    const encoded = encodeDecision(pair, this.#version);
     if (encoded.length > PAIR_CHARS_MAX) {
       invariant(from === 'client', 'I10', `a decision of ${encoded.length} characters fits no message between nodes`);
       settle({ kind: 'refused', why: 'too_large' });
@@ -124,7 +126,7 @@ export class ProposalQueue {
   #writeForAll(): void {
     const version = this.#readable();
     if (version !== this.#version && this.#waiting.length > 0) {
-      this.#waiting = this.#waiting.map((one) => ({ ...one, encoded: encodePair(one.pair, version) }));
+      this.#waiting = this.#waiting.map((one) => ({ ...one, encoded: encodeDecision(one.pair, version) }));
       this.#waitingChars = this.#waiting.reduce((sum, { encoded }) => sum + encoded.length, 0);
     }
     this.#version = version;
@@ -134,7 +136,7 @@ export class ProposalQueue {
     const proposalId = this.#nextProposalId++;
     const v = this.#version;
     const encoded = waiters.map((one) => one.encoded);
-    const data = joinPairs(v, atMs, encoded);
+    const data = joinEncodedDecisions(v, atMs, encoded);
     this.#handed.set(proposalId, {
       data,
       content: { v, atMs, pairs: waiters.map(({ pair }) => pair) },
@@ -203,7 +205,7 @@ export class ProposalQueue {
   get hasLeft(): boolean {
     return !this.#left.isEmpty;
   }
-  committed(index: LogIndex, term: Term, results: readonly PairResult[]): void {
+  committed(index: LogIndex, term: Term, results: readonly ApplyResult[]): void {
     this.#left.committed(index, term, results);
   }
 
@@ -227,7 +229,7 @@ export class ProposalQueue {
   }
 }
 
-export const outcomeOf = (result: PairResult, index: LogIndex): ProposeOutcome =>
+export const outcomeOf = (result: ApplyResult, index: LogIndex): ProposeOutcome =>
   result.applied ? { kind: 'applied', index } : { kind: 'not-applied', failed: result.failed };
 
 interface LeftPair {
@@ -235,7 +237,7 @@ interface LeftPair {
   readonly term: Term;
   /** The place of the decision in its entry. */
   readonly at: number;
-  done(result: PairResult): void;
+  done(result: ApplyResult): void;
   /** It was certainly not done, and may be decided again. */
   neverDone(): void;
   doubt(): void;
@@ -260,7 +262,7 @@ export class LeftInLog {
   }
 
   /** Called for each committed entry, in the order of the log. `results` are those of its decisions. */
-  committed(index: LogIndex, term: Term, results: readonly PairResult[]): void {
+  committed(index: LogIndex, term: Term, results: readonly ApplyResult[]): void {
     this.#pairs = this.#pairs.filter((pair) => {
       if (pair.index === index && pair.term === term) {
         const result = results[pair.at];

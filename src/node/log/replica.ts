@@ -12,8 +12,8 @@ import type { Incarnation, LogIndex, MemberId, NodeId, Term } from '../../raft/t
 import type { LogStore } from '../../store/log/log-store.ts';
 import type { SnapshotStore } from '../../store/snapshots/snapshot-store.ts';
 import type { Projection } from '../../store/state/projection.ts';
-import type { Pair } from '../../tasks/entry.ts';
-import { ENTRY_VERSION, FIRST_RELEASED } from '../../tasks/entry-version.ts';
+import type { LogDecision } from '../../tasks/entry.ts';
+import { ENTRY_VERSION, FIRST_RELEASED_ENTRY_VERSION } from '../../tasks/entry-version.ts';
 import { createHistogram, FSYNC_BUCKETS_SECONDS, type RunningHistogram } from '../histogram.ts';
 import { GATHERING_MS_MAX, TICK_EVERY_MS_MAX, TICK_LATE_MS, TICK_MOVED_MS, TURN_PAIRS_MAX } from '../limits.ts';
 import { type AppliedEntry, Applying } from './applying.ts';
@@ -80,7 +80,7 @@ export class Replica {
     this.#log = options.log;
     this.#listener = options.listener;
     this.#proposals = new ProposalQueue(() =>
-      Math.max(FIRST_RELEASED, Math.min(ENTRY_VERSION, featureLevelOf(this.#core.configuration))),
+      Math.max(FIRST_RELEASED_ENTRY_VERSION, Math.min(ENTRY_VERSION, featureLevelOf(this.#core.configuration))),
     );
     this.#reads = new ReadBarriers(options.identity.incarnation);
     this.#start = new TurnStart(options.clock, this.#proposals, () => {
@@ -164,7 +164,7 @@ export class Replica {
    * are limited here. The node's own decisions are limited by its claims, and a result that was refused would leave its
    * attempt open (I7).
    */
-  propose(pair: Pair, settle: Settle, from: Proposer = 'node', onceDeposed: OnceDeposed = 'doubt'): void {
+  propose(pair: LogDecision, settle: Settle, from: Proposer = 'node', onceDeposed: OnceDeposed = 'doubt'): void {
     if (this.#ended !== null) settle({ kind: 'refused', why: this.#ended });
     else if (from === 'client' && this.#proposals.isFull) settle({ kind: 'refused', why: 'overloaded' });
     else {

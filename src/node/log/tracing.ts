@@ -5,7 +5,7 @@ import type { RaftCore } from '../../raft/core.ts';
 import type { Effect, Input } from '../../raft/ports.ts';
 import { step } from '../../raft/step.ts';
 import type { LogIndex } from '../../raft/types.ts';
-import type { PairResult } from '../../tasks/entry.ts';
+import type { ApplyResult } from '../../tasks/entry.ts';
 import type { MoveLine, PairRefused, StepLine } from '../../trace/format.ts';
 import { publicLine } from '../../trace/public-line.ts';
 import { type StepSeen, saysNothing, stepLine, weightOf } from '../../trace/step-line.ts';
@@ -97,7 +97,7 @@ export class Tracing {
   }
 
   /** Decisions that had no effect (I5) are in the line that says that the entry is applied. */
-  folded(index: LogIndex, results: readonly PairResult[]): void {
+  folded(index: LogIndex, results: readonly ApplyResult[]): void {
     for (const [pair, result] of results.entries()) {
       if (!result.applied) this.#refused.push({ index, pair, failed: result.failed });
     }

@@ -4,9 +4,14 @@ import type { MembershipChange, TransferOutcome } from '../../raft/ports.ts';
 import { type InstanceId, type LogIndex, type MemberId, memberId, type NodeId } from '../../raft/types.ts';
 import type { CommandId } from '../../tasks/command.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
-import { openOperation } from '../../tasks/evolve.ts';
+import { findOpenOperation } from '../../tasks/evolve.ts';
 import { OPERATION_REASON_CHARS_MAX } from '../../tasks/limits.ts';
-import { type ClusterOperation, isOfOneNode, type OperationEnd, type OperationRecord } from '../../tasks/operation.ts';
+import {
+  type AdminOperationOutcome,
+  type ClusterOperation,
+  isNodeLocalOperation,
+  type OperationRecord,
+} from '../../tasks/operation.ts';
 import type { OperationOutcome, UnavailableReason } from '../api.ts';
 import { ADDED_HEARD_LOOK_MS, ADDED_HEARD_MAX_MS } from '../limits.ts';
 import type { ThroughLeader } from '../log/asking.ts';
@@ -147,7 +152,7 @@ type Recorded =
   | { readonly outcome: 'recorded' | 'unknown' }
   | { readonly outcome: 'unavailable'; readonly reason: UnavailableReason };
 
-const ENDED_WELL: OperationEnd = { kind: 'done' };
+const ENDED_WELL: AdminOperationOutcome = { kind: 'done' };
 
 /**
  * Writes the result of an operation to the audit. Only the node that carried it out knows the result, and the present
@@ -164,15 +169,15 @@ export class OperationEnds {
    * If this node leads, it resolves when the result is written. Otherwise the leader is told, and nobody waits for
    * that.
    */
-  async report(requestId: CommandId, end: OperationEnd): Promise<void> {
+  async report(requestId: CommandId, end: AdminOperationOutcome): Promise<void> {
     const { replica, nodeId } = this.#options;
-    const said: OperationEnd =
+    const said: AdminOperationOutcome =
       end.kind === 'refused' ? { ...end, reason: end.reason.slice(0, OPERATION_REASON_CHARS_MAX) } : end;
     if (replica.isLeading && (await this.#record(requestId, said, nodeId)).outcome === 'recorded') return;
     void this.#tellLeader(requestId, said);
   }
 
-  #tellLeader(requestId: CommandId, end: OperationEnd): Promise<Recorded> {
+  #tellLeader(requestId: CommandId, end: AdminOperationOutcome): Promise<Recorded> {
     const { throughLeader, nextAskId, nodeId } = this.#options;
     return throughLeader.untilKnown<Recorded>({
       askId: nextAskId(),
@@ -202,12 +207,12 @@ export class OperationEnds {
       if (!known.has(nodeId)) void this.#record(requestId, ENDED_WELL, nodeId);
   }
 
-  async #record(requestId: CommandId, end: OperationEnd, nodeId: string): Promise<Recorded> {
+  async #record(requestId: CommandId, end: AdminOperationOutcome, nodeId: string): Promise<Recorded> {
     const { replica, meta } = this.#options;
-    const open = openOperation(meta(), requestId);
+    const open = findOpenOperation(meta(), requestId);
     // The result was written before. Or the same request was sent to all nodes: then the audit has it for one of them
     // only, and that one writes the result.
-    if (open === undefined || (isOfOneNode(open.operation) && open.operation.nodeId !== nodeId))
+    if (open === undefined || (isNodeLocalOperation(open.operation) && open.operation.nodeId !== nodeId))
       return { outcome: 'recorded' };
     const outcome = await proposed(replica, {
       requires: [{ type: 'operation-open', requestId }],
@@ -242,7 +247,7 @@ function openRemovals(meta: StateMeta): readonly { readonly requestId: CommandId
 }
 
 /** Checks what another node has sent. */
-function isOperationEnd(value: unknown): value is OperationEnd {
+function isOperationEnd(value: unknown): value is AdminOperationOutcome {
   if (typeof value !== 'object' || value === null) return false;
   const { kind, reason } = value as Readonly<Record<string, unknown>>;
   if (kind === 'refused') return typeof reason === 'string' && reason.length <= OPERATION_REASON_CHARS_MAX;

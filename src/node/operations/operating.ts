@@ -1,12 +1,12 @@
 import { featureLevelOf } from '../../raft/membership.ts';
 import { memberIdOf } from '../../raft/quorum.ts';
 import type { LogIndex, Member, MemberId } from '../../raft/types.ts';
-import { oldEnoughMs } from '../../tasks/clock-jumps.ts';
-import { type CommandId, keyOfCommand } from '../../tasks/command.ts';
+import { ageCutoffMs } from '../../tasks/clock-jumps.ts';
+import { type CommandId, commandResultKey } from '../../tasks/command.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import {
   DAYS_OFF_LEVEL,
-  FIRST_RELEASED,
+  FIRST_RELEASED_ENTRY_VERSION,
   HEALTH_CHECKS_LEVEL,
   NAMESPACES_LEVEL,
   RUNS_LEVEL,
@@ -14,13 +14,13 @@ import {
 } from '../../tasks/entry-version.ts';
 import type { TaskEvent } from '../../tasks/event.ts';
 import { operationOf } from '../../tasks/evolve.ts';
-import { COMMAND_RESULTS_KEPT_MS } from '../../tasks/limits.ts';
+import { COMMAND_RESULT_RETENTION_MS } from '../../tasks/limits.ts';
 import {
-  asAudited,
+  type AdminOperationOutcome,
   type ClusterOperation,
-  isOfOneNode,
-  type OperationEnd,
+  isNodeLocalOperation,
   type OperationRecord,
+  redactForAudit,
 } from '../../tasks/operation.ts';
 import type { DoneHere, OperatedHere, OperationOutcome, UnavailableReason } from '../api.ts';
 import {
@@ -169,7 +169,7 @@ export class Operating {
       return judged.answer();
     }
     const { events } = judged;
-    const operation = asAudited(judged.operation);
+    const operation = redactForAudit(judged.operation);
     const audited = await this.#commit({ type: 'OperationRequested', requestId, operation }, events, by, settled);
     switch (audited.kind) {
       case 'applied':
@@ -193,7 +193,7 @@ export class Operating {
     const { events } = this.#options;
     events.operating({ operation, by });
     const outcome = await this.#carryingOut.carryOut(operation, index);
-    if (isOfOneNode(operation)) return outcome;
+    if (isNodeLocalOperation(operation)) return outcome;
     const end = endOf(outcome);
     events.operated({ operation, by, end });
     if (!isDoneByItsEntry(operation)) await this.ends.report(requestId, end);
@@ -248,7 +248,7 @@ export class Operating {
     const { replica, clock } = this.#options;
     for (const untilMs = clock.monotonicMs() + LEVEL_KNOWN_MAX_MS; ; ) {
       const { configuration, leading } = replica.core;
-      const level = Math.max(FIRST_RELEASED, featureLevelOf(configuration));
+      const level = Math.max(FIRST_RELEASED_ENTRY_VERSION, featureLevelOf(configuration));
       if (leading === null) return unavailable('no_leader');
       if (level >= needed) return null;
       const readBy = (member: Member): number | null | undefined => leading.peers.get(memberIdOf(member))?.featureLevel;
@@ -279,7 +279,7 @@ export class Operating {
       const deadline = clock.setTimer(SUBMIT_DEADLINE_MS, () => settle({ kind: 'unknown' }));
       replica.propose(
         {
-          requires: [{ type: 'key-is-free', key: keyOfCommand(audit.requestId) }],
+          requires: [{ type: 'key-is-free', key: commandResultKey(audit.requestId) }],
           events: [audit, ...events],
           by,
         },
@@ -317,7 +317,9 @@ const neededFor = (operation: ClusterOperation): number => {
   if (type === 'set-target') return operation.healthCheck === undefined ? TARGETS_LEVEL : HEALTH_CHECKS_LEVEL;
   if (type === 'set-calendar' || type === 'remove-calendar') return DAYS_OFF_LEVEL;
   if (type === 'create-token' && (operation.namespace ?? operation.receivers) !== undefined) return NAMESPACES_LEVEL;
-  return ['set-limit', 'remove-limit', 'create-token', 'revoke-token'].includes(type) ? RUNS_LEVEL : FIRST_RELEASED;
+  return ['set-limit', 'remove-limit', 'create-token', 'revoke-token'].includes(type)
+    ? RUNS_LEVEL
+    : FIRST_RELEASED_ENTRY_VERSION;
 };
 
 /** Operations that take effect with their entry. */
@@ -334,7 +336,7 @@ const isDoneByItsEntry = ({ type }: ClusterOperation): boolean =>
     'create-token',
   ].includes(type);
 
-function endOf(outcome: OperationOutcome): OperationEnd {
+function endOf(outcome: OperationOutcome): AdminOperationOutcome {
   switch (outcome.outcome) {
     case 'done':
       return { kind: 'done' };
@@ -355,7 +357,7 @@ function asItEnded(record: OperationRecord | undefined): OperationOutcome | null
 
 /** The audit is kept for longer than ids are. After that time, the same id is a new request. */
 const isRemembered = ({ atMs }: OperationRecord, { logTimeMs, leaps }: StateMeta): boolean =>
-  atMs > oldEnoughMs(logTimeMs, COMMAND_RESULTS_KEPT_MS, leaps);
+  atMs > ageCutoffMs(logTimeMs, COMMAND_RESULT_RETENTION_MS, leaps);
 
 /** Operations that consensus carries out. */
 const isOfCore = ({ type }: ClusterOperation): boolean =>

@@ -5,7 +5,7 @@ import { revealedBy } from '../../dispatch/putting-secrets.ts';
 import { NO_SECRETS, type Secrets } from '../../dispatch/secrets.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
-import { type JobReport, judgeReport } from '../../tasks/job.ts';
+import { classifyReport, type JobReport } from '../../tasks/job.ts';
 import { JOB_MESSAGE_CHARS_MAX } from '../../tasks/limits.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import type { ReportOutcome, UnavailableReason } from '../api.ts';
@@ -63,7 +63,7 @@ export class JobReports {
       const read = await reads.execution(taskId, run);
       if (!read.ok) return { outcome: 'unavailable', reason: read.reason, retryAfterMs: read.retryAfterMs };
       const execution = read.value?.executionId === executionId ? read.value : undefined;
-      const judged = judgeReport(execution, attempt, report.status);
+      const judged = classifyReport(execution, attempt, report.status);
       if (typeof judged === 'object') return { outcome: 'late', message: judged.late };
       if (judged === 'known' && execution !== undefined) return { outcome: 'taken', execution };
       const message = report.message === null ? null : await this.#withoutSecrets(report.message, taskId, token);

@@ -9,10 +9,10 @@ import type {
   RunRef,
 } from '../../store/state/projection.ts';
 import { createTaskPredicate } from '../../store/state/projection-reads.ts';
-import { isSeen } from '../../tasks/ahead.ts';
+import { isVisibleToClients } from '../../tasks/ahead.ts';
 import type { SchedulePlanner } from '../../tasks/due-times.ts';
 import { type Execution, hasOpenAttempt } from '../../tasks/execution.ts';
-import { withoutNotices } from '../../tasks/notice.ts';
+import { excludeNotifications } from '../../tasks/notice.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import type { Consistency, Failing, Forecast, Overview, ReadOutcome, RunOfTask } from '../api.ts';
 
@@ -33,7 +33,7 @@ export function createOverview(list: ListReads, projection: Projection, clock: C
         const found = await from.newestFailing(below, limit);
         const read = await Promise.all(found.map(async (one) => ({ ...one, task: await from.readTask(one.taskId) })));
         // Tasks that were removed in the meantime are left out.
-        const matches = createTaskPredicate(withoutNotices(filter));
+        const matches = createTaskPredicate(excludeNotifications(filter));
         const rows = read.filter((one): one is Failing => one.task !== undefined && matches(one.task));
         return { rows, through: found.length < limit ? null : (found.at(-1) ?? null) };
       }, consistency),
@@ -47,7 +47,9 @@ export function createOverview(list: ListReads, projection: Projection, clock: C
         // Attempts of runs that have begun are due, too. They are listed with their runs.
         const ids = new Set([...first, ...due.filter(({ run }) => run === 0).map(({ taskId }) => taskId)]);
         const read = await Promise.all([...ids].map((taskId) => from.readTask(taskId)));
-        const rows = read.filter((task) => task !== undefined).filter(createTaskPredicate(withoutNotices(filter)));
+        const rows = read
+          .filter((task) => task !== undefined)
+          .filter(createTaskPredicate(excludeNotifications(filter)));
         return { rows, through: due.length < rest ? null : (due.at(-1) ?? BEFORE_ALL) };
       }, consistency),
     failures: (below, limit, consistency) => list((from) => from.newestFailures(below, limit), consistency),
@@ -81,7 +83,7 @@ async function openRuns(projection: Projection, nowMs: number) {
     const read = await Promise.all(claims.map(({ taskId, run }) => projection.readExecution(taskId, run)));
     for (const execution of read) {
       if (!hasOpenAttempt(execution) && execution?.state !== 'running') continue;
-      (isSeen(execution, nowMs) ? running : coming).push(execution);
+      (isVisibleToClients(execution, nowMs) ? running : coming).push(execution);
     }
     after = claims.at(-1) ?? null;
     const isCut = looked >= CLAIMS_LOOKED_AT || running.length >= CLAIMS_AT_ONCE;
@@ -106,7 +108,7 @@ const TASKS_AT_ONCE = 1_000;
 const TURN_MS = 5;
 
 type Source = Pick<Projection, 'dueSchedules' | 'dueMinutes'>;
-type Wholly = Pick<SchedulePlanner, 'whole'>;
+type Wholly = Pick<SchedulePlanner, 'resolveCalendars'>;
 
 class Forecasting {
   readonly #projection: Source;
@@ -162,7 +164,7 @@ export async function foresee(projection: Source, nowMs: number, planner: Wholly
     for (const { schedule, dueAtMs, tasks } of part.rows) {
       followed += tasks;
       const firstMs = Math.max(dueAtMs, fromMs);
-      steps += countFiresByMinute(planner.whole(schedule), firstMs, untilMs, (atMs, fires) =>
+      steps += countFiresByMinute(planner.resolveCalendars(schedule), firstMs, untilMs, (atMs, fires) =>
         count(atMs, fires * tasks),
       );
       await turn();

@@ -1,12 +1,12 @@
 import type { Clock } from '../../clock.ts';
 import type { DeadLetter, MissedCursor, Projection, TaskFilter } from '../../store/state/projection.ts';
-import { isSeen } from '../../tasks/ahead.ts';
+import { isVisibleToClients } from '../../tasks/ahead.ts';
 import type { EntityRef } from '../../tasks/entry.ts';
 import type { Execution } from '../../tasks/execution.ts';
-import { withoutNotices } from '../../tasks/notice.ts';
+import { excludeNotifications } from '../../tasks/notice.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import type { TaskName } from '../../tasks/task-name.ts';
-import { keyWithin } from '../../tasks/whole-key.ts';
+import { toNamespacedKey } from '../../tasks/whole-key.ts';
 import type {
   Consistency,
   MissedOfTask,
@@ -49,7 +49,7 @@ export class Reads {
       async (projection) =>
         typeof name === 'string'
           ? projection.readTask(name)
-          : (await holderOf(projection, keyWithin(name.namespace, name.key)))?.task,
+          : (await holderOf(projection, toNamespacedKey(name.namespace, name.key)))?.task,
       consistency,
     );
   }
@@ -60,7 +60,7 @@ export class Reads {
     limit: number,
     consistency?: Consistency,
   ): Promise<ReadOutcome<readonly Task[]>> {
-    return this.list((projection) => projection.listTasks(withoutNotices(filter), after, limit), consistency);
+    return this.list((projection) => projection.listTasks(excludeNotifications(filter), after, limit), consistency);
   }
 
   executions(
@@ -88,7 +88,9 @@ export class Reads {
   execution(taskId: TaskId, run: number, consistency?: Consistency): Promise<ReadOutcome<Execution | undefined>> {
     return this.#read(async (projection) => {
       const execution = await projection.readExecution(taskId, run);
-      return execution !== undefined && isSeen(execution, this.#options.clock.nowMs()) ? execution : undefined;
+      return execution !== undefined && isVisibleToClients(execution, this.#options.clock.nowMs())
+        ? execution
+        : undefined;
     }, consistency);
   }
 
@@ -232,17 +234,18 @@ async function seenTask(projection: Projection, task: Task, count: number, nowMs
   let newest = 0;
   for (let run = runCount; run > 0 && run > runCount - count - unseen; run -= 1) {
     const execution = await projection.readExecution(taskId, run);
-    if (execution !== undefined && !isSeen(execution, nowMs)) unseen += 1;
+    if (execution !== undefined && !isVisibleToClients(execution, nowMs)) unseen += 1;
     else {
       newest = Math.max(newest, run);
       if (execution !== undefined) runs.push(execution);
     }
   }
   const open = await Promise.all(openOf(task).map((run) => projection.readExecution(taskId, run)));
-  const coming = open.filter((execution) => execution !== undefined).filter((one) => !isSeen(one, nowMs));
+  const coming = open.filter((execution) => execution !== undefined).filter((one) => !isVisibleToClients(one, nowMs));
   if (unseen === 0 && coming.length === 0) return { task, runs };
   const last = await projection.listExecutions(taskId, newest + 1, OPEN_LOOKED_AT);
-  const isLast = (execution: Execution): boolean => execution.trigger === 'schedule' && isSeen(execution, nowMs);
+  const isLast = (execution: Execution): boolean =>
+    execution.trigger === 'schedule' && isVisibleToClients(execution, nowMs);
   const nextAtMs = Math.min(task.nextAtMs ?? Number.POSITIVE_INFINITY, ...coming.map((one) => one.scheduledAtMs));
   const seen: Task = {
     ...task,
@@ -266,7 +269,7 @@ async function seenExecutions(
   const seen: Execution[] = [];
   for (let below = beforeRun; ; ) {
     const page = await projection.listExecutions(taskId, below, limit);
-    seen.push(...page.filter((execution) => isSeen(execution, nowMs)));
+    seen.push(...page.filter((execution) => isVisibleToClients(execution, nowMs)));
     if (page.length < limit || seen.length >= limit) return seen.slice(0, limit);
     below = page.at(-1)?.run ?? 0;
   }

@@ -1,9 +1,9 @@
 import { ok, refused } from '../../result.ts';
 import type { CreateTask, PutTask } from '../../tasks/command.ts';
 import { type DecisionContext, decideCreate, decideUpdate } from '../../tasks/decide.ts';
-import { judgePut } from '../../tasks/put.ts';
+import { planPut } from '../../tasks/put.ts';
 import type { TaskId } from '../../tasks/task.ts';
-import { wholeKeyOf } from '../../tasks/whole-key.ts';
+import { namespacedKeyOf } from '../../tasks/whole-key.ts';
 import type { Rehearsed } from '../api.ts';
 import { type KeyHolder, keyTaken } from '../key-holder.ts';
 
@@ -13,9 +13,9 @@ export function rehearse(
   { task: holder, past }: Pick<KeyHolder, 'task' | 'past'>,
   context: DecisionContext,
 ): Rehearsed {
-  const key = wholeKeyOf(command.draft);
+  const key = namespacedKeyOf(command.draft);
   if (command.type === 'PutTask') {
-    const judged = judgePut(command, holder, context, past);
+    const judged = planPut(command, holder, context, past);
     if (!judged.ok) return judged;
     if (judged.value.kind === 'change' && holder !== undefined) {
       const { changes, changed } = judged.value;

@@ -3,9 +3,9 @@ import type { MemberId } from '../../raft/types.ts';
 import { ok } from '../../result.ts';
 import type { CommandId, CreateTask, PutTask } from '../../tasks/command.ts';
 import type { DecisionContext } from '../../tasks/decide.ts';
-import { judgePut } from '../../tasks/put.ts';
+import { planPut } from '../../tasks/put.ts';
 import type { TaskId } from '../../tasks/task.ts';
-import { wholeKeyOf } from '../../tasks/whole-key.ts';
+import { namespacedKeyOf } from '../../tasks/whole-key.ts';
 import type { Consistency, Overview, ReadOutcome, Rehearsed, UnavailableReason } from '../api.ts';
 import type { LeaderDuties } from '../due/leader-duties.ts';
 import type { Scheduler } from '../due/scheduler.ts';
@@ -112,7 +112,7 @@ export class Requests {
   async #unchangedBy(command: PutTask, by: string) {
     const read = await this.reads.task(command.draft);
     if (!read.ok || read.value === undefined) return null;
-    const judged = judgePut(command, read.value, this.#contextOf(by));
+    const judged = planPut(command, read.value, this.#contextOf(by));
     return judged.ok && judged.value.kind === 'unchanged' ? unchanged(read.value) : null;
   }
 
@@ -122,7 +122,7 @@ export class Requests {
     if (!confirmed.ok) return confirmed;
     const rehearsed: Rehearsed[] = [];
     for (const command of commands) {
-      const key = wholeKeyOf(command.draft);
+      const key = namespacedKeyOf(command.draft);
       const holder = key === null ? null : await holderOf(this.#options.projection, key);
       rehearsed.push(rehearse(command, holder ?? { task: undefined, past: null }, this.#contextOf(by)));
     }

@@ -2,32 +2,38 @@ import type { Clock } from '../../clock.ts';
 import { invariant } from '../../invariant.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import type { Projection } from '../../store/state/projection.ts';
-import { isByHand } from '../../tasks/by-hand.ts';
+import { isManualRunCommand } from '../../tasks/by-hand.ts';
 import {
   type ChangeCommand,
   type Command,
   type CommandId,
   type CreateTask,
-  isKeyOfCommand,
-  keyOfCommand,
+  commandResultKey,
+  isCommandResultKey,
   type PutTask,
   type Refusal,
   type RunTask,
   refusal,
   type UpdateTask,
 } from '../../tasks/command.ts';
-import { asItWasMade, type DecisionContext, decideChange, decideCreate, looksAtOpenRuns } from '../../tasks/decide.ts';
+import {
+  type DecisionContext,
+  decideChange,
+  decideCreate,
+  needsOpenRuns,
+  reconstructTaskAtVersion,
+} from '../../tasks/decide.ts';
 import type { SchedulePlanner } from '../../tasks/due-times.ts';
-import type { Pair, Precondition } from '../../tasks/entry.ts';
+import type { LogDecision, Precondition } from '../../tasks/entry.ts';
 import { RUNS_LEVEL } from '../../tasks/entry-version.ts';
 import type { CommandDone } from '../../tasks/event.ts';
-import { versionMade } from '../../tasks/evolve.ts';
+import { resultVersionOf } from '../../tasks/evolve.ts';
 import type { Execution } from '../../tasks/execution.ts';
-import { judgePut } from '../../tasks/put.ts';
-import { reachOf } from '../../tasks/reach.ts';
+import { planPut } from '../../tasks/put.ts';
+import { accessScopeOf } from '../../tasks/reach.ts';
 import { nextTaskId, type Task, type TaskId } from '../../tasks/task.ts';
 import { rowOfTaskKey } from '../../tasks/task-key.ts';
-import { keyWithin, type WholeKey, wholeKeyOf } from '../../tasks/whole-key.ts';
+import { type NamespacedKey, namespacedKeyOf, toNamespacedKey } from '../../tasks/whole-key.ts';
 import type { OneOfMany, PutResult, SubmitOutcome, UnavailableReason, WriteCommand } from '../api.ts';
 import { holderOf, keyTaken } from '../key-holder.ts';
 import { DECISIONS_MAX, PAIR_CHARS_MAX, RETRY_AFTER_MS, SUBMIT_DEADLINE_MS } from '../limits.ts';
@@ -85,19 +91,19 @@ export class Submitting {
 
   async #doneBefore(command: Command, by: string, commandId: CommandId): Promise<SubmitOutcome | null> {
     const { projection } = this.#options;
-    const record = await projection.readKey(keyOfCommand(commandId));
+    const record = await projection.readKey(commandResultKey(commandId));
     if (record === undefined) return null;
     const task = await projection.readTask(record.taskId);
     const unknown: SubmitOutcome = { outcome: 'unknown', taskId: record.taskId };
     if (task === undefined) return unknown;
-    const version = versionMade(record);
+    const version = resultVersionOf(record);
     const created = command.type === 'CreateTask' || (command.type === 'PutTask' && version === null);
     // An earlier leader committed it, and nobody may have waited for those who held claims then.
     const { replica, untilSilent } = this.#options;
     if (!created && silences(command) && !(await untilSilent(replica.appliedIndex, null))) return unknown;
     const change: ChangeCommand =
       'draft' in command ? { type: 'UpdateTask', taskId: task.taskId, version: null, changes: command.draft } : command;
-    const made = asItWasMade(task, version ?? (created ? 1 : task.version), change, this.contextOf(by));
+    const made = reconstructTaskAtVersion(task, version ?? (created ? 1 : task.version), change, this.contextOf(by));
     if (command.type !== 'PutTask') return { outcome: 'committed', task: made, created };
     const result = created ? 'created' : 'changed';
     return { outcome: 'committed', task: made, created, put: { result, changed: [] } };
@@ -107,7 +113,7 @@ export class Submitting {
     if (command.type === 'PutTask')
       return this.#inTurn(rowOfTaskKey(keyOfPut(command)), () => this.#keyed.put(command, by, commandId));
     if (command.type !== 'CreateTask') return this.#inTurn(command.taskId, () => this.#change(command, by, commandId));
-    const key = wholeKeyOf(command.draft);
+    const key = namespacedKeyOf(command.draft);
     return key === null
       ? this.#create(command, this.contextOf(by), commandId)
       : this.#keyed.create(command, key, by, commandId);
@@ -221,7 +227,7 @@ export class Submitting {
     const context = this.contextOf(by);
     const decided = decideChange(command, task, open, context, holder?.taskId);
     if (!decided.ok) return refusedFor(decided.error);
-    const version = (task?.version ?? 0) + (isByHand(command) ? 0 : 1);
+    const version = (task?.version ?? 0) + (isManualRunCommand(command) ? 0 : 1);
     const withdraws = decided.value.events.some(({ type }) => type === 'ExecutionsWithdrawn');
     const result = context.level < RUNS_LEVEL ? { taskId } : { taskId, version };
     let silent: Promise<boolean> | null = null;
@@ -244,7 +250,7 @@ export class Submitting {
   /** The executions that have to be known for a decision. */
   async #runsFor(command: ChangeCommand, { taskId, openRuns }: Task): Promise<readonly Execution[]> {
     const { projection } = this.#options;
-    const runs = command.type === 'RetryRun' ? [command.run] : looksAtOpenRuns(command) ? openRuns : [];
+    const runs = command.type === 'RetryRun' ? [command.run] : needsOpenRuns(command) ? openRuns : [];
     const executions = await Promise.all(runs.map((run) => projection.readExecution(taskId, run)));
     return executions.filter((execution) => execution !== undefined);
   }
@@ -255,7 +261,7 @@ export class Submitting {
 
   /** Calls `applied` before the next entry is applied. A promise would resolve only after all entries of this turn. */
   #propose(
-    pair: Pair,
+    pair: LogDecision,
     applied: (index: LogIndex) => void,
     onceDeposed: OnceDeposed = 'doubt',
   ): Promise<ProposeOutcome> {
@@ -295,12 +301,12 @@ export class Submitting {
 }
 
 /** The key that a command gives to the task, if the task does not have it yet. */
-function keyGiven(command: ChangeCommand, task: Task | undefined): WholeKey | null {
+function keyGiven(command: ChangeCommand, task: Task | undefined): NamespacedKey | null {
   const key = command.type === 'UpdateTask' ? (command.changes.key ?? null) : null;
-  return key === null || key === task?.definition.key ? null : keyWithin(task?.definition.namespace, key);
+  return key === null || key === task?.definition.key ? null : toNamespacedKey(task?.definition.namespace, key);
 }
 
-const keyOfPut = ({ draft: { namespace, key } }: PutTask): WholeKey => keyWithin(namespace, key);
+const keyOfPut = ({ draft: { namespace, key } }: PutTask): NamespacedKey => toNamespacedKey(namespace, key);
 
 /** Whether runs that were claimed before this command must not be sent any more. */
 const silences = ({ type }: Command): boolean =>
@@ -310,16 +316,20 @@ const silences = ({ type }: Command): boolean =>
  * Adds the result of the command, so that both are applied or neither is. The first precondition is that the command
  * was not done before. Otherwise a repeated one would fail at a later one, such as the key that its task has taken.
  */
-function remembered(pair: Pair, commandId: CommandId | null, result: Pick<CommandDone, 'taskId' | 'version'>): Pair {
+function remembered(
+  pair: LogDecision,
+  commandId: CommandId | null,
+  result: Pick<CommandDone, 'taskId' | 'version'>,
+): LogDecision {
   if (commandId === null) return pair;
   return {
     ...pair,
-    requires: [{ type: 'key-is-free', key: keyOfCommand(commandId) }, ...pair.requires],
+    requires: [{ type: 'key-is-free', key: commandResultKey(commandId) }, ...pair.requires],
     events: [...pair.events, { type: 'CommandDone', commandId, ...result }],
   };
 }
 
-const isOfCommand = (failed: Precondition): boolean => failed.type === 'key-is-free' && isKeyOfCommand(failed.key);
+const isOfCommand = (failed: Precondition): boolean => failed.type === 'key-is-free' && isCommandResultKey(failed.key);
 
 interface KeyedWritesOptions {
   readonly projection: Projection;
@@ -370,7 +380,7 @@ class KeyedWrites {
 
   async create(
     command: CreateTask,
-    key: WholeKey,
+    key: NamespacedKey,
     by: string,
     commandId: CommandId | null,
     decisions = 1,
@@ -395,7 +405,7 @@ class KeyedWrites {
     if (!(await replica.readBarrier())) return unavailable('no_leader');
     const holder = await holderOf(projection, keyOfPut(command));
     const context = contextOf(by);
-    const judged = judgePut(command, holder?.task, context, holder?.past);
+    const judged = planPut(command, holder?.task, context, holder?.past);
     if (!judged.ok) return refusedFor(judged.error);
     const again = decisions < DECISIONS_MAX ? () => this.put(command, by, commandId, decisions + 1) : giveUp;
     if (judged.value.kind === 'over') return unchanged(judged.value.task);
@@ -412,7 +422,7 @@ class KeyedWrites {
       taskId: holder.taskId,
       version: null,
       changes,
-      ...reachOf(command),
+      ...accessScopeOf(command),
     };
     const outcome = await change(update, holder.task, by, commandId, command);
     return outcome === null ? again() : asPut(outcome, { result: 'changed', changed });
@@ -450,7 +460,7 @@ export class SubmittingMany {
   async submit(commands: readonly WriteCommand[], by: string, askId: CommandId): Promise<readonly OneOfMany[]> {
     const { projection, leadership } = this.#options;
     const { term } = leadership;
-    const shared = await projection.readKey(keyOfCommand(askId));
+    const shared = await projection.readKey(commandResultKey(askId));
     // Another leader may have done it in the meantime.
     if (!leadership.mayDecide || leadership.term !== term) return commands.map(() => unavailable('no_leader'));
     const create = shared === undefined ? this.#creating(commands, by, askId) : this.#finding(shared.taskId);
@@ -469,7 +479,7 @@ export class SubmittingMany {
     const { submitting, taskIdAt } = this.#options;
     const context = submitting.contextOf(by);
     if (commands.some(isPlain)) {
-      const requires = [{ type: 'key-is-free', key: keyOfCommand(commandId) }] as const;
+      const requires = [{ type: 'key-is-free', key: commandResultKey(commandId) }] as const;
       const taskId = taskIdAt(context.nowMs);
       void this.#propose({ requires, events: [{ type: 'CommandDone', commandId, taskId }], by });
     }
@@ -488,7 +498,7 @@ export class SubmittingMany {
    * There is no deadline, and whoever asked has one of their own. A question must not count as answered while its tasks
    * can still be committed: its next copy would create them again.
    */
-  #propose(pair: Pair): Promise<ProposeOutcome> {
+  #propose(pair: LogDecision): Promise<ProposeOutcome> {
     return new Promise((settle) => this.#options.replica.propose(pair, settle, 'client'));
   }
 

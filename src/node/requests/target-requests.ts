@@ -3,7 +3,7 @@ import { featureLevelOf } from '../../raft/membership.ts';
 import { ok } from '../../result.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import { OUTAGES_LEVEL } from '../../tasks/entry-version.ts';
-import { targetsIn } from '../../tasks/outage.ts';
+import { parseTargetKeys } from '../../tasks/outage.ts';
 import { urlOfReceiver } from '../../tasks/receiver.ts';
 import type { Backlog, ReadOutcome, SeenTarget, SeenTargets, UnavailableReason } from '../api.ts';
 import type { QueueStats } from '../due/queue-stats.ts';
@@ -130,7 +130,7 @@ function isMeant(tracked: TrackedTarget, given: string): boolean {
   const target = tracked.name;
   const url = URL.parse(/^[a-z]+:\/\//i.test(given) ? given : `${new URL(target).protocol}//${given}`);
   if (url === null) return false;
-  const { path, location } = targetsIn(url.href);
+  const { path, location } = parseTargetKeys(url.href);
   const beginning = path.replace(/\/$/, '');
   // The origin's circuit breaker, or a health check, may cover the URL.
   const isAbove = tracked.isPrefix && `${location}/`.startsWith(`${target}/`);

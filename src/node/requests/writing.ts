@@ -2,12 +2,12 @@ import type { Clock } from '../../clock.ts';
 import type { RaftCore } from '../../raft/core.ts';
 import { recentEntry } from '../../raft/raft-log.ts';
 import type { Projection } from '../../store/state/projection.ts';
-import { type Command, type CommandId, keyOfCommand, type PutTask } from '../../tasks/command.ts';
-import { asItWasMade, type DecisionContext } from '../../tasks/decide.ts';
+import { type Command, type CommandId, commandResultKey, type PutTask } from '../../tasks/command.ts';
+import { type DecisionContext, reconstructTaskAtVersion } from '../../tasks/decide.ts';
 import { decodeEntry } from '../../tasks/entry-text.ts';
 import { RUNS_LEVEL } from '../../tasks/entry-version.ts';
-import { versionMade } from '../../tasks/evolve.ts';
-import { forMembersOf } from '../../tasks/older-members.ts';
+import { resultVersionOf } from '../../tasks/evolve.ts';
+import { applyFeatureGates } from '../../tasks/older-members.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import type { Asked, OneOfMany, SubmitOutcome, UnavailableReason, WriteCommand } from '../api.ts';
 import { ASK_TASKS_BYTES_MAX, ASK_TASKS_MAX, LEVEL_KNOWN_LOOK_MS, LEVEL_KNOWN_MAX_MS } from '../limits.ts';
@@ -41,7 +41,7 @@ export class Writing {
   }
 
   write(wanted: Command, asked: Asked): Promise<SubmitOutcome> {
-    const readable = forMembersOf(this.#options.level(), wanted);
+    const readable = applyFeatureGates(this.#options.level(), wanted);
     return readable.ok ? this.#writeNow(readable.value, asked) : this.#onceLevelIsKnown(wanted, asked);
   }
 
@@ -52,7 +52,7 @@ export class Writing {
   async #onceLevelIsKnown(wanted: Command, asked: Asked): Promise<SubmitOutcome> {
     const { level, clock } = this.#options;
     for (const untilMs = clock.monotonicMs() + LEVEL_KNOWN_MAX_MS; ; ) {
-      const readable = forMembersOf(level(), wanted);
+      const readable = applyFeatureGates(level(), wanted);
       if (readable.ok) return this.#writeNow(readable.value, asked);
       if (clock.monotonicMs() >= untilMs) return refusedFor(readable.error);
       await new Promise<void>((looked) => clock.setTimer(LEVEL_KNOWN_LOOK_MS, looked));
@@ -116,7 +116,7 @@ export async function creationWithoutAnswer(
   context: DecisionContext,
   { projection, replica }: { readonly projection: Projection; readonly replica: Replica },
 ): Promise<SubmitOutcome | null> {
-  const record = await projection.readKey(keyOfCommand(commandId));
+  const record = await projection.readKey(commandResultKey(commandId));
   if (record === undefined) {
     const taskId = namedInLog(commandId, replica);
     return taskId === null ? null : { outcome: 'unknown', taskId };
@@ -124,10 +124,10 @@ export async function creationWithoutAnswer(
   const task = await projection.readTask(record.taskId);
   // The change was committed. But only a leader knows whether a node may still send the task as it was before, so the
   // outcome is reported as unknown.
-  if (task === undefined || versionMade(record) !== null) return { outcome: 'unknown', taskId: record.taskId };
+  if (task === undefined || resultVersionOf(record) !== null) return { outcome: 'unknown', taskId: record.taskId };
   // It was committed, and is applied here. Others may have changed the task since.
   const change = { type: 'UpdateTask', taskId: task.taskId, version: null, changes: draft } as const;
-  return { outcome: 'committed', task: asItWasMade(task, 1, change, context), created: true };
+  return { outcome: 'committed', task: reconstructTaskAtVersion(task, 1, change, context), created: true };
 }
 
 /**

@@ -2,14 +2,14 @@ import { isDeepStrictEqual } from 'node:util';
 import { nextFireMs } from '../../schedule/next-fire.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import type { Schedule } from '../../schedule/types.ts';
-import { draftOf, withNamespace } from '../../tasks/decide.ts';
+import { draftOf, qualifyCalendarNames } from '../../tasks/decide.ts';
 import { decodeEntry } from '../../tasks/entry-text.ts';
 import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
 import type { TaskCreated } from '../../tasks/event.ts';
-import { restrictionsIn } from '../../tasks/fields/stored-fields.ts';
-import { FIELDS } from '../../tasks/fields/task-fields.ts';
+import { restrictionsOfSchedule } from '../../tasks/fields/stored-fields.ts';
+import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { DEFAULT_RETRY } from '../../tasks/limits.ts';
-import { goOnFrom } from '../../tasks/same-schedule.ts';
+import { continueSchedule } from '../../tasks/same-schedule.ts';
 import { CALLBACK_METHODS, type Callback, parseTaskId, type TaskDefinition, timeOfTaskId } from '../../tasks/task.ts';
 
 /** A new task as a damaged entry of the log tells it. Any text of it may be wrong, but it can be stored and shown. */
@@ -62,7 +62,9 @@ const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> =>
 const OPTIONAL: ReadonlyMap<string, Check> = new Map([
   ['namespace', isText],
   ['key', isText],
-  ...FIELDS.flatMap(([, { member, place, isKept }]) => (typeof place === 'number' ? [[member, isKept] as const] : [])),
+  ...TASK_FIELD_ENTRIES.flatMap(([, { member, position, isValidStored }]) =>
+    typeof position === 'number' ? [[member, isValidStored] as const] : [],
+  ),
 ]);
 const REQUIRED: Readonly<Record<string, readonly [isRight: Check, usual: unknown]>> = {
   name: [(value: unknown) => value === null || isText(value), null],
@@ -72,7 +74,9 @@ const REQUIRED: Readonly<Record<string, readonly [isRight: Check, usual: unknown
     DEFAULT_RETRY,
   ],
   ...Object.fromEntries(
-    FIELDS.flatMap(([, { member, place, isKept, usual }]) => (place === 'always' ? [[member, [isKept, usual]]] : [])),
+    TASK_FIELD_ENTRIES.flatMap(([, { member, position, isValidStored, defaultValue }]) =>
+      position === 'always' ? [[member, [isValidStored, defaultValue]]] : [],
+    ),
   ),
 };
 
@@ -121,12 +125,12 @@ function mendCallback({ url, method, headers, body, isText: isPlain }: Callback,
  */
 function mendSchedule(definition: TaskDefinition, seed: string, wrong: string[]): Schedule | null {
   const { schedule, timezone, dst } = draftOf(definition);
-  const within = withNamespace(restrictionsIn(definition.schedule) ?? {}, definition);
+  const within = qualifyCalendarNames(restrictionsOfSchedule(definition.schedule) ?? {}, definition);
   const parsed = parseSchedule(schedule, { timezone, dst, nowMs: 0, seed, within });
   if (!parsed.ok) return null;
   const { schedule: written } = definition;
   // An interval begins when its task is created.
-  const read = goOnFrom(written, parsed.value);
+  const read = continueSchedule(written, parsed.value);
   if (isDeepStrictEqual(JSON.parse(JSON.stringify(read)), written)) return written;
   wrong.push('schedule');
   return parsed.value;

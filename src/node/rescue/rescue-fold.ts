@@ -3,15 +3,15 @@ import type { Configuration, Entry, LogIndex, Term } from '../../raft/types.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import { NewerDataError } from '../../store/store-format.ts';
 import { EMPTY_META, type StateMeta } from '../../tasks/entities.ts';
-import { applyEntry, type EntryContent, needsOf, type Pair } from '../../tasks/entry.ts';
+import { applyEntry, type EntryContent, entityRefsOf, type LogDecision } from '../../tasks/entry.ts';
 import { decodeEntry } from '../../tasks/entry-text.ts';
 import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
 import type { TaskCreated } from '../../tasks/event.ts';
-import { commandTask } from '../../tasks/evolve.ts';
+import { applyTaskCommand } from '../../tasks/evolve.ts';
 import { hasOpenAttempt } from '../../tasks/execution.ts';
 import { isLaterTaskId, type Task, type TaskId } from '../../tasks/task.ts';
-import { giveTaskKey } from '../../tasks/task-key.ts';
-import { wholeKeyOf } from '../../tasks/whole-key.ts';
+import { assignTaskKey } from '../../tasks/task-key.ts';
+import { namespacedKeyOf } from '../../tasks/whole-key.ts';
 import { holderOf } from '../key-holder.ts';
 import { APPLY_SLICE_MS } from '../limits.ts';
 import { creationsIn } from './rescue-creation.ts';
@@ -136,7 +136,7 @@ export function createRescueFold(projection: Projection): RescueFold {
   }
 
   async function load(content: EntryContent): Promise<void> {
-    const needs = needsOf(content);
+    const needs = entityRefsOf(content);
     while (projection.findMissing(needs).length > 0) await projection.load(projection.findMissing(needs));
   }
 
@@ -144,7 +144,10 @@ export function createRescueFold(projection: Projection): RescueFold {
    * Where something is missing, a precondition can fail that held, or the events need something that is lost. The entry
    * is undamaged, so what it creates is saved, and the other tasks are in doubt.
    */
-  async function applyPair({ v, atMs }: { readonly v: number; readonly atMs: number }, pair: Pair): Promise<void> {
+  async function applyPair(
+    { v, atMs }: { readonly v: number; readonly atMs: number },
+    pair: LogDecision,
+  ): Promise<void> {
     for (const event of pair.events) if (event.type === 'TaskRemoved') removed.add(event.taskId);
     try {
       const [result] = applyEntry(entities, { v, atMs, pairs: [pair] });
@@ -234,7 +237,7 @@ export function createRescueFold(projection: Projection): RescueFold {
    */
   async function giveKeys(): Promise<void> {
     for await (const task of heldTasks()) {
-      const key = wholeKeyOf(task.definition);
+      const key = namespacedKeyOf(task.definition);
       if (key === null) continue;
       const holder = (await holderOf(projection, key))?.task ?? task;
       const [older, newer] = isLaterTaskId(holder.taskId, task.taskId) ? [task, holder] : [holder, task];
@@ -242,7 +245,7 @@ export function createRescueFold(projection: Projection): RescueFold {
         const { key: _, ...definition } = older.definition;
         entities.putTask({ ...older, definition });
       }
-      giveTaskKey(entities, key, newer.taskId);
+      assignTaskKey(entities, key, newer.taskId);
       await step();
     }
   }
@@ -329,7 +332,7 @@ export function createRescueFold(projection: Projection): RescueFold {
         paused.push({ taskId, name: task.definition.name, ...why });
         if (task.state !== 'scheduled') continue;
         const atMs = entities.meta().logTimeMs;
-        entities.putTask(commandTask(task, 'PAUSE', { type: 'TaskPaused', by: RESCUE, atMs }));
+        entities.putTask(applyTaskCommand(task, 'PAUSE', { type: 'TaskPaused', by: RESCUE, atMs }));
       }
       // If the log went further than this, continue with its numbers, so that entry numbers which people have noted
       // stay comparable.

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '../../clock.ts';
 import type { CallbackOutcome, CallbackRequest } from '../../dispatch/callback.ts';
 import type { Sender } from '../../dispatch/sender.ts';
-import { LIMITS_MAX, pauseMs } from '../../tasks/named-limits.ts';
+import { LIMITS_MAX, rateIntervalMs } from '../../tasks/named-limits.ts';
 import type { NamedLimit } from '../../tasks/operation.ts';
 import type { RateHolders } from '../due/limit-rates.ts';
 import { DUE_LOOK_MS } from '../limits.ts';
@@ -65,7 +65,7 @@ export function keepingRates({ sender, clock, rateOf, holders }: KeepingRatesOpt
     for (const [key, callback] of line.waiting) {
       const nowMs = clock.monotonicMs();
       const rate = rateOf(limit);
-      const pause = rate === undefined ? 0 : pauseMs(rate, SPARE_MS);
+      const pause = rate === undefined ? 0 : rateIntervalMs(rate, SPARE_MS);
       const atMs = rate === undefined ? nowMs : nextAtMs(limit, 'turnAtMs', pause);
       if (atMs !== null && atMs > nowMs) {
         line.timer = clock.setTimer(Math.min(atMs - nowMs, DUE_LOOK_MS), () => goOn(limit));
@@ -95,7 +95,7 @@ export function keepingRates({ sender, clock, rateOf, holders }: KeepingRatesOpt
   function takeWrite(limit: string): boolean {
     const rate = rateOf(limit);
     if (rate === undefined) return true;
-    const pause = pauseMs(rate, SPARE_MS);
+    const pause = rateIntervalMs(rate, SPARE_MS);
     const nowMs = clock.monotonicMs();
     const atMs = nextAtMs(limit, 'writeAtMs', pause);
     if (atMs === null || nowMs < atMs - EARLY_MS) return false;

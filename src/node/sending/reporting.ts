@@ -4,7 +4,7 @@ import type { Projection } from '../../store/state/projection.ts';
 import type { CommandId } from '../../tasks/command.ts';
 import { refsOfRun } from '../../tasks/entry.ts';
 import { type Execution, hasOpenAttempt } from '../../tasks/execution.ts';
-import { pauseOfWordMs } from '../../tasks/job.ts';
+import { progressThrottleMs } from '../../tasks/job.ts';
 import type { AttemptOutcome } from '../../tasks/outcome.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import type { DecideEnd } from '../deciding-ends.ts';
@@ -229,7 +229,7 @@ export class Reporting {
   #isHeld(report: AttemptReport, task: Task, execution: Execution): boolean {
     const { clock, leadership, failed } = this.#options;
     if (report.outcome.kind !== 'job' || report.outcome.status !== 'running') return false;
-    const pauseMs = pauseOfWordMs(task, execution, clock.nowMs());
+    const pauseMs = progressThrottleMs(task, execution, clock.nowMs());
     if (pauseMs <= 0) return false;
     this.#progress.hold(report, pauseMs, (latest) => {
       if (leadership.mayDecide) this.decide(latest).catch(failed);

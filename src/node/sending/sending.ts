@@ -4,16 +4,16 @@ import type { CallbackOutcome, CallbackRequest } from '../../dispatch/callback.t
 import type { Sender } from '../../dispatch/sender.ts';
 import { nominalFireMs } from '../../schedule/next-fire.ts';
 import type { Projection, RunRef } from '../../store/state/projection.ts';
-import { isHeld } from '../../tasks/ahead.ts';
-import { asSent, ownCallback } from '../../tasks/callback-text.ts';
-import { isOfAnEarlierStart } from '../../tasks/claim.ts';
-import { givenUpAtMs, type SchedulePlanner } from '../../tasks/due-times.ts';
-import { type EntryContent, type PairResult, refsOfRun } from '../../tasks/entry.ts';
+import { isPreclaimed } from '../../tasks/ahead.ts';
+import { overrideCallbackBody, toWirePayload } from '../../tasks/callback-text.ts';
+import { isFromEarlierIncarnation } from '../../tasks/claim.ts';
+import { runExpiresAtMs, type SchedulePlanner } from '../../tasks/due-times.ts';
+import { type ApplyResult, type EntryContent, refsOfRun } from '../../tasks/entry.ts';
 import type { ClaimHolder, TaskEvent } from '../../tasks/event.ts';
 import type { Execution } from '../../tasks/execution.ts';
-import { deadlineOf } from '../../tasks/job.ts';
+import { jobDeadlineOf } from '../../tasks/job.ts';
 import { DEFAULT_TIMEOUT_MS, MISFIRE_AFTER_MS } from '../../tasks/limits.ts';
-import { calledUrl, isReceiver } from '../../tasks/receiver.ts';
+import { effectiveCallbackUrl, isReceiverUrl } from '../../tasks/receiver.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import type { Scheduler } from '../due/scheduler.ts';
 import type { TargetHealth } from '../due/target-health.ts';
@@ -42,7 +42,7 @@ interface SendingOptions {
   readonly identity: Pick<SharedParts['identity'], 'clusterId'>;
   readonly lease: Lease;
   readonly health: Pick<TargetHealth, 'breakerOf'>;
-  readonly planner: Pick<SchedulePlanner, 'whole'>;
+  readonly planner: Pick<SchedulePlanner, 'resolveCalendars'>;
   /**
    * Resolves to true if the leader has accepted the report. Resolves to false after a while, or if another node may
    * lead now.
@@ -134,7 +134,7 @@ export class Sending {
     this.#leaving?.cancel();
   }
 
-  applied(content: EntryContent, results: readonly PairResult[]): void {
+  applied(content: EntryContent, results: readonly ApplyResult[]): void {
     for (const [at, pair] of content.pairs.entries()) {
       if (results[at]?.applied !== true) continue;
       for (const event of pair.events) this.#follow(event);
@@ -162,7 +162,7 @@ export class Sending {
         const execution = await projection.readExecution(taskId, run);
         const held = execution?.attempts.at(-1);
         if (held === undefined || execution?.state === 'running' || !this.#isOwn(held)) continue;
-        if (isOfAnEarlierStart(held, projection.entities.meta())) continue;
+        if (isFromEarlierIncarnation(held, projection.entities.meta())) continue;
         const claim = { taskId, run, attempt: held.number };
         if (this.#inHand.get(claim) === undefined) this.#claimed.push(claim);
       }
@@ -194,7 +194,7 @@ export class Sending {
     const known = this.#inHand.get({ taskId, run, attempt });
     if (known !== undefined) {
       // It may wait for a due time that does not matter any more.
-      if (isOpen(execution, attempt) && !isHeld(execution)) known.fallDue?.();
+      if (isOpen(execution, attempt) && !isPreclaimed(execution)) known.fallDue?.();
       return;
     }
     if (task === undefined || !isOpen(execution, attempt)) {
@@ -202,7 +202,7 @@ export class Sending {
       return;
     }
     const inHand = this.#take(task, execution, attempt);
-    if (isHeld(execution)) this.#hold(task, execution, inHand);
+    if (isPreclaimed(execution)) this.#hold(task, execution, inHand);
     else this.#sendUnderLease(task, execution, inHand);
   }
 
@@ -354,11 +354,13 @@ export class Sending {
     const { callback, timeoutMs = DEFAULT_TIMEOUT_MS, limit } = task.definition;
     const signature = task.definition.signature ?? this.#options.signature ?? undefined;
     const report = this.#reportOf(task, execution, attempt);
-    const { headers, body } = asSent(ownCallback(callback, execution.own));
-    const url = calledUrl(task.definition);
+    const { headers, body } = toWirePayload(overrideCallbackBody(callback, execution.own));
+    const url = effectiveCallbackUrl(task.definition);
     const { trigger, scheduledAtMs } = execution;
     const plannedAtMs =
-      trigger === 'manual' ? scheduledAtMs : nominalFireMs(planner.whole(task.definition.schedule), scheduledAtMs);
+      trigger === 'manual'
+        ? scheduledAtMs
+        : nominalFireMs(planner.resolveCalendars(task.definition.schedule), scheduledAtMs);
     if (attempt === 1) this.fires += 1;
     sender.send(
       {
@@ -380,11 +382,11 @@ export class Sending {
         ...(report === undefined ? {} : { report }),
         atMostOnce: task.definition.delivery === 'at_most_once',
         timeoutMs,
-        ...(isReceiver(url) ? { deadlineMs: deadlineOf(task.definition) } : {}),
+        ...(isReceiverUrl(url) ? { deadlineMs: jobDeadlineOf(task.definition) } : {}),
       },
       () => {
         // It may have waited in line for too long.
-        if (inHand.superseded || !lease.isHeld || clock.nowMs() >= givenUpAtMs(task, execution)) return false;
+        if (inHand.superseded || !lease.isHeld || clock.nowMs() >= runExpiresAtMs(task, execution)) return false;
         // A run that waited for its target is late for a good reason.
         if (attempt === 1 && execution.trigger !== 'backfill' && health.breakerOf(task.definition) === null)
           this.latenessSeconds.observe(Math.max(0, clock.nowMs() - execution.scheduledAtMs) / 1_000);

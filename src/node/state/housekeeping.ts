@@ -4,19 +4,19 @@ import { configurationAt, featureLevelOf } from '../../raft/membership.ts';
 import type { Configuration, LogIndex, Term } from '../../raft/types.ts';
 import type { LogStore } from '../../store/log/log-store.ts';
 import type { Projection } from '../../store/state/projection.ts';
-import { oldEnoughMs } from '../../tasks/clock-jumps.ts';
-import type { EntryContent, Pair } from '../../tasks/entry.ts';
-import { MOVES_LEVEL } from '../../tasks/entry-version.ts';
+import { ageCutoffMs } from '../../tasks/clock-jumps.ts';
+import type { EntryContent, LogDecision } from '../../tasks/entry.ts';
+import { RESCHEDULE_LEVEL } from '../../tasks/entry-version.ts';
 import {
-  DEAD_LETTERS_KEPT_MS,
+  DEAD_LETTER_RETENTION_MS,
   EXECUTIONS_KEPT,
   EXECUTIONS_PRUNE_SLACK,
-  FINISHED_TASKS_KEPT_MS,
-  IDEMPOTENCY_KEYS_KEPT_MS,
+  FINISHED_TASK_RETENTION_MS,
+  IDEMPOTENCY_KEY_RETENTION_MS,
 } from '../../tasks/limits.ts';
 import type { TaskId } from '../../tasks/task.ts';
-import { rowOfTaskKey, taskKeyOf, tooManyRemembered } from '../../tasks/task-key.ts';
-import { wholeKeyOf } from '../../tasks/whole-key.ts';
+import { excessTombstoneRange, rowOfTaskKey, taskKeyOf } from '../../tasks/task-key.ts';
+import { namespacedKeyOf } from '../../tasks/whole-key.ts';
 import { holderOf } from '../key-holder.ts';
 import {
   COMPACT_ROWS,
@@ -216,9 +216,9 @@ export function createCompaction(options: CompactionOptions): Compact {
 export async function retain(projection: Projection, replica: Replica, deadLetters: DeadLetters): Promise<boolean> {
   const level = featureLevelOf(replica.core.configuration);
   const { logTimeMs, leaps } = projection.entities.meta();
-  const olderThan = (ageMs: number): number => oldEnoughMs(logTimeMs, ageMs, leaps);
-  const pairs: Pair[] = [];
-  const remember = (requires: Pair['requires'], events: Pair['events']) =>
+  const olderThan = (ageMs: number): number => ageCutoffMs(logTimeMs, ageMs, leaps);
+  const pairs: LogDecision[] = [];
+  const remember = (requires: LogDecision['requires'], events: LogDecision['events']) =>
     pairs.push({ requires, events, by: 'retention' });
 
   for (const { taskId, throughRun, runs } of await projection.listPrunable(
@@ -228,21 +228,24 @@ export async function retain(projection: Projection, replica: Replica, deadLette
   )) {
     remember([{ type: 'task-exists', taskId }], [{ type: 'HistoryPruned', taskId, throughRun, runs }]);
   }
-  for (const { taskId, run } of await projection.deadLettersBefore(olderThan(DEAD_LETTERS_KEPT_MS), RETENTION_BATCH)) {
+  for (const { taskId, run } of await projection.deadLettersBefore(
+    olderThan(DEAD_LETTER_RETENTION_MS),
+    RETENTION_BATCH,
+  )) {
     remember([{ type: 'task-exists', taskId }], [{ type: 'HistoryPruned', taskId, throughRun: 0, runs: [run] }]);
   }
-  const finishedBeforeMs = olderThan(FINISHED_TASKS_KEPT_MS);
+  const finishedBeforeMs = olderThan(FINISHED_TASK_RETENTION_MS);
   for (const { taskId, runs, complete } of await projection.finishedTasksBefore(finishedBeforeMs, RETENTION_BATCH)) {
     const task = await projection.readTask(taskId);
     // The task has run again in the meantime. Its retention time counts from the end of that run.
     if (task === undefined || task.finishedAtMs === null || task.finishedAtMs >= finishedBeforeMs) continue;
-    const requires: Pair['requires'] = [
+    const requires: LogDecision['requires'] = [
       { type: 'task-finished', taskId },
       { type: 'run-is-next', taskId, run: task.runCount + 1 },
     ];
     // A task is removed together with its last executions, so that no execution is left without its task. Its key is
     // removed too, unless a later task has it.
-    const key = wholeKeyOf(task.definition);
+    const key = namespacedKeyOf(task.definition);
     if (!complete) remember(requires, [{ type: 'HistoryPruned', taskId, throughRun: 0, runs }]);
     else if (key === null || (await holderOf(projection, key))?.taskId !== taskId)
       remember(requires, [{ type: 'TaskRemoved', taskId, runs }]);
@@ -250,7 +253,7 @@ export async function retain(projection: Projection, replica: Replica, deadLette
       const { maxRuns, schedule } = task.definition;
       // If it is put again, it must not begin anew, nor be refused because it has no due times.
       const hasEnd = maxRuns !== undefined || (schedule.kind !== 'once' && schedule.within?.endsAtMs !== undefined);
-      const isRemembered = task.state === 'completed' && hasEnd && level >= MOVES_LEVEL;
+      const isRemembered = task.state === 'completed' && hasEnd && level >= RESCHEDULE_LEVEL;
       remember(
         [...requires, { type: 'has-task-key', key, taskId }],
         [
@@ -262,7 +265,7 @@ export async function retain(projection: Projection, replica: Replica, deadLette
       );
     }
   }
-  const { fromMs, beforeMs } = tooManyRemembered(projection.entities.meta().runsRemembered);
+  const { fromMs, beforeMs } = excessTombstoneRange(projection.entities.meta().runsRemembered);
   for (const key of await projection.keysExpiredBefore(beforeMs, RETENTION_BATCH, fromMs)) {
     const taskId = (await projection.readKey(key))?.taskId;
     // Another task may take the key.
@@ -272,7 +275,7 @@ export async function retain(projection: Projection, replica: Replica, deadLette
         [{ type: 'IdempotencyKeysExpired', keys: [key] }],
       );
   }
-  const expiredMs = olderThan(IDEMPOTENCY_KEYS_KEPT_MS) + IDEMPOTENCY_KEYS_KEPT_MS;
+  const expiredMs = olderThan(IDEMPOTENCY_KEY_RETENTION_MS) + IDEMPOTENCY_KEY_RETENTION_MS;
   const keys = await projection.keysExpiredBefore(expiredMs, RETENTION_BATCH);
   if (keys.length > 0) remember([], [{ type: 'IdempotencyKeysExpired', keys }]);
 
@@ -304,8 +307,8 @@ export class DeadLetters {
     }
   }
 
-  async prune(projection: Projection): Promise<readonly Pair[]> {
-    const pairs: Pair[] = [];
+  async prune(projection: Projection): Promise<readonly LogDecision[]> {
+    const pairs: LogDecision[] = [];
     for (const [taskId, run] of this.#candidates) {
       if (pairs.length >= RETENTION_BATCH) break;
       const old = await projection.listExecutions(taskId, run - DEAD_LETTERS_PER_TASK_MAX, RETENTION_BATCH);

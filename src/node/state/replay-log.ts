@@ -3,7 +3,7 @@ import type { LogIndex } from '../../raft/types.ts';
 import type { LogStore } from '../../store/log/log-store.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import { NewerDataError } from '../../store/store-format.ts';
-import { applyEntry, needsOf, refusedPlaces } from '../../tasks/entry.ts';
+import { applyEntry, entityRefsOf, rejectedIndexes } from '../../tasks/entry.ts';
 import { decodeEntry } from '../../tasks/entry-text.ts';
 import { APPLY_SLICE_MS, REPLAY_READ_BYTES } from '../limits.ts';
 
@@ -21,9 +21,9 @@ export async function replay(
       if (entry.kind === 'events') {
         const decoded = decodeEntry(entry.data);
         if (!decoded.ok) throw new NewerDataError(`entry ${entry.index} is ${decoded.error}`);
-        const needs = needsOf(decoded.value);
+        const needs = entityRefsOf(decoded.value);
         while (projection.findMissing(needs).length > 0) await projection.load(projection.findMissing(needs));
-        projection.rejectedDecisions.add(entry.index, refusedPlaces(applyEntry(projection.entities, decoded.value)));
+        projection.rejectedDecisions.add(entry.index, rejectedIndexes(applyEntry(projection.entities, decoded.value)));
       }
       projection.markApplied(entry.index, entry.data);
       await othersTurn();

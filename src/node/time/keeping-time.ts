@@ -3,15 +3,20 @@ import { featureLevelOf } from '../../raft/membership.ts';
 import { detectReinterpretedSchedule, type ReinterpretedSchedule } from '../../schedule/misread.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import type { SchedulePlanner } from '../../tasks/due-times.ts';
-import type { ClockJump, SetBack, StateMeta } from '../../tasks/entities.ts';
-import type { Pair } from '../../tasks/entry.ts';
+import type { BackwardClockStep, ClockJump, StateMeta } from '../../tasks/entities.ts';
+import type { LogDecision } from '../../tasks/entry.ts';
 import { CLOCK_JUMPS_LEVEL } from '../../tasks/entry-version.ts';
-import { watchAgain } from '../../tasks/expecting.ts';
-import { metWrongClock, replanByCalendar, replanByClock, replanByRules } from '../../tasks/replan.ts';
+import { decideDeadlineReplan } from '../../tasks/expecting.ts';
+import {
+  isAffectedByClockStep,
+  replanAfterBackwardStep,
+  replanAfterCalendarChange,
+  replanAfterTzdataChange,
+} from '../../tasks/replan.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { rowOfTaskKey } from '../../tasks/task-key.ts';
-import { rowOfWatched, watchOf } from '../../tasks/watched-tasks.ts';
-import { wholeKeyOf } from '../../tasks/whole-key.ts';
+import { deadlineRowKeyOf, deadlineWatchOf } from '../../tasks/watched-tasks.ts';
+import { namespacedKeyOf } from '../../tasks/whole-key.ts';
 import { CLOCK_JUMP_MS_MIN, MISREAD_TOLD_MAX, REPLAN_EXECUTIONS, REPLAN_PAGE } from '../limits.ts';
 import type { Leadership } from '../log/leadership.ts';
 import { proposed } from '../log/proposal-queue.ts';
@@ -34,7 +39,7 @@ const TOLD_FOR_MS = 86_400_000;
 
 const inWords = (ms: number): string => new Date(ms).toISOString();
 
-function setBackInWords({ fromMs, toMs, isOver }: SetBack): string {
+function setBackInWords({ fromMs, toMs, isOver }: BackwardClockStep): string {
   const what = `the clock went back from ${inWords(fromMs)} to ${inWords(toMs)}`;
   return isOver
     ? `${what}: due times were computed again; callbacks that were sent too early are not sent again`
@@ -236,7 +241,7 @@ class Replanning {
     return leadership.mayDecide && leadership.term === term;
   };
 
-  async #lookThrough(setBack: SetBack | null, byRules: boolean, term: number): Promise<void> {
+  async #lookThrough(setBack: BackwardClockStep | null, byRules: boolean, term: number): Promise<void> {
     const { projection, replica, planner, clock, replanned } = this.#options;
     // If newer data comes meanwhile, all tasks are looked through again.
     const { tzdata } = planner;
@@ -277,10 +282,10 @@ class Replanning {
       const tasks: readonly Task[] = await projection.listTasks({ calendar: name }, after, REPLAN_PAGE);
       if (!this.#leads(term)) return;
       const isThere = Object.hasOwn(projection.entities.meta().calendars ?? {}, name);
-      const decide = async (task: Task): Promise<Pair | null> => {
+      const decide = async (task: Task): Promise<LogDecision | null> => {
         // A task that is over goes on only by days that somebody has set, and if no other task has its key.
         if (task.finishedAtMs !== null && !(isThere && (await this.#hasItsKey(task)))) return null;
-        return replanByCalendar(task, clock.nowMs(), planner);
+        return replanAfterCalendarChange(task, clock.nowMs(), planner);
       };
       const moved = await Promise.all(tasks.map((task) => this.#replan(task, decide)));
       if (moved.includes(null) || !(await this.#watchAgain(tasks))) return;
@@ -295,7 +300,7 @@ class Replanning {
   }
 
   async #hasItsKey({ taskId, definition }: Task): Promise<boolean> {
-    const key = wholeKeyOf(definition);
+    const key = namespacedKeyOf(definition);
     return key === null || (await this.#options.projection.readKey(rowOfTaskKey(key)))?.taskId === taskId;
   }
 
@@ -303,9 +308,9 @@ class Replanning {
   async #watchAgain(tasks: readonly Task[]): Promise<boolean> {
     const { projection, planner, clock } = this.#options;
     const expecting = tasks.filter(({ definition }) => definition.expect !== undefined);
-    const decide = async (task: Task): Promise<Pair | null> => {
-      const record = await projection.readKey(rowOfWatched(task.taskId));
-      return watchAgain(task, record === undefined ? null : watchOf(record), clock.nowMs(), planner);
+    const decide = async (task: Task): Promise<LogDecision | null> => {
+      const record = await projection.readKey(deadlineRowKeyOf(task.taskId));
+      return decideDeadlineReplan(task, record === undefined ? null : deadlineWatchOf(record), clock.nowMs(), planner);
     };
     const read = await Promise.all(expecting.map(({ taskId }) => projection.readTask(taskId)));
     const left = read.filter((task) => task !== undefined);
@@ -313,7 +318,10 @@ class Replanning {
   }
 
   /** Returns whether the task is due at another time now, or null if this node cannot decide any more. */
-  async #replan(task: Task, decide: (task: Task) => Pair | null | Promise<Pair | null>): Promise<boolean | null> {
+  async #replan(
+    task: Task,
+    decide: (task: Task) => LogDecision | null | Promise<LogDecision | null>,
+  ): Promise<boolean | null> {
     for (
       let now: Task | undefined = task;
       now !== undefined;
@@ -328,12 +336,12 @@ class Replanning {
     return false;
   }
 
-  async #decide(task: Task, setBack: SetBack | null, byRules: boolean): Promise<Pair | null> {
+  async #decide(task: Task, setBack: BackwardClockStep | null, byRules: boolean): Promise<LogDecision | null> {
     const { projection, planner, clock } = this.#options;
-    if (setBack !== null && metWrongClock(task, setBack)) {
+    if (setBack !== null && isAffectedByClockStep(task, setBack)) {
       const newest = await projection.listExecutions(task.taskId, null, REPLAN_EXECUTIONS);
-      return replanByClock(task, newest, setBack, clock.nowMs(), planner);
+      return replanAfterBackwardStep(task, newest, setBack, clock.nowMs(), planner);
     }
-    return byRules ? replanByRules(task, planner) : null;
+    return byRules ? replanAfterTzdataChange(task, planner) : null;
   }
 }

@@ -2,7 +2,7 @@ import type { Clock } from '../../clock.ts';
 import type { RaftCore } from '../../raft/core.ts';
 import { allMemberIds } from '../../raft/membership.ts';
 import type { Incarnation, LogIndex, MemberId } from '../../raft/types.ts';
-import type { EntryContent, PairResult } from '../../tasks/entry.ts';
+import type { ApplyResult, EntryContent } from '../../tasks/entry.ts';
 import { AppliedEventFeed } from '../events/event-feed.ts';
 import {
   TRACE_ANSWER_MS,
@@ -37,7 +37,7 @@ export class Observing {
     this.traces = new PeerTraces({ ...options, incarnation: identity.incarnation });
   }
 
-  applied(index: LogIndex, content: EntryContent, results: readonly PairResult[]): void {
+  applied(index: LogIndex, content: EntryContent, results: readonly ApplyResult[]): void {
     this.statistics.applied(content, results);
     this.feed.applied(index, content);
   }

@@ -1,8 +1,8 @@
 import type { Entities } from '../../tasks/entities.ts';
-import type { EntryContent, PairResult } from '../../tasks/entry.ts';
+import type { ApplyResult, EntryContent } from '../../tasks/entry.ts';
 import type { TaskEvent } from '../../tasks/event.ts';
-import { targetsIn } from '../../tasks/outage.ts';
-import { calledUrl } from '../../tasks/receiver.ts';
+import { parseTargetKeys } from '../../tasks/outage.ts';
+import { effectiveCallbackUrl } from '../../tasks/receiver.ts';
 import type { TargetHealth } from '../due/target-health.ts';
 import { SLOW_FROM_MS, SlowAnswers, type SlowTarget } from './slow-answers.ts';
 
@@ -133,7 +133,7 @@ export class Statistics {
   }
 
   /** Called after the entry was applied to the state. */
-  applied(content: EntryContent, results: readonly PairResult[]): void {
+  applied(content: EntryContent, results: readonly ApplyResult[]): void {
     // This is the first entry of a new log.
     if (this.#sinceMs === 0) this.#sinceMs = content.atMs;
     const into = [this.#series.hour.at(content.atMs), this.#series.day.at(content.atMs)];
@@ -176,7 +176,7 @@ export class Statistics {
     if (event.status === null && event.error?.endsWith('_timeout') !== true) return null;
     const called = this.#entities.task(event.taskId)?.definition;
     if (called === undefined || called.completion === 'report') return null;
-    return { target: targetsIn(calledUrl(called)).origin, tookMs };
+    return { target: parseTargetKeys(effectiveCallbackUrl(called)).origin, tookMs };
   }
 
   /** How late the first attempt left. Later attempts are meant to be late, and so are runs that waited for their target. */

@@ -2,7 +2,7 @@ import { InvariantBroken, invariant } from '../../invariant.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import type { Entities, IdempotencyRecord, StateMeta } from '../../tasks/entities.ts';
 import type { EntityRef } from '../../tasks/entry.ts';
-import { creationsIn } from '../../tasks/entry-text.ts';
+import { decodeCreatedTasks } from '../../tasks/entry-text.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
 import type { ProjectionCounts } from './projection.ts';
@@ -483,7 +483,7 @@ class EntryCreations implements Creations {
     invariant(this.entry !== null, 'I4', `task ${taskId} was released before its entry was applied`);
     if (this.#materialized === null) {
       this.#materialized = new Map();
-      for (const task of creationsIn(this.entry)) this.#materialized.set(task.taskId, task);
+      for (const task of decodeCreatedTasks(this.entry)) this.#materialized.set(task.taskId, task);
     }
     const task = this.#materialized.get(taskId);
     invariant(task !== undefined, 'I4', `the entry that created task ${taskId} does not name it`);

@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type MessagePort, Worker } from 'node:worker_threads';
 import Database from 'better-sqlite3';
 import type { LogIndex } from '../../raft/types.ts';
-import { lookAtMs } from '../../tasks/due-times.ts';
+import { nextPollAtMs } from '../../tasks/due-times.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
 import { MISSED_TABLE } from './derived-tables.ts';
@@ -188,7 +188,7 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
         const task = JSON.parse(status) as Task;
         return (
           state === task.state &&
-          equalsColumn(dueAt, task.state === 'scheduled' ? lookAtMs(task) : null) &&
+          equalsColumn(dueAt, task.state === 'scheduled' ? nextPollAtMs(task) : null) &&
           equalsColumn(finishedAt, task.finishedAtMs) &&
           history === ended
         );

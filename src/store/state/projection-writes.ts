@@ -1,6 +1,6 @@
 import type Database from 'better-sqlite3';
 import { invariant } from '../../invariant.ts';
-import { creationsIn } from '../../tasks/entry-text.ts';
+import { decodeCreatedTasks } from '../../tasks/entry-text.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { createFailingRows, createMissedRows } from './derived-tables.ts';
 import { rowHash, sumHashes } from './entity-hash.ts';
@@ -132,7 +132,7 @@ export function createProjectionWrites(database: Database.Database, opened: Stat
    */
   function putCreated({ entry, taskIds }: CreatedTasks): void {
     const wanted = new Set(taskIds);
-    for (const task of creationsIn(entry)) {
+    for (const task of decodeCreatedTasks(entry)) {
       if (!wanted.delete(task.taskId)) continue;
       if (isNew(task.taskId)) addTask(task);
       else putTask(toTaskRow(task, true));

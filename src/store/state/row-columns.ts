@@ -1,7 +1,7 @@
-import { lookAtMs } from '../../tasks/due-times.ts';
+import { nextPollAtMs } from '../../tasks/due-times.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskDefinition } from '../../tasks/task.ts';
-import type { NamedByKey } from '../../tasks/task-name.ts';
+import type { TaskKeyRef } from '../../tasks/task-name.ts';
 import type { MissedDueTimes } from './projection.ts';
 import type { ExecutionRow, TaskLabels, TaskRow } from './projection-protocol.ts';
 import { encodeExecution, encodeTaskDefinition, encodeTaskStatus } from './rows.ts';
@@ -16,7 +16,7 @@ export function toTaskRow(task: Task, withDefinition: boolean): TaskRow {
   return {
     taskId,
     state,
-    dueAtMs: state === 'scheduled' ? lookAtMs(task) : null,
+    dueAtMs: state === 'scheduled' ? nextPollAtMs(task) : null,
     finishedAtMs,
     status: encodeTaskStatus(task),
     definitionRow: withDefinition
@@ -106,7 +106,7 @@ export const searchableNameOf = ({ name, key }: TaskLabels): string | null => na
  * Keys, namespaces and calendars are stored in the `tags` table. Their encodings contain a line break, which is invalid
  * in a real tag, so they cannot collide with one.
  */
-export const tagOfKey = ({ namespace, key }: NamedByKey): string =>
+export const tagOfKey = ({ namespace, key }: TaskKeyRef): string =>
   namespace === undefined ? `key\n${key}` : `key\n${namespace}\n${key}`;
 export const tagOfNamespace = (namespace: string): string => `namespace\n${namespace}`;
 

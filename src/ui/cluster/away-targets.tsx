@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
-import { isCalledBy } from '../../tasks/outage.ts';
-import { calledUrl, NOT_CONNECTED } from '../../tasks/receiver.ts';
+import { targetCoversUrl } from '../../tasks/outage.ts';
+import { effectiveCallbackUrl, NOT_CONNECTED } from '../../tasks/receiver.ts';
 import type { TargetAnswer, TargetsAnswer, TaskAnswer } from '../api/answers.ts';
 import type { Client } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
@@ -41,8 +41,8 @@ export function awayTargetOf(
   { namespace, callback }: CallingTask,
   { targets }: AwayTargetsKnown,
 ): TargetAnswer | undefined {
-  const url = calledUrl(namespace == null ? { callback } : { namespace, callback });
-  return targets.find(({ target }) => isCalledBy(target, url));
+  const url = effectiveCallbackUrl(namespace == null ? { callback } : { namespace, callback });
+  return targets.find(({ target }) => targetCoversUrl(target, url));
 }
 
 export const isTargetAway = (task: CallingTask, known: AwayTargetsKnown): boolean =>

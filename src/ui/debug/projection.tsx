@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { recordsOf } from '../../tasks/evolve.ts';
+import { taskHistoryOf } from '../../tasks/evolve.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import type { Change, FoldedEntry, TracedTasks } from '../../trace/traced-tasks.ts';
@@ -197,7 +197,7 @@ function TaskLife({ debug, taskId, state }: TaskLifeProps) {
             <Fact name="runs">{task.runCount}</Fact>
           </dl>
           <ol class="life">
-            {recordsOf(task).map(({ atMs, type, by }) => (
+            {taskHistoryOf(task).map(({ atMs, type, by }) => (
               <li key={`${atMs} ${type}`}>
                 <time>{instant(atMs)}</time> <code>{type}</code> <span class="quiet">by {by}</span>
               </li>

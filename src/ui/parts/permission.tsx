@@ -1,6 +1,6 @@
 import { type ComponentChildren, createContext } from 'preact';
 import { useContext } from 'preact/hooks';
-import { mayAct, type Role } from '../../tasks/grant.ts';
+import { hasRole, type Role } from '../../tasks/grant.ts';
 import type { Client } from '../api/client.ts';
 import { useAnswer } from '../api/use-answer.ts';
 import { Notice } from './notice.tsx';
@@ -24,7 +24,7 @@ export function RoleProvider({ client, children }: { readonly client: Client; re
 /** Whether the user has at least this role: `editor` to change tasks, `operator` to change the cluster. */
 export function useHasRole(needed: Role): boolean {
   const user = useContext(User);
-  return user !== null && mayAct(user.role, needed);
+  return user !== null && hasRole(user.role, needed);
 }
 
 /** Null until the node has said it. */
@@ -46,7 +46,7 @@ export function NewTaskLink({ children }: { readonly children: string }) {
 /** A form that only editors can send. Addresses and keys lead there, too. */
 export function ForEditors({ children }: { readonly children: ComponentChildren }) {
   const user = useContext(User);
-  if (user === null || mayAct(user.role, 'editor')) return <>{children}</>;
+  if (user === null || hasRole(user.role, 'editor')) return <>{children}</>;
   return (
     <Notice kind="warn" title="Your token may not change tasks">
       An admin of the cluster can give you one with the role editor.

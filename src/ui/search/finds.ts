@@ -1,4 +1,4 @@
-import { mayAct, type Role } from '../../tasks/grant.ts';
+import { hasRole, type Role } from '../../tasks/grant.ts';
 import type { ExecutionAnswer, NamedTaskAnswer, TaskAnswer } from '../api/answers.ts';
 import { type Operation, pauseScheduling, resumeScheduling } from '../cluster/operation.ts';
 import { taskLabel } from '../parts/names.ts';
@@ -54,7 +54,7 @@ const ENTRIES: readonly Entry[] = [
 /** The pages and actions in which words begin with those of the text. All of them if there is no text. */
 export function entriesFor(text: string, role: Role | null): readonly Find[] {
   const asked = text.toLowerCase().split(/\s+/);
-  return ENTRIES.filter((entry) => role !== null && mayAct(role, entry.role))
+  return ENTRIES.filter((entry) => role !== null && hasRole(role, entry.role))
     .filter(({ title, words }) => {
       const own = `${title} ${words}`.toLowerCase().split(' ');
       return asked.every((word) => own.some((one) => one.startsWith(word)));

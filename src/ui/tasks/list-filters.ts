@@ -1,4 +1,4 @@
-import { isFoundBy } from '../../tasks/notice.ts';
+import { matchesTagFilter } from '../../tasks/notice.ts';
 import type { LiveEvent } from '../live/live-events.ts';
 import { listAddress, type TaskListFilter } from '../route.ts';
 
@@ -36,5 +36,5 @@ export function matchesNewTask({ name, state, tag }: TaskListFilter, event: Live
   if (event.kind !== 'TaskCreated' || (state !== '' && state !== 'scheduled')) return false;
   const { name: given, tags } = event;
   if (name !== '' && !(typeof given === 'string' && given.toLowerCase().includes(name.toLowerCase()))) return false;
-  return tag === '' || (Array.isArray(tags) && isFoundBy(tag, tags));
+  return tag === '' || (Array.isArray(tags) && matchesTagFilter(tag, tags));
 }

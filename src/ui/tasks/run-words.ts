@@ -1,4 +1,4 @@
-import { isAway } from '../../tasks/outage.ts';
+import { isTargetFailure } from '../../tasks/outage.ts';
 import type { AttemptAnswer, LastRunAnswer } from '../api/answers.ts';
 import { relativeTime } from '../parts/relative-time.ts';
 
@@ -109,7 +109,7 @@ export const nextAttemptWords =
     atMs < nowMs && speaksOfTarget(last) ? 'as soon as its target answers' : relativeTime(atMs, nowMs);
 
 const speaksOfTarget = ({ status, error }: Pick<LastRunAnswer, 'status' | 'error'>): boolean =>
-  isAway(error === null ? { status: status ?? 0, retryAfterMs: null } : { error });
+  isTargetFailure(error === null ? { status: status ?? 0, retryAfterMs: null } : { error });
 
 /** The title of the excerpt. If there was no status, the text does not come from the target. After a success it is an answer or a report. */
 export const excerptTitle = ({ status, error }: Pick<AttemptAnswer, 'status' | 'error'>): string =>

@@ -114,7 +114,9 @@ export function previewRequest(
       timezone: form.timezone,
       count: TIMES,
       dst: form.dst,
-      ...Object.fromEntries(TIMING_FIELDS.map(([name, { typed }]) => [name, String(typed(form[name].trim()))])),
+      ...Object.fromEntries(
+        TIMING_FIELDS.map(([name, { parseInput }]) => [name, String(parseInput(form[name].trim()))]),
+      ),
     },
   };
 }

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { FILE_FORMATS } from '../../../src/cli/apply/export.ts';
 import { cutAt, itemsAt } from '../../../src/http/requests/json-body.ts';
-import { FIELDS } from '../../../src/tasks/fields/task-fields.ts';
+import { TASK_FIELD_ENTRIES } from '../../../src/tasks/fields/task-fields.ts';
 import { anyCharacter } from '../../any-character.ts';
 import { isThorough } from '../../thorough.ts';
 import { nodeHere } from '../node-here.ts';
@@ -123,7 +123,7 @@ async function definitions(api: Api) {
 test('applied again, what was exported is unchanged, and on another node it makes the same tasks', async (t) => {
   assert.deepEqual(
     Object.keys(VALUES),
-    FIELDS.map(([name]) => name),
+    TASK_FIELD_ENTRIES.map(([name]) => name),
   );
   const seed = Number(process.env.SEED ?? Date.now() % 1e6);
   t.diagnostic(`SEED=${seed}`);

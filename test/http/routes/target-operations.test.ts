@@ -9,7 +9,7 @@ import { bytesOfJson } from '../../../src/node/log/peer-notes.ts';
 import { QUEUES_LISTED_MAX } from '../../../src/node/requests/target-requests.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
 import { createQueueStats } from '../../node/due/queue-fixture.ts';
-import { EntitiesInMaps } from '../../tasks/entities-in-maps.ts';
+import { InMemoryEntities } from '../../tasks/entities-in-maps.ts';
 import { draft, Scenario } from '../../tasks/scenario.ts';
 import { type Serving, serving } from '../serving.ts';
 
@@ -174,7 +174,7 @@ test('retrying a URL probes its unreachable origin at once, and no other origin'
   const served = serving();
   const { ask, node, clock } = served;
   const { targetHealth } = node;
-  targetHealth.start({ wakeGate: () => {}, wakeRetries: () => {} }, new EntitiesInMaps().meta(), clock.nowMs());
+  targetHealth.start({ wakeGate: () => {}, wakeRetries: () => {} }, new InMemoryEntities().meta(), clock.nowMs());
   const origins = ['https://api.example', 'https://api.example.org'];
   for (const origin of origins) recordFailure(served, `${origin}/a`, { kind: 'unreachable', reason: 'dns_failed' });
   const probeDue = (): readonly string[] => {

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { roleFor } from '../../../src/http/permissions.ts';
 import type { SchedulerNode } from '../../../src/node/api.ts';
 import { NO_TOKENS } from '../../../src/node/token-checks.ts';
-import { mayAct, ROLES, type Role } from '../../../src/tasks/grant.ts';
+import { hasRole, ROLES, type Role } from '../../../src/tasks/grant.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { assertEnvelope, assertProblem, fieldsOf, type Serving, serving } from '../serving.ts';
 
@@ -38,7 +38,7 @@ test('each role may do what it says, and no more', async () => {
       const url = path.replace('{run}', '1').replace(/\{\w+\}/g, '1');
       const told = await served.ask(method, url, { headers, ...json });
       const isForbidden = told.status === 403 && told.text.includes(path.startsWith('/xcron') ? '1036' : 'forbidden');
-      assert.equal(isForbidden, !mayAct(role, roleFor(operation)), `${role} ${method} ${path}: ${told.text}`);
+      assert.equal(isForbidden, !hasRole(role, roleFor(operation)), `${role} ${method} ${path}: ${told.text}`);
     }
   }
 });

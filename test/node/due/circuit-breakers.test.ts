@@ -5,7 +5,7 @@ import { BREAKERS_MAX, IDLE_TARGET_KEPT_MS, PROBE_INTERVAL_MAX_MS } from '../../
 import type { TaskDraft } from '../../../src/tasks/command.ts';
 import { OUTAGES_LEVEL } from '../../../src/tasks/entry-version.ts';
 import { DEFAULT_RETRY } from '../../../src/tasks/limits.ts';
-import { NOTICE_TAG } from '../../../src/tasks/notice.ts';
+import { NOTIFICATION_TAG } from '../../../src/tasks/notice.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { START_MS } from '../../tasks/scenario.ts';
 import { type Answer, called, LONG_TICK_MS, type Request, type Sent, TargetWorld } from './target-world.ts';
@@ -437,7 +437,7 @@ test('a notification to another path of the origin does not end the outage of it
   oneShots(world, MINUTE_MS, (at) => calling(`app.test/${'ab'[at % 2]}`));
   world.pass(FROM_MS + MINUTE_MS);
   const schedule = new Date(START_MS + world.passedMs).toISOString();
-  const notification = world.create({ schedule, tags: [NOTICE_TAG], ...calling('app.test/chat') });
+  const notification = world.create({ schedule, tags: [NOTIFICATION_TAG], ...calling('app.test/chat') });
   world.pass(SECOND_MS);
   assert.equal(world.state.execution(notification, 1)?.state, 'succeeded');
   assert.deepEqual(outagesOf(world).toSorted(), ['http://app.test/a down', 'http://app.test/b down']);

@@ -1,18 +1,18 @@
 import type { DuePosition } from '../../../src/store/state/projection.ts';
 import { executionDueAtOf } from '../../../src/store/state/row-columns.ts';
-import { lookAtMs } from '../../../src/tasks/due-times.ts';
+import { nextPollAtMs } from '../../../src/tasks/due-times.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
 import { createMemoryQueries } from '../../sim/memory/memory-projection-reads.ts';
-import { EntitiesInMaps } from '../../tasks/entities-in-maps.ts';
+import { InMemoryEntities } from '../../tasks/entities-in-maps.ts';
 
 /** The state with an index of due times, so that the 17,000 scans of a virtual day do not read finished runs. */
-export class IndexedEntities extends EntitiesInMaps {
+export class IndexedEntities extends InMemoryEntities {
   readonly #due = new Map<string, DuePosition>();
 
   override putTask(task: Task): void {
     super.putTask(task);
-    this.#index(task.taskId, 0, lookAtMs(task));
+    this.#index(task.taskId, 0, nextPollAtMs(task));
   }
   override removeTask(taskId: TaskId): void {
     super.removeTask(taskId);

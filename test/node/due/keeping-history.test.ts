@@ -7,7 +7,7 @@ import type { ProposeOutcome } from '../../../src/node/log/proposal-queue.ts';
 import type { LeaderPredecessor } from '../../../src/raft/core.ts';
 import { createProgress, type Progress } from '../../../src/raft/progress.ts';
 import type { CommandId } from '../../../src/tasks/command.ts';
-import type { Pair } from '../../../src/tasks/entry.ts';
+import type { LogDecision } from '../../../src/tasks/entry.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
 import type { ClusterOperation } from '../../../src/tasks/operation.ts';
 import { Scenario } from '../../tasks/scenario.ts';
@@ -35,7 +35,7 @@ function leaderWith(...names: readonly string[]) {
     isRetired: ({ nodeId }: { readonly nodeId: string }) => retired.has(nodeId),
     replica: {
       core,
-      propose(pair: Pair, settle: (outcome: ProposeOutcome) => void) {
+      propose(pair: LogDecision, settle: (outcome: ProposeOutcome) => void) {
         scenario.apply(pair);
         settle({ kind: 'applied', index: 1 });
       },

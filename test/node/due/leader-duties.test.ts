@@ -5,7 +5,7 @@ import { LeaderDuties, type LeaderDutiesOptions } from '../../../src/node/due/le
 import type { Scheduler } from '../../../src/node/due/scheduler.ts';
 import type { ProposeOutcome } from '../../../src/node/log/proposal-queue.ts';
 import type { Replica } from '../../../src/node/log/replica.ts';
-import type { Pair } from '../../../src/tasks/entry.ts';
+import type { LogDecision } from '../../../src/tasks/entry.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import { decideOutcome } from '../../../src/tasks/outcome.ts';
 import type { Task } from '../../../src/tasks/task.ts';
@@ -48,7 +48,7 @@ test('what a node that is gone holds is settled by plan B where it was refused a
     projection,
     replica: {
       core,
-      propose: ({ events }: Pair, settle: (outcome: ProposeOutcome) => void) => {
+      propose: ({ events }: LogDecision, settle: (outcome: ProposeOutcome) => void) => {
         const isRefused = isToMove && events[0]?.type === 'AttemptLost';
         proposed.push(`${events[0]?.type} ${isRefused ? 'refused' : 'taken'}`);
         settle(isRefused ? { kind: 'refused', why: 'no_leader' } : { kind: 'applied', index: 1 });

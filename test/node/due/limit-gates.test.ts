@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { LimitGates } from '../../../src/node/due/limit-rates.ts';
 import { RATE_FAILING_MS } from '../../../src/node/limits.ts';
-import { readRate } from '../../../src/tasks/named-limits.ts';
+import { parseRate } from '../../../src/tasks/named-limits.ts';
 
 const rateOf = (text: string) => {
-  const rate = readRate(text);
+  const rate = parseRate(text);
   assert.ok(rate);
   return rate;
 };
@@ -49,6 +49,6 @@ test('a node whose requests have no answer for a while is failing, until there i
 });
 
 test('rates are read in one form', () => {
-  assert.deepEqual(readRate('300/m'), { count: 300, perMs: 60_000 });
-  for (const text of ['0/s', '10', '10/d', '-1/s', '10 / s']) assert.equal(readRate(text), null, text);
+  assert.deepEqual(parseRate('300/m'), { count: 300, perMs: 60_000 });
+  for (const text of ['0/s', '10', '10/d', '-1/s', '10 / s']) assert.equal(parseRate(text), null, text);
 });

@@ -20,10 +20,10 @@ import type { RaftCore } from '../../../src/raft/core.ts';
 import { memberId } from '../../../src/raft/types.ts';
 import type { Projection } from '../../../src/store/state/projection.ts';
 import type { TaskDraft } from '../../../src/tasks/command.ts';
-import type { Pair } from '../../../src/tasks/entry.ts';
+import type { LogDecision } from '../../../src/tasks/entry.ts';
 import { LOOK_AHEAD_LEVEL } from '../../../src/tasks/entry-version.ts';
 import type { ExecutionClaimed, TaskEvent } from '../../../src/tasks/event.ts';
-import { answered, Scenario, START_MS } from '../../tasks/scenario.ts';
+import { responseOutcome, Scenario, START_MS } from '../../tasks/scenario.ts';
 import { steppedClock } from '../stepped-clock.ts';
 import { healthyTargets } from './healthy-targets.ts';
 
@@ -65,7 +65,7 @@ function leading(t: TestContext, featureLevel = LOOK_AHEAD_LEVEL): Leading {
     log: { lastIndex: 0 },
     commitIndex: 0,
   } as unknown as RaftCore;
-  let proposed: { readonly pair: Pair; readonly settle: (outcome: ProposeOutcome) => void }[] = [];
+  let proposed: { readonly pair: LogDecision; readonly settle: (outcome: ProposeOutcome) => void }[] = [];
   let wakes = 0;
   const scheduler = new Scheduler({
     projection: {
@@ -79,7 +79,7 @@ function leading(t: TestContext, featureLevel = LOOK_AHEAD_LEVEL): Leading {
       wake() {
         wakes += 1;
       },
-      propose: (pair: Pair, settle: (outcome: ProposeOutcome) => void) => proposed.push({ pair, settle }),
+      propose: (pair: LogDecision, settle: (outcome: ProposeOutcome) => void) => proposed.push({ pair, settle }),
     } as unknown as Replica,
     planner: schedulePlanner,
     clock,
@@ -99,7 +99,7 @@ function leading(t: TestContext, featureLevel = LOOK_AHEAD_LEVEL): Leading {
   t.after(() => scheduler.end());
   scheduler.count();
   scheduler.begin();
-  const tell = (pairs: readonly Pair[]) => {
+  const tell = (pairs: readonly LogDecision[]) => {
     scenario.at(clock.nowMs());
     const results = scenario.apply(...pairs);
     scheduler.applied(scenario.entries.at(-1) as never, results);
@@ -276,7 +276,7 @@ test('claims ahead count against their target, which gets more as its requests e
   assert.deepEqual(turn(), []);
   for (const { taskId, run } of first.slice(0, 3)) {
     scenario.taskId = taskId;
-    const results = scenario.outcome(run, answered(200));
+    const results = scenario.outcome(run, responseOutcome(200));
     scheduler.applied(scenario.entries.at(-1) as never, results);
   }
   assert.deepEqual(

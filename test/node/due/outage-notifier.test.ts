@@ -4,7 +4,7 @@ import { createTaskIds } from '../../../src/node/deciding-ends.ts';
 import { OutageNotifier } from '../../../src/node/due/outage-notifier.ts';
 import type { ProposeOutcome } from '../../../src/node/log/proposal-queue.ts';
 import type { TaskDraft } from '../../../src/tasks/command.ts';
-import { applyEntry, type Pair } from '../../../src/tasks/entry.ts';
+import { applyEntry, type LogDecision } from '../../../src/tasks/entry.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
 import { START_MS } from '../../tasks/scenario.ts';
 import { until } from '../../whole/serving.ts';
@@ -84,14 +84,17 @@ class NotifyingWorld extends TargetWorld {
       onTargetUrl: 'http://operator.test/',
       health: this.leading?.health,
       retries: this.leading?.scheduler.retries,
-      replica: { core, propose: (pair: Pair, settle: (outcome: ProposeOutcome) => void) => settle(this.#commit(pair)) },
+      replica: {
+        core,
+        propose: (pair: LogDecision, settle: (outcome: ProposeOutcome) => void) => settle(this.#commit(pair)),
+      },
       taskIdAt: createTaskIds({ meta, group: 0 }),
     } as unknown as ConstructorParameters<typeof OutageNotifier>[0]);
     notifier.begin();
     return notifier;
   }
 
-  #commit(pair: Pair): ProposeOutcome {
+  #commit(pair: LogDecision): ProposeOutcome {
     const events = pair.events.filter(({ type }) => type !== 'TaskCreated');
     const [result] = applyEntry(this.state, { v: ENTRY_VERSION, atMs: this.wallMs, pairs: [{ ...pair, events }] });
     assert.ok(result?.applied, JSON.stringify(result));

@@ -8,7 +8,7 @@ import { SEND_LEASE_OVER_MS } from '../../../src/node/limits.ts';
 import type { Replica } from '../../../src/node/log/replica.ts';
 import type { Projection } from '../../../src/store/state/projection.ts';
 import type { EntryContent } from '../../../src/tasks/entry.ts';
-import { answered, Scenario } from '../../tasks/scenario.ts';
+import { responseOutcome, Scenario } from '../../tasks/scenario.ts';
 import { healthyTargets } from './healthy-targets.ts';
 
 /** The scheduler of a leader, with the state of a scenario. Another node sends the claims. */
@@ -58,7 +58,7 @@ test('a claim that ends while a new leader still counts what is open leaves no p
   scheduler.count();
   scheduler.adopt(scenario.task, scenario.run(1));
   assert.equal(scheduler.openClaims, 1);
-  const results = scenario.outcome(1, answered(200));
+  const results = scenario.outcome(1, responseOutcome(200));
   scheduler.applied(lastEntry(scenario), results);
   scheduler.begin();
   assert.equal(scheduler.openClaims, 0);
@@ -132,7 +132,7 @@ for (const completion of ['response', 'report'] as const)
 
 test('a run that waited for its next attempt while its task was paused goes on with it (I7)', (t) => {
   const scenario = claimed();
-  scenario.outcome(1, answered(500));
+  scenario.outcome(1, responseOutcome(500));
   const scheduler = schedulerOver(
     t,
     scenario,

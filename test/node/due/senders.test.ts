@@ -5,7 +5,7 @@ import { CLAIM_LAG_MS_MAX, LAG_SAMPLE_MS, NODE_LOST_MS, PLAN_B_LOOK_MS } from '.
 import type { RaftCore } from '../../../src/raft/core.ts';
 import { createProgress, type Progress } from '../../../src/raft/progress.ts';
 import { type InstanceId, type MemberId, memberId, type NodeId } from '../../../src/raft/types.ts';
-import { isOfAnEarlierStart } from '../../../src/tasks/claim.ts';
+import { isFromEarlierIncarnation } from '../../../src/tasks/claim.ts';
 import type { StateMeta } from '../../../src/tasks/entities.ts';
 import type { Attempt } from '../../../src/tasks/execution.ts';
 
@@ -177,9 +177,9 @@ test('an open claim that names no instance is of an earlier start when it is old
   const meta = { nodes: { n2: { instance: 'i', incarnation: 1, startedAtMs: 500 } } } as unknown as StateMeta;
   const made = (claimedAtMs: number, instance?: string): Attempt =>
     ({ nodeId: 'n2', incarnation: 1, claimedAtMs, ...(instance === undefined ? {} : { instance }) }) as Attempt;
-  assert.equal(isOfAnEarlierStart(made(499), meta), true);
-  assert.equal(isOfAnEarlierStart(made(500), meta), false);
-  assert.equal(isOfAnEarlierStart(made(499, 'i'), meta), false);
+  assert.equal(isFromEarlierIncarnation(made(499), meta), true);
+  assert.equal(isFromEarlierIncarnation(made(500), meta), false);
+  assert.equal(isFromEarlierIncarnation(made(499, 'i'), meta), false);
 });
 
 test('a limit with a rate stays with its node as long as that is fit and has answers, and goes to the leader last', () => {

@@ -17,7 +17,7 @@ import { createRandom } from '../../../src/sim/random.ts';
 import type { Projection } from '../../../src/store/state/projection.ts';
 import type { ChangeCommand, TaskDraft } from '../../../src/tasks/command.ts';
 import { decideChange, decideCreate } from '../../../src/tasks/decide.ts';
-import { applyEntry, type Pair } from '../../../src/tasks/entry.ts';
+import { applyEntry, type LogDecision } from '../../../src/tasks/entry.ts';
 import { decodeEntry, encodeEntry } from '../../../src/tasks/entry-text.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
 import type { TaskEvent } from '../../../src/tasks/event.ts';
@@ -104,7 +104,11 @@ const WAKING_MS = 0.01;
 /** In a second. */
 const TURNS_MAX = 800;
 
-type Proposed = { readonly pair: Pair; readonly settle: (outcome: ProposeOutcome) => void; readonly term: number };
+type Proposed = {
+  readonly pair: LogDecision;
+  readonly settle: (outcome: ProposeOutcome) => void;
+  readonly term: number;
+};
 
 export class TargetWorld {
   readonly state = new IndexedEntities();
@@ -196,7 +200,7 @@ export class TargetWorld {
       replica: {
         core,
         wake: () => this.#planTurn(),
-        propose: (pair: Pair, settle: Proposed['settle']) => this.#propose(pair, settle),
+        propose: (pair: LogDecision, settle: Proposed['settle']) => this.#propose(pair, settle),
       } as unknown as Replica,
       planner: schedulePlanner,
       clock,
@@ -345,7 +349,7 @@ export class TargetWorld {
     });
   }
 
-  #propose(pair: Pair, settle: Proposed['settle']): void {
+  #propose(pair: LogDecision, settle: Proposed['settle']): void {
     this.#proposed.push({ pair, settle, term: this.#term });
     if (this.#proposed.length > 1) return;
     this.#queue.after(this.random.between(...COMMIT_MS), () => {
@@ -361,7 +365,7 @@ export class TargetWorld {
     });
   }
 
-  #apply(pairs: readonly Pair[]) {
+  #apply(pairs: readonly LogDecision[]) {
     const atMs = Math.max(this.wallMs, this.state.meta().logTimeMs);
     const decoded = decodeEntry(encodeEntry({ v: this.#level, atMs, pairs }));
     assert.ok(decoded.ok);

@@ -17,7 +17,7 @@ import {
   type MemoryStateDisk,
   openMemoryProjection,
 } from '../../sim/memory/memory-projection.ts';
-import { answered, Scenario } from '../../tasks/scenario.ts';
+import { responseOutcome, Scenario } from '../../tasks/scenario.ts';
 
 /** A member that replays its log. Neither the log nor the state has anything in memory yet. */
 interface Replay {
@@ -111,7 +111,7 @@ function historyOf(tasks: number): { readonly entries: readonly Entry[]; readonl
   for (const taskId of ids) {
     scenario.taskId = taskId;
     scenario.claim();
-    scenario.outcome(scenario.task.runCount, answered(200));
+    scenario.outcome(scenario.task.runCount, responseOutcome(200));
   }
   return { entries: asLog(scenario), created };
 }
@@ -154,7 +154,7 @@ test('what earlier entries make of what later ones need is what these find', asy
   scenario.create({ schedule: '* * * * * *' }).after(1_000);
   scenario.claim();
   scenario.when({ type: 'PauseTask', version: null });
-  scenario.outcome(1, answered(200));
+  scenario.outcome(1, responseOutcome(200));
   scenario.when({ type: 'ResumeTask', version: null });
   scenario.after(2_000).claim();
   scenario.when({ type: 'CancelTask', version: null });

@@ -21,8 +21,8 @@ import type { Message, MessageBody } from '../../../src/raft/messages.ts';
 import type { EntryKind, MemberId } from '../../../src/raft/types.ts';
 import type { CommandId } from '../../../src/tasks/command.ts';
 import { decideCreate } from '../../../src/tasks/decide.ts';
-import { decodeEntry, encodeEntry, encodePair } from '../../../src/tasks/entry-text.ts';
-import { ENTRY_VERSION, FIRST_RELEASED } from '../../../src/tasks/entry-version.ts';
+import { decodeEntry, encodeDecision, encodeEntry } from '../../../src/tasks/entry-text.ts';
+import { ENTRY_VERSION, FIRST_RELEASED_ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { BATCH_BYTES_MAX } from '../../../src/transport/limits.ts';
 import { noopTransport, type PeerBatch } from '../../../src/transport/transport.ts';
@@ -247,7 +247,7 @@ test('what waits for the log is bounded by its characters too, until it is taken
     level: ENTRY_VERSION,
   });
   assert.ok(decided.ok);
-  const fitting = Math.ceil(PROPOSALS_WAITING_CHARS_MAX / encodePair(decided.value, ENTRY_VERSION).length);
+  const fitting = Math.ceil(PROPOSALS_WAITING_CHARS_MAX / encodeDecision(decided.value, ENTRY_VERSION).length);
   for (let count = 0; count < fitting; count += 1) {
     assert.ok(!queue.isFull, `${count} of ${fitting}`);
     queue.add(decided.value, () => {}, 'client');
@@ -265,13 +265,13 @@ test('what waits when an election takes a level back is written again, for all t
   assert.ok(decided.ok);
   const pairs = Array.from({ length: 1_500 }, () => decided.value);
   for (const pair of pairs) queue.add(pair, () => {}, 'client');
-  level = FIRST_RELEASED;
+  level = FIRST_RELEASED_ENTRY_VERSION;
   const { proposals } = queue.gather(0);
   assert.ok(proposals.length > 1 && proposals.every(({ data }) => data.length <= ENTRY_BYTES_MAX + 1_024 + 64));
   assert.deepEqual(
     proposals.flatMap(({ data }) => {
       const decoded = decodeEntry(data);
-      assert.ok(decoded.ok && decoded.value.v === FIRST_RELEASED);
+      assert.ok(decoded.ok && decoded.value.v === FIRST_RELEASED_ENTRY_VERSION);
       return decoded.value.pairs;
     }),
     pairs,

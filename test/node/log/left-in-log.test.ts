@@ -2,14 +2,14 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { NO_LEADER_WAIT_MS } from '../../../src/node/limits.ts';
 import { LeftInLog } from '../../../src/node/log/proposal-queue.ts';
-import type { PairResult } from '../../../src/tasks/entry.ts';
-import { creationsIn } from '../../../src/tasks/entry-text.ts';
+import type { ApplyResult } from '../../../src/tasks/entry.ts';
+import { decodeCreatedTasks } from '../../../src/tasks/entry-text.ts';
 import { until } from '../../whole/serving.ts';
 import { create, leaderOf, taskIdOf, withCluster } from '../cluster-steps.ts';
 import type { ClusterNode, MemoryCluster } from '../memory-cluster.ts';
 
-const APPLIED: PairResult = { applied: true };
-const FAILED: PairResult = { applied: false, failed: { type: 'key-is-free', key: 'k' } };
+const APPLIED: ApplyResult = { applied: true };
+const FAILED: ApplyResult = { applied: false, failed: { type: 'key-is-free', key: 'k' } };
 
 /** Two pairs in entry 7 of term 3, and one in entry 8. */
 function threeLeft(): { readonly left: LeftInLog; readonly told: string[] } {
@@ -77,7 +77,8 @@ test('a snapshot in place of the log leaves it unknown', () => {
 const othersOf = (cluster: MemoryCluster, { nodeId }: ClusterNode): readonly ClusterNode[] =>
   cluster.nodes().filter((one) => one.nodeId !== nodeId);
 
-const countCreations = (node: ClusterNode): number => node.entries().flatMap((text) => [...creationsIn(text)]).length;
+const countCreations = (node: ClusterNode): number =>
+  node.entries().flatMap((text) => [...decodeCreatedTasks(text)]).length;
 
 const anotherLeads = (cluster: MemoryCluster, before: ClusterNode): Promise<void> =>
   until(

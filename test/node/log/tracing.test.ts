@@ -10,7 +10,7 @@ import { Tracing } from '../../../src/node/log/tracing.ts';
 import { createRaftCore, type RaftCore } from '../../../src/raft/core.ts';
 import type { Effect, Input } from '../../../src/raft/ports.ts';
 import type { Entry, MemberId, NodeId } from '../../../src/raft/types.ts';
-import type { Pair } from '../../../src/tasks/entry.ts';
+import type { LogDecision } from '../../../src/tasks/entry.ts';
 import { encodeEntry } from '../../../src/tasks/entry-text.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
 import type { StepLine } from '../../../src/trace/format.ts';
@@ -147,7 +147,11 @@ test('the key from which the tokens of reports are made leaves no node (I11)', (
   const { tracing, run } = sole();
   tracing.keep(true);
   run({ type: 'tick', monotonicMs: 1, random: 0 });
-  const chosen: Pair = { requires: [], events: [{ type: 'ReportKeyChosen', reportKey: 's3cret' }], by: 'schedule' };
+  const chosen: LogDecision = {
+    requires: [],
+    events: [{ type: 'ReportKeyChosen', reportKey: 's3cret' }],
+    by: 'schedule',
+  };
   run(propose(encodeEntry({ v: ENTRY_VERSION, atMs: 1, pairs: [chosen] })));
   const told = JSON.stringify(tracing.after(0, 1_000));
   assert.ok(told.includes('ReportKeyChosen') && !told.includes('s3cret'), told);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { CommandId } from '../../../src/tasks/command.ts';
-import type { OperationEnd } from '../../../src/tasks/operation.ts';
+import type { AdminOperationOutcome } from '../../../src/tasks/operation.ts';
 import { until } from '../../whole/serving.ts';
 import { by, create, followerOf, leaderOf, ready, taskIdOf, withCluster } from '../cluster-steps.ts';
 import type { ClusterNode, MemoryCluster } from '../memory-cluster.ts';
@@ -11,7 +11,7 @@ const requestId = (id: string): CommandId => id as CommandId;
 /** Each operation and how it ended, the oldest first. `open` if the outcome is not known yet. */
 const audited = ({ node }: ClusterNode): readonly string[] =>
   node.operations().map(({ operation, ended }) => `${operation.type} ${ended?.end.kind ?? 'open'}`);
-const endOf = ({ node }: ClusterNode, type: string): OperationEnd | undefined =>
+const endOf = ({ node }: ClusterNode, type: string): AdminOperationOutcome | undefined =>
   node.operations().findLast(({ operation }) => operation.type === type)?.ended?.end;
 
 const everywhere = (cluster: MemoryCluster, expected: readonly string[]): Promise<void> =>

@@ -11,8 +11,8 @@ import { logEntry } from '../../contract/log-store.ts';
 import { replayEntries } from '../../contract/projection.ts';
 import { testNode } from '../../store/log-directory.ts';
 import { openSnapshotNode } from '../../store/snapshot-node.ts';
-import { EntitiesInMaps } from '../../tasks/entities-in-maps.ts';
-import { answered, Scenario } from '../../tasks/scenario.ts';
+import { InMemoryEntities } from '../../tasks/entities-in-maps.ts';
+import { responseOutcome, Scenario } from '../../tasks/scenario.ts';
 
 const NOW_MS = Date.UTC(2027, 0, 2);
 const TASKS = 120;
@@ -33,7 +33,7 @@ export function manyTasks(): readonly EntryContent[] {
     given.create({ ...key, name: `Task ${number}`, schedule: '* * * * * *', tags, callback });
     given.after(1_000);
     if (number % 3 !== 0) given.claim();
-    if (number % 3 === 1) given.outcome(1, answered(200));
+    if (number % 3 === 1) given.outcome(1, responseOutcome(200));
     if (number % 7 === 2) given.when({ type: 'PauseTask', version: null });
     if (number % 7 === 3) given.when({ type: 'CancelTask', version: null });
     if (number % 7 === 4) given.when({ type: 'UpdateTask', version: null, changes: { name: `Changed ${number}` } });
@@ -71,7 +71,7 @@ export const settingsOf = ({ limits, tokens, schedulingPaused }: StateMeta): str
   JSON.stringify([limits, tokens, schedulingPaused]);
 
 export function originalOf(entries: readonly EntryContent[]): Original {
-  const state = new EntitiesInMaps();
+  const state = new InMemoryEntities();
   const lives = new Map<TaskId, Version[]>();
   for (const [at, content] of entries.entries()) {
     applyEntry(state, content);

@@ -15,7 +15,7 @@ import { logEntry } from '../../contract/log-store.ts';
 import { replayEntries } from '../../contract/projection.ts';
 import { removeDirectory, temporaryDirectory, testNode } from '../../store/log-directory.ts';
 import { openSnapshotNode } from '../../store/snapshot-node.ts';
-import { answered, Scenario } from '../../tasks/scenario.ts';
+import { responseOutcome, Scenario } from '../../tasks/scenario.ts';
 
 const NOW_MS = Date.UTC(2027, 0, 2);
 const TASKS = 60;
@@ -30,7 +30,7 @@ function history(): Scenario {
     given.create({ key: `k${number}`, name: `Task ${number}`, schedule: '* * * * * *', tags, callback });
     given.after(1_000);
     if (number % 3 !== 0) given.claim();
-    if (number % 3 === 1) given.outcome(1, answered(200));
+    if (number % 3 === 1) given.outcome(1, responseOutcome(200));
     if (number % 7 === 2) given.when({ type: 'PauseTask', version: null });
     if (number % 7 === 3) given.when({ type: 'CancelTask', version: null });
   }

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Replica } from '../../../src/node/log/replica.ts';
 import { DeadLetters, retain } from '../../../src/node/state/housekeeping.ts';
-import type { Pair } from '../../../src/tasks/entry.ts';
-import { FINISHED_TASKS_KEPT_MS } from '../../../src/tasks/limits.ts';
+import type { LogDecision } from '../../../src/tasks/entry.ts';
+import { FINISHED_TASK_RETENTION_MS } from '../../../src/tasks/limits.ts';
 import { rowOfTaskKey } from '../../../src/tasks/task-key.ts';
 import { applyToProjection } from '../../contract/projection.ts';
 import { openMemoryProjection } from '../../sim/memory/memory-projection.ts';
@@ -16,10 +16,10 @@ test('a key goes with the last task that had it, and stays with a later one', as
     given.when({ type: 'CancelTask', version: null });
   }
   const kept = given.after(1_000).create({ key: 'kept' }).taskId;
-  given.after(FINISHED_TASKS_KEPT_MS).apply();
+  given.after(FINISHED_TASK_RETENTION_MS).apply();
 
   const projection = openMemoryProjection();
-  const propose = async (pair: Pair) => {
+  const propose = async (pair: LogDecision) => {
     given.apply(pair);
     await applyToProjection(projection, given.entries.length, given.entries.at(-1) ?? assert.fail());
   };
@@ -27,7 +27,7 @@ test('a key goes with the last task that had it, and stays with a later one', as
   let last = Promise.resolve();
   const replica = {
     core: { configuration: { members: [] } },
-    propose(pair: Pair, settle: (outcome: { readonly kind: 'applied'; readonly index: number }) => void) {
+    propose(pair: LogDecision, settle: (outcome: { readonly kind: 'applied'; readonly index: number }) => void) {
       last = last.then(() => propose(pair)).then(() => settle({ kind: 'applied', index: given.entries.length }));
     },
   };

@@ -24,7 +24,7 @@ import {
   missedDueTimesOf,
   openAttemptOf,
 } from '../../../src/store/state/row-columns.ts';
-import { lookAtMs } from '../../../src/tasks/due-times.ts';
+import { nextPollAtMs } from '../../../src/tasks/due-times.ts';
 import type { IdempotencyRecord } from '../../../src/tasks/entities.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import type { Task } from '../../../src/tasks/task.ts';
@@ -77,7 +77,7 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
 
   const dueTasks = (untilMs: number) =>
     [...tasks.values()].flatMap((task) => {
-      const nextAtMs = task.state === 'scheduled' ? lookAtMs(task) : null;
+      const nextAtMs = task.state === 'scheduled' ? nextPollAtMs(task) : null;
       return nextAtMs === null || nextAtMs > untilMs ? [] : [{ ...task, nextAtMs }];
     });
 

@@ -2,14 +2,14 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OperationOutcome } from '../../../src/node/api.ts';
 import type { CommandId } from '../../../src/tasks/command.ts';
-import type { OperationEnd } from '../../../src/tasks/operation.ts';
+import type { AdminOperationOutcome } from '../../../src/tasks/operation.ts';
 import { checkAudit } from './audit-agrees.ts';
 
 const requestId = 'a' as CommandId;
 const DONE: OperationOutcome = { outcome: 'done', changed: true };
 const REFUSED: OperationOutcome = { outcome: 'refused', code: 'operation_refused', message: 'not now' };
 
-const check = (response: OperationOutcome, end: OperationEnd | null): void =>
+const check = (response: OperationOutcome, end: AdminOperationOutcome | null): void =>
   checkAudit(new Map([[requestId, response]]), [
     {
       requestId,
@@ -21,7 +21,7 @@ const check = (response: OperationOutcome, end: OperationEnd | null): void =>
   ]);
 
 test('the audit checker flags a record that contradicts the response, but not an unknown outcome', () => {
-  const refused: OperationEnd = { kind: 'refused', reason: 'not now' };
+  const refused: AdminOperationOutcome = { kind: 'refused', reason: 'not now' };
   assert.throws(() => check(DONE, refused), /Audit As Told/);
   assert.throws(() => check(REFUSED, { kind: 'done' }), /Audit As Told/);
   assert.throws(() => check({ outcome: 'unavailable', reason: 'no_leader', retryAfterMs: 1 }, { kind: 'done' }));

@@ -1,6 +1,6 @@
 import type { ReadOutcome, SubmitOutcome } from '../../../src/node/api.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
-import { isHeld } from '../../../src/tasks/ahead.ts';
+import { isPreclaimed } from '../../../src/tasks/ahead.ts';
 import type { ChangeCommand, Command, TaskDraft } from '../../../src/tasks/command.ts';
 import type { TaskEvent } from '../../../src/tasks/event.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
@@ -387,7 +387,7 @@ export class ClientWorkload {
       return runs.flatMap((run) => {
         const execution = committed.execution(taskId, run);
         const holder = hosts.find(({ nodeId }) => nodeId === execution?.attempts.at(-1)?.nodeId);
-        const isAhead = execution !== undefined && isHeld(execution) && execution.scheduledAtMs > latestMs;
+        const isAhead = execution !== undefined && isPreclaimed(execution) && execution.scheduledAtMs > latestMs;
         return isAhead && holder !== undefined ? [{ taskId, holder }] : [];
       });
     });

@@ -1,6 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import { schedulePlanner } from '../../../src/node/due/schedule-planner.ts';
-import type { ExecutionClaimed, SetRight, TaskEvent, TaskReplanned, TaskUpdated } from '../../../src/tasks/event.ts';
+import type {
+  ClockCorrection,
+  ExecutionClaimed,
+  TaskEvent,
+  TaskReplanned,
+  TaskUpdated,
+} from '../../../src/tasks/event.ts';
 import { scheduledExecutionId } from '../../../src/tasks/execution.ts';
 import type { DueSpan, TaskDefinition, TaskId } from '../../../src/tasks/task.ts';
 import { assertRule } from '../checks/rule.ts';
@@ -302,7 +308,7 @@ export class DueTimeChecker {
   }
 
   /** An exemption ends when a clock correction no longer records its range as sent. */
-  #updateExemptions(taskId: TaskId, { sentEarly }: SetRight): void {
+  #updateExemptions(taskId: TaskId, { sentEarly }: ClockCorrection): void {
     const task = this.#task(taskId);
     const queued = [...this.#open.values()].flatMap(({ backfillAtMs, attempt, ...open }) =>
       open.taskId === taskId && attempt === 0 && backfillAtMs !== undefined
@@ -315,7 +321,11 @@ export class DueTimeChecker {
     task.sentEarly = sentEarly;
   }
 
-  #firstUnstarted(taskId: TaskId, { takenThroughMs, anchorMs }: SetRight, chosenMs: number | null): number | null {
+  #firstUnstarted(
+    taskId: TaskId,
+    { takenThroughMs, anchorMs }: ClockCorrection,
+    chosenMs: number | null,
+  ): number | null {
     const task = this.#task(taskId);
     for (const dueAtMs of task.skippedByPolicy) if (dueAtMs > takenThroughMs) task.skippedByPolicy.delete(dueAtMs);
     const { schedule } = task.definition;

@@ -1,6 +1,6 @@
 import { schedulePlanner } from '../../../src/node/due/schedule-planner.ts';
 import type { Random } from '../../../src/sim/random.ts';
-import { findDueTimes, replannedAtMs } from '../../../src/tasks/backfill.ts';
+import { replannedAtMs, scanBackfillDueTimes } from '../../../src/tasks/backfill.ts';
 import type { ChangeCommand } from '../../../src/tasks/command.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import type { Task } from '../../../src/tasks/task.ts';
@@ -65,7 +65,7 @@ export class ManualRunWorkload {
     const fromMs = Math.round(nowMs - this.#random.next() * RANGE_MS_MAX);
     const range = { fromMs, toMs: nowMs, again: false };
     const context = { nowMs, planner: schedulePlanner, limit: LIMIT };
-    const { spans, count } = findDueTimes(task, this.#recentExecutions(task), range, context);
+    const { spans, count } = scanBackfillDueTimes(task, this.#recentExecutions(task), range, context);
     if (count === 0) return null;
     const resolved = { spans, replannedAtMs: replannedAtMs(task) };
     return { type: 'BackfillTask', ...target, sinceMs: fromMs, ...resolved, again: false };

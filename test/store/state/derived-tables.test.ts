@@ -9,7 +9,7 @@ import { TASK_RECORDS_KEPT } from '../../../src/tasks/limits.ts';
 import { applyToProjection } from '../../contract/projection.ts';
 import { createReadOracle, type ProjectionReadMethods, readAllPages } from '../../contract/projection-questions.ts';
 import { createMemoryQueries } from '../../sim/memory/memory-projection-reads.ts';
-import { answered, Scenario, START_MS } from '../../tasks/scenario.ts';
+import { responseOutcome, Scenario, START_MS } from '../../tasks/scenario.ts';
 import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
 
 let directory: string;
@@ -22,7 +22,7 @@ function scenarioWithMisfires(): Scenario {
   const given = new Scenario().create({ name: 'one', tags: ['"DueTimesSkipped"'] });
   for (let outage = 0; outage < 3; outage += 1) {
     given.after(600_000).claim();
-    given.outcome(given.task.runCount, answered(200));
+    given.outcome(given.task.runCount, responseOutcome(200));
   }
   return given;
 }
@@ -80,7 +80,7 @@ test('missed due times are listed newest first, follow the event list, and are r
   const given = new Scenario();
   const fireAt = (atMs: number) => {
     given.at(atMs).claim();
-    given.outcome(given.task.runCount, answered(200));
+    given.outcome(given.task.runCount, responseOutcome(200));
   };
   const outage = () => fireAt(given.nowMs + 60_000);
   given.create({ schedule: '* * * * * *' });
@@ -136,8 +136,8 @@ function scenarioWithFailures(): Scenario {
   const run = (...statuses: number[]) => {
     for (const status of statuses) {
       given.after(60_000).claim();
-      given.outcome(given.task.runCount, { ...answered(status), endedAtMs: given.nowMs } as ReturnType<
-        typeof answered
+      given.outcome(given.task.runCount, { ...responseOutcome(status), endedAtMs: given.nowMs } as ReturnType<
+        typeof responseOutcome
       >);
     }
   };
@@ -154,12 +154,12 @@ function scenarioWithFailures(): Scenario {
   run(500);
   given.when({ type: 'RetryRun', run: 1, version: null });
   given.claimAttempt(1);
-  given.outcome(1, answered(200));
+  given.outcome(1, responseOutcome(200));
   // The first run ends after the second one, which had succeeded.
   given.create({ name: 'late answer', retry: ONCE }).after(60_000).claim();
   given.after(60_000).claim();
-  given.outcome(2, answered(200));
-  given.outcome(1, answered(500));
+  given.outcome(2, responseOutcome(200));
+  given.outcome(1, responseOutcome(500));
   given.create({ name: 'failed later', retry: ONCE });
   run(500);
   return given;

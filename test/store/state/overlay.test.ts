@@ -8,7 +8,7 @@ import { applyEntry, type EntryContent } from '../../../src/tasks/entry.ts';
 import { encodeEntry } from '../../../src/tasks/entry-text.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
 import { applyToProjection, referenceHash } from '../../contract/projection.ts';
-import { answered, Scenario } from '../../tasks/scenario.ts';
+import { responseOutcome, Scenario } from '../../tasks/scenario.ts';
 import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
 
 /**
@@ -76,7 +76,7 @@ describe('lazy materialization of new tasks in the overlay', () => {
     test(`finished entities are evicted after a flush and read back from the file: ${schedule}`, async () => {
       const scenario = new Scenario().create({ schedule }).after(1_000);
       assert.ok(scenario.claim());
-      scenario.outcome(1, answered(200));
+      scenario.outcome(1, responseOutcome(200));
       for (const [at, entry] of scenario.entries.entries()) await applyToProjection(projection, at + 1, entry);
       const run = { kind: 'execution', taskId: scenario.taskId, run: 1 } as const;
       assert.deepEqual(projection.findMissing([run]), []);
