@@ -2,7 +2,7 @@ import { fork } from 'node:child_process';
 import { createServer } from 'node:http';
 import { Pool } from 'undici';
 import { systemClock } from '../../src/clock.ts';
-import { createAddressGuard, parseCidrs } from '../../src/dispatch/address-guard.ts';
+import { createSsrfGuard, parseCidrs } from '../../src/dispatch/address-guard.ts';
 import { createSender } from '../../src/dispatch/sender.ts';
 
 /**
@@ -111,7 +111,7 @@ async function senderRound(origin: string, forMs: number): Promise<Measured> {
   const none = parseCidrs([]);
   if (!none.ok) throw new Error(none.error.message);
   const { value: empty } = none;
-  const guard = createAddressGuard({
+  const guard = createSsrfGuard({
     clock: systemClock,
     allowLoopback: true,
     allow: empty,

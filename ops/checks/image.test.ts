@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { connect } from '../../src/client/client.ts';
-import { selfSigned } from '../../test/dispatch/self-signed.ts';
+import { createSelfSigned } from '../../test/dispatch/self-signed.ts';
 import { childWithOutput, until } from '../../test/whole/serving.ts';
 import { openSink } from '../../test/whole/sink.ts';
 import { freePort } from '../scripts/free-port.ts';
@@ -27,7 +27,7 @@ describe('the image', { skip: whyNoImage() }, () => {
     // The user of the container reads the certificate.
     chmodSync(folder, 0o755);
     mkdirSync(join(folder, 'given'));
-    const { cert, key } = selfSigned('localhost');
+    const { cert, key } = createSelfSigned('localhost');
     writeFileSync(join(folder, 'given', 'cert.pem'), cert);
     writeFileSync(join(folder, 'given', 'key.pem'), key);
     makeBase(BASE);

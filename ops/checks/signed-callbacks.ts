@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { systemClock } from '../../src/clock.ts';
 import { createSecrets } from '../../src/dispatch/secrets.ts';
-import { callback, outcomeOf, senderFor } from '../../test/dispatch/sending.ts';
+import { createCallbackRequest, createTestSender, sendAndWait } from '../../test/dispatch/sending.ts';
 import { until } from '../../test/whole/serving.ts';
 
 /** The secret of all receivers in these checks. */
@@ -13,9 +13,12 @@ const OTHER_SECRET = Buffer.alloc(32, 6).toString('base64');
 export async function acceptsOnlySigned(t: TestContext, url: string, output: () => string): Promise<void> {
   const environment = { XCRON_SECRET_BILLING: `${OTHER_SECRET}\n${SECRET}`, XCRON_SECRET_OTHER: OTHER_SECRET };
   const secrets = createSecrets({ clock: systemClock, directory: null, environment });
-  const sender = senderFor(t, { secrets });
-  const statusOf = async (change: Parameters<typeof callback>[1]): Promise<number | string> => {
-    const outcome = await outcomeOf(sender, callback(url, { body: '{"price": 1.0, "who": "Zoë"}', ...change }));
+  const sender = createTestSender(t, { secrets });
+  const statusOf = async (change: Parameters<typeof createCallbackRequest>[1]): Promise<number | string> => {
+    const outcome = await sendAndWait(
+      sender,
+      createCallbackRequest(url, { body: '{"price": 1.0, "who": "Zoë"}', ...change }),
+    );
     return outcome.kind === 'response' ? outcome.status : JSON.stringify(outcome);
   };
   assert.equal(await statusOf({ signature: 'billing', executionId: 'run-1' }), 204, output());

@@ -5,7 +5,7 @@
  */
 import { Client, type Dispatcher } from 'undici';
 import type { CallbackRequest } from '../../src/dispatch/callback.ts';
-import { requestHeaders } from '../../src/dispatch/callback-headers.ts';
+import { buildRequestHeaders } from '../../src/dispatch/callback-headers.ts';
 import { rest } from './waiting.ts';
 
 const [url = '', requests = 0, connections = 0, seconds = 0] = process.argv
@@ -30,7 +30,7 @@ function sendNext(client: Client): void {
       throw error;
     },
   };
-  const headers = requestHeaders(request, Date.now(), 'bare');
+  const headers = buildRequestHeaders(request, Date.now(), 'bare');
   client.dispatch({ path: '/0', method: 'POST', headers, body: request.body }, handler);
 }
 

@@ -5,23 +5,23 @@ import { invariant } from '../invariant.ts';
 import { ok, type Result, refused } from '../result.ts';
 
 /**
- * Decides which addresses callbacks may reach. Whoever may create tasks can make this node connect to addresses inside
- * its network. Without a guard, that gives access to a cloud's metadata service, to services that listen only on
- * loopback, and to xcron itself.
+ * The SSRF guard decides which addresses callbacks may reach. Any client that may create tasks can make this node
+ * connect to addresses inside its network. Without a guard, that gives access to the cloud metadata service, to
+ * services that listen only on loopback, and to xcron itself.
  *
- * The first rule that applies decides:
+ * The first matching rule decides:
  *
- * 1. The cluster's own HTTP ports are denied. Lists of addresses cannot express this, because they know no ports.
+ * 1. The cluster's own HTTP ports are denied. Address lists cannot express this, because they have no ports.
  * 2. Addresses in `deny` are denied.
  * 3. Addresses in `allow` are allowed.
  * 4. The defaults below are denied.
  * 5. Everything else is allowed, including private networks.
  *
- * Some IPv6 addresses contain IPv4 addresses (NAT64, 6to4 and others). They are allowed only
- * if every contained address is.
+ * Some IPv6 addresses embed IPv4 addresses (NAT64, 6to4 and others). They are allowed only if every embedded address
+ * is.
  */
 
-type AddressJudgement = { readonly allowed: true } | { readonly allowed: false; readonly reason: string };
+type AddressVerdict = { readonly allowed: true } | { readonly allowed: false; readonly reason: string };
 
 /**
  * The address and port of an xcron HTTP server. A wildcard host (`0.0.0.0`, `::`) means every address of this machine.
@@ -45,13 +45,13 @@ export interface CidrList {
   includes(address: string): boolean;
 }
 
-export const OWN_PORT = "one of the cluster's own HTTP ports";
+export const OWN_PORT_REASON = "one of the cluster's own HTTP ports";
 
 const family = (address: string): 'ipv4' | 'ipv6' => (isIPv4(address) ? 'ipv4' : 'ipv6');
 
-const DEFAULTS: readonly (readonly [reason: string, ...cidrs: string[]])[] = [
-  // Metadata services come first, so that the refusal names them. Nearly all clouds use 169.254.169.254 (see the list
-  // of cloud-init, docs.cloud-init.io/en/latest/reference/datasources.html), and some use further addresses.
+const DEFAULT_DENIED: readonly (readonly [reason: string, ...cidrs: string[]])[] = [
+  // Metadata services come first, so that the error message names them. Nearly all clouds use 169.254.169.254 (see
+  // cloud-init's list, docs.cloud-init.io/en/latest/reference/datasources.html), and some use further addresses.
   ['cloud metadata', '169.254.169.254/32'],
   // AWS uses these for ECS containers, for the services of an instance (metadata at fd00:ec2::254), and for the
   // credentials of EKS pods (fd00:ec2::23, docs.aws.amazon.com/eks/latest/userguide/pod-id-agent-setup.html).
@@ -93,22 +93,22 @@ export function parseCidrs(
         message: `${JSON.stringify(text)} is not an address or CIDR such as 10.0.0.0/8 or fd00::/8`,
       });
     }
-    // `::ffff:10.0.0.1` is another spelling of 10.0.0.1. It is stored as that, because
-    // addresses are compared in that form.
-    const [plain = address] = bitsMax === 128 ? addressesToJudge(address) : [];
-    const plainPrefix = isIPv4(plain) && bitsMax === 128 ? prefix - MAPPED_BITS : prefix;
-    if (plainPrefix < 0) {
+    // `::ffff:10.0.0.1` is another notation for 10.0.0.1. It is normalized to IPv4, because addresses are compared in
+    // that form.
+    const [normalized = address] = bitsMax === 128 ? addressesToCheck(address) : [];
+    const normalizedPrefix = isIPv4(normalized) && bitsMax === 128 ? prefix - MAPPED_BITS : prefix;
+    if (normalizedPrefix < 0) {
       return refused({
         index,
-        message: `${JSON.stringify(text)} holds an IPv4 address: write it as one, such as ${plain}/8`,
+        message: `${JSON.stringify(text)} holds an IPv4 address: write it as one, such as ${normalized}/8`,
       });
     }
-    lists[family(plain)].addSubnet(plain, plainPrefix, family(plain));
+    lists[family(normalized)].addSubnet(normalized, normalizedPrefix, family(normalized));
   }
   return ok({ includes: (address) => lists[family(address)].check(address, family(address)) });
 }
 
-function knownCidrs(texts: readonly string[]): CidrList {
+function parseCidrsOrThrow(texts: readonly string[]): CidrList {
   const parsed = parseCidrs(texts);
   if (!parsed.ok) throw new Error(parsed.error.message);
   return parsed.value;
@@ -116,18 +116,18 @@ function knownCidrs(texts: readonly string[]): CidrList {
 
 export const isLoopback = (address: string): boolean => LOOPBACK_LIST.includes(address);
 
-export function judgeAddress(address: string, port: number, rules: AddressRules): AddressJudgement {
+export function checkAddress(address: string, port: number, rules: AddressRules): AddressVerdict {
   if (isIP(address) === 0) return { allowed: false, reason: 'not an IP address' };
-  for (const candidate of addressesToJudge(address)) {
-    const reason = refusalReason(candidate, port, rules);
+  for (const candidate of addressesToCheck(address)) {
+    const reason = denyReason(candidate, port, rules);
     if (reason !== null) return { allowed: false, reason };
   }
   return { allowed: true };
 }
 
-function refusalReason(address: string, port: number, rules: AddressRules): string | null {
+function denyReason(address: string, port: number, rules: AddressRules): string | null {
   if (rules.own.some((own) => own.port === port && isOwn(address, own.host, rules.localAddresses))) {
-    return OWN_PORT;
+    return OWN_PORT_REASON;
   }
   if (rules.deny.includes(address)) return 'denied by callback_deny';
   if (rules.allow.includes(address)) return null;
@@ -141,32 +141,35 @@ function isOwn(address: string, ownHost: string, localAddresses: readonly string
   const host = ownHost.toLowerCase();
   if (host === 'localhost') return isLoopback(address);
   if (isIP(host) === 0) return false;
-  const [plain = host] = addressesToJudge(host);
-  if (plain === address) return true;
+  const [normalized = host] = addressesToCheck(host);
+  if (normalized === address) return true;
   // Connecting to 0.0.0.0 or :: connects to this machine.
-  if (WILDCARDS.has(address)) return WILDCARDS.has(plain) || isLoopback(plain);
-  return WILDCARDS.has(plain) && (isLoopback(address) || localAddresses.includes(address));
+  if (WILDCARDS.has(address)) return WILDCARDS.has(normalized) || isLoopback(normalized);
+  return WILDCARDS.has(normalized) && (isLoopback(address) || localAddresses.includes(address));
 }
 
-export interface AddressGuard {
-  /** The current rules. The cluster's addresses and the network interfaces change while a node runs. */
+export interface SsrfGuard {
+  /** Returns the current rules. The cluster's addresses and the network interfaces can change at runtime. */
   rules(): AddressRules;
 }
 
-/** Listing the network interfaces takes 50 µs, which is too much for thousands of new tasks per second. */
-const LOCAL_ADDRESSES_FRESH_MS = 5_000;
+/**
+ * How long the local addresses are cached. Listing the network interfaces takes 50 µs, too much for thousands of new
+ * tasks per second.
+ */
+const LOCAL_ADDRESSES_TTL_MS = 5_000;
 
-export function createAddressGuard(options: {
+export function createSsrfGuard(options: {
   readonly clock: Clock;
   readonly allowLoopback: boolean;
   readonly allow: CidrList;
   readonly deny: CidrList;
   readonly ownAddresses: () => readonly OwnAddress[];
-}): AddressGuard {
+}): SsrfGuard {
   let local: { readonly addresses: readonly string[]; readonly atMs: number } | null = null;
   const localAddresses = (): readonly string[] => {
     const atMs = options.clock.monotonicMs();
-    if (local === null || atMs - local.atMs > LOCAL_ADDRESSES_FRESH_MS) {
+    if (local === null || atMs - local.atMs > LOCAL_ADDRESSES_TTL_MS) {
       const addresses = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
       local = { addresses: addresses.map(({ address }) => address.split('%')[0] ?? address), atMs };
     }
@@ -205,7 +208,7 @@ function groupsOfIpv4(dotted: string): string {
 
 type Unwrap = (bytes: readonly number[]) => string | null;
 
-const at = (bytes: readonly number[], ...positions: number[]): string =>
+const ipv4At = (bytes: readonly number[], ...positions: number[]): string =>
   positions.map((position) => bytes[position] ?? 0).join('.');
 
 const startsWith = (bytes: readonly number[], ...prefix: number[]): boolean =>
@@ -214,30 +217,32 @@ const startsWith = (bytes: readonly number[], ...prefix: number[]): boolean =>
 const zeros = (count: number): number[] => new Array<number>(count).fill(0);
 
 /** An IPv4-mapped address (RFC 4291 §2.5.5.2) is just another spelling of the IPv4 address. */
-const mapped: Unwrap = (bytes) => (startsWith(bytes, ...zeros(10), 0xff, 0xff) ? at(bytes, 12, 13, 14, 15) : null);
+const unwrapMapped: Unwrap = (bytes) =>
+  startsWith(bytes, ...zeros(10), 0xff, 0xff) ? ipv4At(bytes, 12, 13, 14, 15) : null;
 
 const NAT64_LOCAL = [0, 0x64, 0xff, 0x9b, 0, 1];
 const notZero = (address: string): string | null => (address === '0.0.0.0' ? null : address);
 
-const WRAPPERS: readonly Unwrap[] = [
+const UNWRAPPERS: readonly Unwrap[] = [
   // IPv4-compatible (RFC 4291 §2.5.5.1). `::` and `::1` are ordinary IPv6 addresses and are excluded.
-  (bytes) => (startsWith(bytes, ...zeros(12)) && !startsWith(bytes, ...zeros(15)) ? at(bytes, 12, 13, 14, 15) : null),
+  (bytes) =>
+    startsWith(bytes, ...zeros(12)) && !startsWith(bytes, ...zeros(15)) ? ipv4At(bytes, 12, 13, 14, 15) : null,
   // IPv4-translated (RFC 2765 §2.1).
-  (bytes) => (startsWith(bytes, ...zeros(8), 0xff, 0xff, 0, 0) ? at(bytes, 12, 13, 14, 15) : null),
+  (bytes) => (startsWith(bytes, ...zeros(8), 0xff, 0xff, 0, 0) ? ipv4At(bytes, 12, 13, 14, 15) : null),
   // NAT64 with the well-known prefix (RFC 6052 §2.1).
-  (bytes) => (startsWith(bytes, 0, 0x64, 0xff, 0x9b, ...zeros(8)) ? at(bytes, 12, 13, 14, 15) : null),
+  (bytes) => (startsWith(bytes, 0, 0x64, 0xff, 0x9b, ...zeros(8)) ? ipv4At(bytes, 12, 13, 14, 15) : null),
   // NAT64 for local use, 64:ff9b:1::/48 (RFC 8215). The position of the IPv4 address depends on the length of the
   // site's prefix, which is unknown here (RFC 6052 §2.2). So the first and the last possible position are checked,
   // unless they contain only zeros.
-  (bytes) => (startsWith(bytes, ...NAT64_LOCAL) ? notZero(at(bytes, 12, 13, 14, 15)) : null),
-  (bytes) => (startsWith(bytes, ...NAT64_LOCAL) ? notZero(at(bytes, 6, 7, 9, 10)) : null),
+  (bytes) => (startsWith(bytes, ...NAT64_LOCAL) ? notZero(ipv4At(bytes, 12, 13, 14, 15)) : null),
+  (bytes) => (startsWith(bytes, ...NAT64_LOCAL) ? notZero(ipv4At(bytes, 6, 7, 9, 10)) : null),
   // 6to4 (RFC 3056 §2).
-  (bytes) => (startsWith(bytes, 0x20, 0x02) ? at(bytes, 2, 3, 4, 5) : null),
+  (bytes) => (startsWith(bytes, 0x20, 0x02) ? ipv4At(bytes, 2, 3, 4, 5) : null),
   // Teredo (RFC 4380 §4): first the server, then the client, whose bits are all inverted.
-  (bytes) => (startsWith(bytes, 0x20, 0x01, 0, 0) ? at(bytes, 4, 5, 6, 7) : null),
+  (bytes) => (startsWith(bytes, 0x20, 0x01, 0, 0) ? ipv4At(bytes, 4, 5, 6, 7) : null),
   (bytes) =>
     startsWith(bytes, 0x20, 0x01, 0, 0)
-      ? at(
+      ? ipv4At(
           bytes.map((byte) => byte ^ 0xff),
           12,
           13,
@@ -248,24 +253,24 @@ const WRAPPERS: readonly Unwrap[] = [
   // ISATAP (RFC 5214 §6.1), with or without the universal bit.
   (bytes) =>
     ((bytes[8] ?? 0) & 0xfd) === 0 && bytes[9] === 0 && bytes[10] === 0x5e && bytes[11] === 0xfe
-      ? at(bytes, 12, 13, 14, 15)
+      ? ipv4At(bytes, 12, 13, 14, 15)
       : null,
 ];
 
 /**
- * The addresses that must all be allowed: the address itself in its plain spelling, and every IPv4 address inside it.
- * Some host on the way will send to the inner address. So a guard that checks only the outer one could be bypassed with
+ * Returns the addresses that must all be allowed: the normalized address itself, and every IPv4 address embedded in it.
+ * A gateway will forward to the embedded address, so a guard that checks only the outer one could be bypassed with
  * `[::ffff:127.0.0.1]` or, behind a NAT64, with `[64:ff9b::a9fe:a9fe]`.
  */
-function addressesToJudge(address: string): readonly string[] {
+function addressesToCheck(address: string): readonly string[] {
   if (isIPv4(address)) return [address];
   const [bare = address] = address.split('%');
   const bytes = ipv6Bytes(bare);
-  const same = mapped(bytes);
-  if (same !== null) return [same];
-  return [bare, ...WRAPPERS.map((unwrap) => unwrap(bytes)).filter((inner) => inner !== null)];
+  const ipv4 = unwrapMapped(bytes);
+  if (ipv4 !== null) return [ipv4];
+  return [bare, ...UNWRAPPERS.map((unwrap) => unwrap(bytes)).filter((inner) => inner !== null)];
 }
 
-// These lists stand last, because parsing them needs all of the above.
-const LOOPBACK_LIST = knownCidrs(LOOPBACK);
-const DEFAULT_LISTS = DEFAULTS.map(([reason, ...cidrs]) => ({ reason, list: knownCidrs(cidrs) }));
+// These constants come last, because parsing them uses the definitions above.
+const LOOPBACK_LIST = parseCidrsOrThrow(LOOPBACK);
+const DEFAULT_LISTS = DEFAULT_DENIED.map(([reason, ...cidrs]) => ({ reason, list: parseCidrsOrThrow(cidrs) }));

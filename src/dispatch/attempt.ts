@@ -4,19 +4,19 @@ import { ATTEMPT_EVENTS, type AttemptEvent, type AttemptState, attemptMachine } 
 import type { Clock, Timer } from '../clock.ts';
 import { InvariantBroken } from '../invariant.ts';
 import type { CallbackErrorCode, CallbackOutcome, CallbackRequest, WithheldReason } from './callback.ts';
-import { errorCodeOf, errorDetail } from './callback-error.ts';
-import { requestHeaders } from './callback-headers.ts';
+import { callbackErrorCodeOf, formatErrorDetail } from './callback-error.ts';
+import { buildRequestHeaders } from './callback-headers.ts';
 import type { Connection } from './connection-pools.ts';
-import { type Revealed, withoutSecrets } from './hiding-secrets.ts';
-import { needsSecrets, withSecrets } from './putting-secrets.ts';
+import { type ExposedSecrets, redactSecrets } from './hiding-secrets.ts';
+import { interpolateAndSign, needsSecrets } from './putting-secrets.ts';
 import {
-  cutToBytes,
+  createExcerptReader,
   EXCERPT_BYTES_MAX,
   type ExcerptReader,
-  excerptReader,
-  redirectTarget,
-  retryAfterMs,
+  parseRetryAfterMs,
+  redirectUrlOf,
   SUCCESS_EXCERPT_BYTES_MAX,
+  truncateToBytes,
 } from './response.ts';
 import type { Secrets } from './secrets.ts';
 
@@ -44,69 +44,68 @@ interface AttemptOptions {
   readonly timestampMs: (() => number) | undefined;
   readonly broken: (error: unknown) => void;
   /**
-   * Called once, and never from inside undici's parser. `reusable` tells whether the
-   * connection may carry another request.
+   * Called once, and never from inside undici's parser. `reusable` is true if the connection may carry another request.
    */
-  readonly finished: (outcome: CallbackOutcome, reusable: boolean) => void;
+  readonly onFinished: (outcome: CallbackOutcome, reusable: boolean) => void;
 }
 
 /**
- * Moves the machine of one attempt along with what happens on its connection. The machine decides what may happen next.
- * Whatever comes after its final state is ignored, so that there is exactly one outcome. For example, undici reports
- * requests that we aborted, and a timer may run just after the answer.
+ * One HTTP attempt. It drives the attempt state machine with the events of its connection, and ignores everything after
+ * the final state, so that there is exactly one outcome. For example, undici reports errors for aborted requests, and a
+ * timer may fire just after the response.
  *
- * A target may close an idle connection at the very moment when a request is sent on it. Nobody can tell then whether
- * the target has read the request. So it is never sent again as the same attempt; the task's retry policy decides
- * (I6). Three things make this rare:
+ * A target may close an idle connection just as a request is written to it. It is then unknown whether the target has
+ * read the request, so it is never resent as the same attempt; the task's retry policy decides (I6). Three things make
+ * this race rare:
  *
- * - A callback that may be delivered only once gets a new connection, and so does every retry.
- * - Other callbacks reuse a connection only within `keepAliveMs` of its last response, or within the time for which the
- *   target has said that it keeps it.
+ * - An `at_most_once` callback gets a new connection, and so does every retry.
+ * - Other callbacks reuse a connection only within `keepAliveMs` of its last response, or within the keep-alive timeout
+ *   that the target has announced.
  * - undici 8 waits for one turn of the event loop before it writes to an idle connection. If the close has already
  *   arrived, it uses a new connection.
  *
- * This is one object without closures, because there is one for each fire, and garbage collection is
- * what slows down a burst (0019).
+ * This is one object without closures, because one is allocated per attempt, and garbage collection dominates the cost
+ * of a burst (decision 0019).
  */
 export class Attempt implements Dispatcher.DispatchHandler {
   readonly #options: AttemptOptions;
   readonly #startedAtMs: number;
   readonly #startedMs: number;
-  #dueAtEndMs: number;
+  #finalDeadlineMs: number;
   #state: AttemptState = 'waiting';
-  #over = false;
+  #isFinished = false;
   #status = 0;
   #retryMs: number | null = null;
   #excerpt: ExcerptReader | null = null;
-  /** Where a redirect leads. It is not followed. */
-  #leadsTo: string | null = null;
-  #revealed: Revealed | null = null;
+  /** The location of a redirect, which is not followed. */
+  #redirectUrl: string | null = null;
+  #exposedSecrets: ExposedSecrets | null = null;
   #bodyBytes = 0;
-  /** The program is about to leave, and says that it has not begun. */
-  #isGivenBack = false;
+  /** Set when a worker that is shutting down responds that it has not started the run. */
+  #isDeclined = false;
   #timer: Timer | null = null;
-  #timerDueMs = Number.POSITIVE_INFINITY;
+  #timerDeadlineMs = Number.POSITIVE_INFINITY;
 
   constructor(options: AttemptOptions) {
     const { request, clock } = options;
     this.#options = options;
     this.#startedAtMs = clock.nowMs();
     this.#startedMs = clock.monotonicMs();
-    this.#dueAtEndMs = this.#startedMs + request.timeoutMs;
+    this.#finalDeadlineMs = this.#startedMs + request.timeoutMs;
   }
 
   start(): void {
     const { request, connection } = this.#options;
-    const ready = this.#ready();
-    if (ready === null) return;
+    const prepared = this.#prepare();
+    if (prepared === null) return;
     this.#watchDeadline();
-    if (connection.isReceiver === true) connection.atWork = () => this.#atWork();
+    if (connection.isReceiver === true) connection.onHeartbeat = () => this.#onWorkerHeartbeat();
     const { proxied } = connection;
     connection.client.dispatch(
       {
-        path: proxied == null ? ready.path : proxied.origin + ready.path,
+        path: proxied == null ? prepared.path : proxied.origin + prepared.path,
         method: request.method,
-        headers: proxied == null ? ready.wire : [...ready.wire, ...proxied.headers],
+        headers: proxied == null ? prepared.wire : [...prepared.wire, ...proxied.headers],
         body: request.body === null ? null : Buffer.from(request.body, 'utf8'),
         // Sends `Connection: close`, because no other request will follow on this connection.
         reset: request.atMostOnce && connection.isReceiver !== true,
@@ -115,31 +114,35 @@ export class Attempt implements Dispatcher.DispatchHandler {
     );
   }
 
-  /** Null if a secret is missing: the attempt has failed then. */
-  #ready(): { readonly path: string; readonly wire: string[] } | null {
+  /**
+   * Builds the path and headers, with secrets interpolated. If a secret is missing, fails the attempt and returns null.
+   */
+  #prepare(): { readonly path: string; readonly wire: string[] } | null {
     const { request, path, userAgent, secrets, timestampMs } = this.#options;
     const atMs = timestampMs?.() ?? this.#startedAtMs;
-    if (!needsSecrets(request)) return { path, wire: requestHeaders(request, atMs, userAgent) };
-    const found = withSecrets(request, path, atMs, userAgent, secrets);
+    if (!needsSecrets(request)) return { path, wire: buildRequestHeaders(request, atMs, userAgent) };
+    const found = interpolateAndSign(request, path, atMs, userAgent, secrets);
     if (!found.ok) {
       this.#fail('failed', 'secret_missing', found.error);
       return null;
     }
-    this.#revealed = found.value.revealed;
+    this.#exposedSecrets = found.value.exposed;
     return found.value;
   }
 
-  #hidden(text: string): string {
-    return this.#revealed === null ? text : cutToBytes(withoutSecrets(text, this.#revealed), EXCERPT_BYTES_MAX);
+  #redact(text: string): string {
+    return this.#exposedSecrets === null
+      ? text
+      : truncateToBytes(redactSecrets(text, this.#exposedSecrets), EXCERPT_BYTES_MAX);
   }
 
   /**
    * Ends the attempt. The outcome is `withheld` with this reason if nothing was sent yet, else the error `cancelled`.
    */
   cancel(reason: WithheldReason): void {
-    if (this.#over) return;
+    if (this.#isFinished) return;
     if (this.#state === 'waiting') {
-      this.#tell('cancelled');
+      this.#transitionOn('cancelled');
       this.#finish({ kind: 'withheld', reason }, false);
     } else {
       this.#fail('cancelled', 'cancelled', reason === 'closed' ? 'the sender closed' : 'cancelled');
@@ -147,7 +150,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
   }
 
   onRequestStart(controller: Dispatcher.DispatchController): void {
-    if (this.#over) {
+    if (this.#isFinished) {
       controller.abort(new Error('the attempt is over'));
       return;
     }
@@ -157,12 +160,12 @@ export class Attempt implements Dispatcher.DispatchHandler {
       this.#options.broken(new InvariantBroken('I6', `attempt ${this.#options.request.key} would be sent twice`));
       return;
     }
-    if (this.#tell(this.#isAllowed() ? 'released' : 'refused') === 'withheld') {
+    if (this.#transitionOn(this.#isAllowed() ? 'released' : 'refused') === 'withheld') {
       this.#finish({ kind: 'withheld', reason: 'may_not_send' }, false);
       controller.abort(new Error('withheld'));
       return;
     }
-    this.#options.connection.expectAnswer();
+    this.#options.connection.expectResponse();
   }
 
   onResponseStart(
@@ -171,45 +174,46 @@ export class Attempt implements Dispatcher.DispatchHandler {
     headers: Record<string, string | string[] | undefined>,
   ): void {
     // Ignores 1xx responses, which come before the final response (RFC 9110 §15.2).
-    if (this.#over || statusCode < 200) return;
+    if (this.#isFinished || statusCode < 200) return;
     if (statusCode === 407 && this.#options.connection.proxied != null) {
-      // The target has got nothing.
+      // The request never reached the target.
       this.#fail('failed', 'connect_failed', 'the proxy wants a login: see callback_proxy_login', false);
       controller.abort(new Error('no login'));
       return;
     }
-    this.#tell('answered');
-    this.#options.connection.answered(headers);
+    this.#transitionOn('answered');
+    this.#options.connection.onResponseHeaders(headers);
     this.#status = statusCode;
-    this.#isGivenBack = this.#options.connection.isReceiver === true && headers['xcron-begun'] === 'no';
+    this.#isDeclined = this.#options.connection.isReceiver === true && headers['xcron-begun'] === 'no';
     if (this.#isSuccess) return;
-    this.#retryMs = retryAfterMs(headers['retry-after'], this.#options.clock.nowMs());
-    this.#leadsTo = redirectTarget(headers.location, this.#options.request.url);
+    this.#retryMs = parseRetryAfterMs(headers['retry-after'], this.#options.clock.nowMs());
+    this.#redirectUrl = redirectUrlOf(headers.location, this.#options.request.url);
   }
 
   onResponseData(controller: Dispatcher.DispatchController, chunk: Buffer): void {
-    if (this.#over) return;
+    if (this.#isFinished) return;
     this.#bodyBytes += chunk.length;
     // Most successful responses have no body, so they need no reader.
-    this.#excerpt ??= excerptReader();
-    this.#excerpt.take(chunk);
+    this.#excerpt ??= createExcerptReader();
+    this.#excerpt.append(chunk);
     if (this.#bodyBytes > this.#options.responseBytesMax) {
-      this.#respond(false);
+      this.#finishWithResponse(false);
       controller.abort(new Error('enough was read'));
     }
   }
 
   onResponseEnd(): void {
-    if (!this.#over) this.#respond(true);
+    if (!this.#isFinished) this.#finishWithResponse(true);
   }
 
   onResponseError(_controller: Dispatcher.DispatchController, error: Error): void {
-    // The program has left before anything was written. Another one may be there.
+    // The worker disconnected before anything was written. Another worker may be connected.
     if (this.#state === 'waiting' && this.#options.connection.isReceiver === true) this.cancel('given_back');
-    if (!this.#over) this.#fail('failed', errorCodeOf(error, this.#state !== 'waiting'), errorDetail(error));
+    if (!this.#isFinished)
+      this.#fail('failed', callbackErrorCodeOf(error, this.#state !== 'waiting'), formatErrorDetail(error));
   }
 
-  #tell(event: AttemptEvent['type']): AttemptState {
+  #transitionOn(event: AttemptEvent['type']): AttemptState {
     const from = this.#state;
     const to = nextAttemptState(from, event);
     const { request, onTransition, clock, broken } = this.#options;
@@ -223,10 +227,10 @@ export class Attempt implements Dispatcher.DispatchHandler {
   }
 
   #finish(outcome: CallbackOutcome, reusable: boolean): void {
-    this.#over = true;
+    this.#isFinished = true;
     this.#timer?.cancel();
-    // Waits until undici has left its parser, because `finished` may give the connection to the next attempt.
-    queueMicrotask(() => this.#options.finished(outcome, reusable));
+    // Wait until undici has left its parser, because `onFinished` may pass the connection to the next attempt.
+    queueMicrotask(() => this.#options.onFinished(outcome, reusable));
   }
 
   get #endedAtMs(): number {
@@ -234,29 +238,34 @@ export class Attempt implements Dispatcher.DispatchHandler {
   }
 
   #fail(event: AttemptEvent['type'], error: CallbackErrorCode, detail: string, sent = this.#state !== 'waiting'): void {
-    this.#tell(event);
+    this.#transitionOn(event);
     // This is checked only now, because undici may have replaced a closed connection before the request was sent.
-    const told = this.#hidden(detail);
-    const where = sent && this.#options.connection.reused ? `${told} (on a kept connection)` : told;
+    const redacted = this.#redact(detail);
+    const fullDetail = sent && this.#options.connection.reused ? `${redacted} (on a kept connection)` : redacted;
     const times = { startedAtMs: this.#startedAtMs, endedAtMs: this.#endedAtMs };
-    this.#finish({ kind: 'error', error, detail: where, sent, ...times }, false);
+    this.#finish({ kind: 'error', error, detail: fullDetail, sent, ...times }, false);
   }
 
   get #isSuccess(): boolean {
     return this.#status < 300;
   }
 
-  /** Secrets are hidden before the text is cut, because half a secret would not be found. */
+  /**
+   * Builds the response excerpt. Secrets are redacted before truncation, because a partial secret would not be found.
+   */
   #excerptOf(complete: boolean): string | null {
     const body = this.#excerpt?.text(complete) ?? null;
-    const lines = [this.#leadsTo === null ? [] : `It leads to ${this.#leadsTo}`, body ?? []].flat();
+    const lines = [this.#redirectUrl === null ? [] : `It leads to ${this.#redirectUrl}`, body ?? []].flat();
     if (lines.length === 0) return null;
-    return cutToBytes(this.#hidden(lines.join('\n')), this.#isSuccess ? SUCCESS_EXCERPT_BYTES_MAX : EXCERPT_BYTES_MAX);
+    return truncateToBytes(
+      this.#redact(lines.join('\n')),
+      this.#isSuccess ? SUCCESS_EXCERPT_BYTES_MAX : EXCERPT_BYTES_MAX,
+    );
   }
 
-  #respond(complete: boolean): void {
-    this.#tell('ended');
-    if (this.#isGivenBack) {
+  #finishWithResponse(complete: boolean): void {
+    this.#transitionOn('ended');
+    if (this.#isDeclined) {
       this.#finish({ kind: 'withheld', reason: 'given_back' }, false);
       return;
     }
@@ -271,41 +280,44 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#finish(outcome, complete);
   }
 
-  /** The program works on it. From now on, its silence is limited, and the whole run by its own deadline. */
-  #atWork(): void {
+  /**
+   * Extends the deadline when the worker signals progress. `timeoutMs` then limits the gap between signals, and
+   * `deadlineMs` the whole run.
+   */
+  #onWorkerHeartbeat(): void {
     const { request, clock } = this.#options;
     const deadlineMs = this.#startedMs + (request.deadlineMs ?? request.timeoutMs);
-    this.#dueAtEndMs = Math.min(deadlineMs, clock.monotonicMs() + request.timeoutMs);
+    this.#finalDeadlineMs = Math.min(deadlineMs, clock.monotonicMs() + request.timeoutMs);
   }
 
-  get #dueMs(): number {
-    if (this.#state !== 'waiting') return this.#dueAtEndMs;
-    return Math.min(this.#startedMs + this.#options.connectMsMax, this.#dueAtEndMs);
+  get #nextDeadlineMs(): number {
+    if (this.#state !== 'waiting') return this.#finalDeadlineMs;
+    return Math.min(this.#startedMs + this.#options.connectMsMax, this.#finalDeadlineMs);
   }
 
   /**
-   * There is one timer for the nearest deadline. It is not set again when the deadline moves back, so
-   * most attempts set it only once.
+   * Sets a single timer for the nearest deadline. The timer is not reset when the deadline is extended, so most
+   * attempts set it only once.
    */
   #watchDeadline(): void {
-    const due = this.#dueMs;
-    if (due >= this.#timerDueMs) return;
+    const due = this.#nextDeadlineMs;
+    if (due >= this.#timerDeadlineMs) return;
     const { clock } = this.#options;
     this.#timer?.cancel();
-    this.#timerDueMs = due;
+    this.#timerDeadlineMs = due;
     this.#timer = clock.setTimer(due - clock.monotonicMs(), () => {
-      this.#timerDueMs = Number.POSITIVE_INFINITY;
-      if (this.#over) return;
+      this.#timerDeadlineMs = Number.POSITIVE_INFINITY;
+      if (this.#isFinished) return;
       // After the event loop was blocked, timers run before sockets. So data that has already arrived is read first.
-      if (clock.monotonicMs() < this.#dueMs) this.#watchDeadline();
-      else setImmediate(() => this.#timedOut());
+      if (clock.monotonicMs() < this.#nextDeadlineMs) this.#watchDeadline();
+      else setImmediate(() => this.#onTimeout());
     });
   }
 
-  #timedOut(): void {
-    if (this.#over) return;
+  #onTimeout(): void {
+    if (this.#isFinished) return;
     const nowMs = this.#options.clock.monotonicMs();
-    if (nowMs < this.#dueMs) {
+    if (nowMs < this.#nextDeadlineMs) {
       this.#watchDeadline();
       return;
     }
@@ -322,8 +334,8 @@ export class Attempt implements Dispatcher.DispatchHandler {
   }
 
   /**
-   * `mayStillSend` should never throw. If it does, nothing is sent, and the node stops. The error must not end up in
-   * undici, which would report it as a network error.
+   * Calls `mayStillSend`, which should never throw. If it does, nothing is sent and the node stops. The error must not
+   * reach undici, which would report it as a network error.
    */
   #isAllowed(): boolean {
     try {
@@ -335,29 +347,29 @@ export class Attempt implements Dispatcher.DispatchHandler {
   }
 }
 
-type Steps = Readonly<Partial<Record<AttemptEvent['type'], AttemptState>>>;
+type Transitions = Readonly<Partial<Record<AttemptEvent['type'], AttemptState>>>;
 
 const STATES = Object.keys(attemptMachine.states) as AttemptState[];
 
 /**
- * The next states of an attempt, built from the machine once (0004). Running the machine itself took 16 to 24 µs for
- * the three events of an attempt. An XState actor around this table left 3 KB of long-lived garbage for each fire.
+ * The transition table, precomputed from the attempt machine (decision 0004). Running the machine itself took 16 to 24
+ * µs for the three events of an attempt. An XState actor around this table left 3 KB of long-lived garbage per attempt.
  */
-const TABLE = Object.fromEntries(STATES.map((state) => [state, stepsFrom(state)])) as Readonly<
-  Record<AttemptState, Steps>
+const TRANSITION_TABLE = Object.fromEntries(STATES.map((state) => [state, transitionsFrom(state)])) as Readonly<
+  Record<AttemptState, Transitions>
 >;
 
-function stepsFrom(state: AttemptState): Steps {
-  const steps: Partial<Record<AttemptEvent['type'], AttemptState>> = {};
-  if (attemptMachine.states[state]?.type === 'final') return steps;
+function transitionsFrom(state: AttemptState): Transitions {
+  const transitions: Partial<Record<AttemptEvent['type'], AttemptState>> = {};
+  if (attemptMachine.states[state]?.type === 'final') return transitions;
   const from = attemptMachine.resolveState({ value: state });
   for (const type of ATTEMPT_EVENTS) {
     const [to] = transition(attemptMachine, from, { type });
-    if (to.value !== state) steps[type] = to.value;
+    if (to.value !== state) transitions[type] = to.value;
   }
-  return steps;
+  return transitions;
 }
 
 /** Returns null if the machine does not accept the event in this state. */
 export const nextAttemptState = (state: AttemptState, event: AttemptEvent['type']): AttemptState | null =>
-  TABLE[state][event] ?? null;
+  TRANSITION_TABLE[state][event] ?? null;

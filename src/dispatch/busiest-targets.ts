@@ -1,69 +1,70 @@
 import type { CallbackOutcome } from './callback.ts';
 
-/** The requests that were sent to one target, since it was called first. */
-export interface TargetRequests {
-  /** Its scheme, host and port. */
+/** Cumulative request statistics of one target, since its first request. */
+export interface TargetRequestStats {
+  /** The origin: scheme, host and port. */
   readonly target: string;
-  /** By the status of the answer, or without one. */
+  /** Request counts by result: a 2xx status, another status, or no response. */
   readonly results: Readonly<Record<'succeeded' | 'failed' | 'error', number>>;
-  /** How long all of them together took. */
+  /** The total duration of all requests. */
   readonly seconds: number;
 }
 
-interface Counted {
+interface TargetCounters {
   readonly results: { succeeded: number; failed: number; error: number };
-  tookMs: number;
-  /** The number of requests, of which older ones count less. */
-  lately: number;
+  durationMs: number;
+  /** The request count with exponential decay. */
+  recentCount: number;
 }
 
-/** How many targets are listed, and how many are counted. */
+/** How many targets the metrics list, and how many are tracked. */
 export const TARGETS_LISTED_MAX = 100;
 export const TARGETS_COUNTED_MAX = 1_000;
-/** After so many requests, all that came before count half. */
-const HALVED_EVERY = 10_000;
+/** The recent request counts are halved after this many requests. */
+const DECAY_INTERVAL_REQUESTS = 10_000;
 
-/** Counts the requests to each target, for metrics. With few targets, all of them are listed. */
+/** Counts requests per target, and lists the busiest targets for the metrics. */
 export class BusiestTargets {
-  readonly #counted = new Map<string, Counted>();
-  /** Those that were listed last. They stay, so that their counters never go back. */
+  readonly #byTarget = new Map<string, TargetCounters>();
+  /** The targets that were last listed. They are never evicted, so that their counters stay monotonic. */
   #listed: ReadonlySet<string> = new Set();
-  #sinceHalved = 0;
+  #sinceDecay = 0;
 
-  note(target: string, outcome: CallbackOutcome): void {
+  record(target: string, outcome: CallbackOutcome): void {
     if (outcome.kind === 'withheld') return;
-    const counted = this.#counted.get(target) ?? this.#begin(target);
-    const isAnswer = outcome.kind === 'response';
-    counted.results[!isAnswer ? 'error' : outcome.status >= 200 && outcome.status < 300 ? 'succeeded' : 'failed'] += 1;
-    // The clock may have been set back meanwhile.
-    counted.tookMs += Math.max(0, outcome.endedAtMs - outcome.startedAtMs);
-    counted.lately += 1;
-    this.#sinceHalved += 1;
-    if (this.#sinceHalved < HALVED_EVERY) return;
-    this.#sinceHalved = 0;
-    for (const one of this.#counted.values()) one.lately /= 2;
+    const counters = this.#byTarget.get(target) ?? this.#addTarget(target);
+    const didRespond = outcome.kind === 'response';
+    counters.results[!didRespond ? 'error' : outcome.status >= 200 && outcome.status < 300 ? 'succeeded' : 'failed'] +=
+      1;
+    // The clock may have been stepped back during the request.
+    counters.durationMs += Math.max(0, outcome.endedAtMs - outcome.startedAtMs);
+    counters.recentCount += 1;
+    this.#sinceDecay += 1;
+    if (this.#sinceDecay < DECAY_INTERVAL_REQUESTS) return;
+    this.#sinceDecay = 0;
+    for (const one of this.#byTarget.values()) one.recentCount /= 2;
   }
 
-  read(): readonly TargetRequests[] {
-    const busiest = this.#byUse().slice(0, TARGETS_LISTED_MAX);
+  read(): readonly TargetRequestStats[] {
+    const busiest = this.#sortByUsage().slice(0, TARGETS_LISTED_MAX);
     this.#listed = new Set(busiest.map(([target]) => target));
-    return busiest.map(([target, { results, tookMs }]) => ({
+    return busiest.map(([target, { results, durationMs }]) => ({
       target,
       results: { ...results },
-      seconds: tookMs / 1_000,
+      seconds: durationMs / 1_000,
     }));
   }
 
-  #begin(target: string): Counted {
-    if (this.#counted.size >= TARGETS_COUNTED_MAX)
-      for (const [quiet] of this.#byUse().slice(TARGETS_COUNTED_MAX / 2))
-        if (!this.#listed.has(quiet)) this.#counted.delete(quiet);
-    const counted = { results: { succeeded: 0, failed: 0, error: 0 }, tookMs: 0, lately: 0 };
-    this.#counted.set(target, counted);
-    return counted;
+  #addTarget(target: string): TargetCounters {
+    if (this.#byTarget.size >= TARGETS_COUNTED_MAX)
+      for (const [leastUsed] of this.#sortByUsage().slice(TARGETS_COUNTED_MAX / 2))
+        if (!this.#listed.has(leastUsed)) this.#byTarget.delete(leastUsed);
+    const counters = { results: { succeeded: 0, failed: 0, error: 0 }, durationMs: 0, recentCount: 0 };
+    this.#byTarget.set(target, counters);
+    return counters;
   }
 
-  #byUse(): [string, Counted][] {
-    return [...this.#counted].sort(([, one], [, other]) => other.lately - one.lately);
+  #sortByUsage(): [string, TargetCounters][] {
+    return [...this.#byTarget].sort(([, one], [, other]) => other.recentCount - one.recentCount);
   }
 }

@@ -1,10 +1,10 @@
 import { errors } from 'undici';
 import type { CallbackErrorCode } from './callback.ts';
 
-/** Limits the text of an error, because it goes into the log. */
+/** The maximum length of an error message, which is stored in the log. */
 const ERROR_DETAIL_CHARS_MAX = 256;
 
-export function errorDetail(error: Error): string {
+export function formatErrorDetail(error: Error): string {
   return (error.message === '' ? String(codeOf(error) ?? error.name) : error.message).slice(0, ERROR_DETAIL_CHARS_MAX);
 }
 
@@ -13,7 +13,7 @@ const codeOf = (error: Error): string | null => {
   return typeof code === 'string' ? code : null;
 };
 
-export function errorCodeOf(error: Error, sent: boolean): CallbackErrorCode {
+export function callbackErrorCodeOf(error: Error, sent: boolean): CallbackErrorCode {
   if (error instanceof ConnectFailure) return error.code;
   const code = codeOf(error);
   if (!sent) {
@@ -34,11 +34,11 @@ type ConnectErrorCode = Extract<
 >;
 
 /**
- * This is an Error only because undici's connector interface and net.Socket require one. It ends up as a
- * value, in the outcome of an attempt.
+ * A failure to connect. It extends Error only because undici's connector interface and net.Socket require that; it ends
+ * up as a value in the outcome of an attempt.
  */
 export class ConnectFailure extends Error {
-  /** Must not be one of undici's own codes, because undici goes on connecting after some of those. */
+  /** Must not be one of undici's own codes, because undici reconnects after some of those. */
   readonly code: ConnectErrorCode;
 
   constructor(code: ConnectErrorCode, message: string, cause?: Error) {
@@ -48,10 +48,10 @@ export class ConnectFailure extends Error {
   }
 }
 
-/** Turns the errors of all addresses that were tried into one failure. */
-export function connectFailure(errors: readonly (Error & { readonly code?: unknown })[]): ConnectFailure {
+/** Merges the errors of all attempted addresses into one failure. */
+export function mergeConnectErrors(errors: readonly (Error & { readonly code?: unknown })[]): ConnectFailure {
   const detail = errors.map((error) => error.message || String(error.code)).join('; ');
-  // "Connection refused" tells more than "unreachable", so it is preferred.
+  // "Connection refused" is more informative than "unreachable", so it takes precedence.
   const refused = errors.find((error) => error.code === 'ECONNREFUSED');
   if (refused !== undefined) return new ConnectFailure('connect_refused', detail, refused);
   const [first] = errors;

@@ -4,10 +4,12 @@ import type { CallbackRequest } from './callback.ts';
 export const CALLBACK_HEADERS_MAX = 32;
 const CALLBACK_HEADER_NAME_CHARS_MAX = 128;
 export const CALLBACK_HEADER_VALUE_CHARS_MAX = 4_096;
-/** Limits names and values together. Many servers refuse a head of more than 8 KiB, and xcron adds its own headers. */
+/**
+ * The limit for all names and values together. Many servers reject more than 8 KiB of headers, and xcron adds its own.
+ */
 const CALLBACK_HEADERS_CHARS_MAX = 6_144;
 
-interface HeaderRefusal {
+interface HeaderError {
   /** A JSON pointer (RFC 6901) within the headers object. '' means the object itself. */
   readonly path: string;
   readonly message: string;
@@ -44,9 +46,9 @@ const VALUE = /^[\t\x20-\x7e]*$/;
 
 export function checkCallbackHeaders(
   headers: Readonly<Record<string, string>>,
-  moreRefusal: (value: string) => string | null = () => null,
-): Result<Readonly<Record<string, string>>, readonly HeaderRefusal[]> {
-  const refusals: HeaderRefusal[] = [];
+  validateExtra: (value: string) => string | null = () => null,
+): Result<Readonly<Record<string, string>>, readonly HeaderError[]> {
+  const errors: HeaderError[] = [];
   const seen = new Set<string>();
   let chars = 0;
   const entries = Object.entries(headers);
@@ -55,24 +57,24 @@ export function checkCallbackHeaders(
   }
   for (const [name, value] of entries) {
     const message =
-      nameRefusal(name) ??
+      validateName(name) ??
       (seen.has(name.toLowerCase()) ? 'given twice' : null) ??
-      valueRefusal(value) ??
-      moreRefusal(value);
-    if (message !== null) refusals.push({ path: `/${pointerToken(name)}`, message });
+      validateValue(value) ??
+      validateExtra(value);
+    if (message !== null) errors.push({ path: `/${pointerToken(name)}`, message });
     seen.add(name.toLowerCase());
     chars += name.length + value.length;
   }
   if (chars > CALLBACK_HEADERS_CHARS_MAX) {
-    refusals.push({
+    errors.push({
       path: '',
       message: `${chars} characters in all; at most ${CALLBACK_HEADERS_CHARS_MAX} are allowed`,
     });
   }
-  return refusals.length === 0 ? ok(headers) : refused(refusals);
+  return errors.length === 0 ? ok(headers) : refused(errors);
 }
 
-function nameRefusal(name: string): string | null {
+function validateName(name: string): string | null {
   const lower = name.toLowerCase();
   if (name === '') return 'a header needs a name';
   if (name.length > CALLBACK_HEADER_NAME_CHARS_MAX) {
@@ -85,7 +87,7 @@ function nameRefusal(name: string): string | null {
   return null;
 }
 
-function valueRefusal(value: string): string | null {
+function validateValue(value: string): string | null {
   if (value.length > CALLBACK_HEADER_VALUE_CHARS_MAX) {
     return `a value of ${value.length} characters; at most ${CALLBACK_HEADER_VALUE_CHARS_MAX} are allowed`;
   }
@@ -96,42 +98,42 @@ function valueRefusal(value: string): string | null {
 
 const pointerToken = (name: string): string => name.replaceAll('~', '~0').replaceAll('/', '~1');
 
-export const REPORT_TOKEN = 'xcron-report-token';
+export const REPORT_TOKEN_HEADER = 'xcron-report-token';
 
-export const unixSeconds = (ms: number): string => String(Math.floor(ms / 1000));
+export const formatUnixSeconds = (ms: number): string => String(Math.floor(ms / 1000));
 
-/** Thousands of runs can have the same due time. */
-let lastDue = { atMs: Number.NaN, text: '' };
+/** Caches the last formatted due time, which thousands of runs can share. */
+let lastFormatted = { atMs: Number.NaN, text: '' };
 
 /**
- * The headers to send, as name, value, name, value and so on. Headers of the task that are not allowed are left out,
- * because a stored task may be older than a rule. xcron's own headers come last.
+ * Builds the request headers as a flat list of names and values. Task headers with forbidden names are omitted, because
+ * a stored task may predate a rule. xcron's own headers come last.
  */
-export function requestHeaders(request: CallbackRequest, startedAtMs: number, userAgent: string): string[] {
+export function buildRequestHeaders(request: CallbackRequest, startedAtMs: number, userAgent: string): string[] {
   const wire: string[] = [];
-  let [typed, traced] = [false, false];
+  let [hasContentType, hasTraceparent] = [false, false];
   for (const name in request.headers) {
     const value = request.headers[name];
-    if (value === undefined || nameRefusal(name) !== null) continue;
-    if (name.toLowerCase() === 'content-type') typed = true;
-    if (name.toLowerCase() === 'traceparent') traced = true;
+    if (value === undefined || validateName(name) !== null) continue;
+    if (name.toLowerCase() === 'content-type') hasContentType = true;
+    if (name.toLowerCase() === 'traceparent') hasTraceparent = true;
     wire.push(name, value);
   }
-  // A request without a body gets no content type: strict JSON parsers answer 400 to an
-  // empty body that claims to be JSON.
-  if (!typed && request.body !== null && request.body !== '') wire.push('content-type', 'application/json');
-  // It is no callback, but asks whether somebody is there.
+  // A request without a body gets no content type: strict JSON parsers respond with 400 to an empty body that is
+  // declared as JSON.
+  if (!hasContentType && request.body !== null && request.body !== '') wire.push('content-type', 'application/json');
+  // Health checks and watchdog pings get no callback headers.
   if (request.taskId === '') return [...wire, 'user-agent', userAgent];
-  if (request.scheduledAtMs !== lastDue.atMs)
-    lastDue = { atMs: request.scheduledAtMs, text: new Date(request.scheduledAtMs).toISOString() };
-  const scheduledAt = lastDue.text;
+  if (request.scheduledAtMs !== lastFormatted.atMs)
+    lastFormatted = { atMs: request.scheduledAtMs, text: new Date(request.scheduledAtMs).toISOString() };
+  const scheduledAt = lastFormatted.text;
   wire.push(
     'user-agent',
     userAgent,
     'webhook-id',
     request.executionId,
     'webhook-timestamp',
-    unixSeconds(startedAtMs),
+    formatUnixSeconds(startedAtMs),
     'xcron-task-id',
     request.taskId,
     'xcron-scheduled-at',
@@ -145,12 +147,12 @@ export function requestHeaders(request: CallbackRequest, startedAtMs: number, us
   );
   if (request.lastSuccessMs !== undefined)
     wire.push('xcron-last-success-at', new Date(request.lastSuccessMs).toISOString());
-  // A task can name a trace itself.
-  if (request.trace !== undefined && !traced) wire.push('traceparent', request.trace);
+  // A task's own `traceparent` header takes precedence.
+  if (request.trace !== undefined && !hasTraceparent) wire.push('traceparent', request.trace);
   if (request.report !== undefined) {
     const { url, token } = request.report;
     if (url !== null) wire.push('xcron-report-url', url);
-    wire.push(REPORT_TOKEN, token);
+    wire.push(REPORT_TOKEN_HEADER, token);
   }
   return wire;
 }

@@ -1,7 +1,4 @@
-/**
- * The requests of the node to the sender, and their results. This folder knows nothing about Raft or the state of
- * tasks.
- */
+/** The types of the sender's requests and outcomes. This folder does not depend on Raft or on task state. */
 
 export const CALLBACK_METHODS = ['POST', 'PUT', 'PATCH', 'GET', 'DELETE'] as const;
 export type CallbackMethod = (typeof CALLBACK_METHODS)[number];
@@ -13,9 +10,9 @@ export interface CallbackRequest {
   readonly executionId: string;
   readonly taskId: string;
   readonly scheduledAtMs: number;
-  /** The time that the schedule names. Absent: no jitter has delayed the run. */
+  /** The scheduled time before jitter. Absent if no jitter has delayed the run. */
   readonly plannedAtMs?: number;
-  /** When the last run that has succeeded was sent. Absent if there is none. */
+  /** When the last successful run was sent. Absent if there is none. */
   readonly lastSuccessMs?: number;
   /** For the header `traceparent` (W3C Trace Context). */
   readonly trace?: string;
@@ -25,11 +22,11 @@ export interface CallbackRequest {
   readonly method: CallbackMethod;
   /** The headers that the task defines. */
   readonly headers: Readonly<Record<string, string>>;
-  /** The secret that signs the request. Absent: it is not signed. */
+  /** The name of the secret that signs the request. Absent for an unsigned request. */
   readonly signature?: string;
-  /** The limit that the task shares with others. Absent: none. */
+  /** The task's named limit, if it has one. */
   readonly limit?: string;
-  /** How the target reports the end of the run. Absent: its answer is the end. */
+  /** Where the target reports the end of a job. Absent if the response ends the run. */
   readonly report?: { readonly url: string | null; readonly token: string } | undefined;
   /** Sent as UTF-8, byte for byte. */
   readonly body: string | null;
@@ -41,14 +38,14 @@ export interface CallbackRequest {
   /** The deadline of the whole attempt, from connecting to the last byte that is read. */
   readonly timeoutMs: number;
   /**
-   * For receivers: the deadline, as long as the program says every now and then that it is at work. `timeoutMs` limits
-   * its silence then.
+   * For workers: the overall deadline, provided that the worker sends periodic heartbeats. `timeoutMs` then limits the
+   * gap between them.
    */
   readonly deadlineMs?: number;
 }
 
 export const CALLBACK_ERROR_CODES = [
-  /** The address guard does not allow the target. */
+  /** The SSRF guard denies the target's address. */
   'blocked_address',
   'dns_failed',
   'connect_refused',
@@ -56,33 +53,33 @@ export const CALLBACK_ERROR_CODES = [
   /** The target is unreachable, the connection was reset while connecting, no local port is free, and so on. */
   'connect_failed',
   'tls_failed',
-  /** A secret that the task names is missing on this node, or unfit for its use. */
+  /** A secret that the task references is missing on this node, or invalid for its use. */
   'secret_missing',
   /** The request cannot be written as HTTP, because its URL or a header was accepted under an older rule. */
   'request_invalid',
-  /** The deadline passed before the head of the response arrived. */
+  /** The deadline passed before the response headers arrived. */
   'headers_timeout',
-  /** The deadline passed after the head had arrived, but before the end of the response. */
+  /** The deadline passed after the response headers, but before the end of the body. */
   'total_timeout',
   /** The target closed or reset the connection before the response was complete. */
   'connection_closed',
-  /** The response is not HTTP, or its head is too long. */
+  /** The response is not HTTP, or its headers are too long. */
   'response_invalid',
   'cancelled',
 ] as const;
 export type CallbackErrorCode = (typeof CALLBACK_ERROR_CODES)[number];
 
 export type WithheldReason =
-  /** The last check, just before sending, did not allow it. */
+  /** `mayStillSend` returned false just before sending. */
   | 'may_not_send'
   | 'cancelled'
-  /** The target answers more slowly than it is called, and its line is full. */
+  /** The target's queue is full, because it responds more slowly than requests arrive. */
   | 'target_line_full'
-  /** No program is connected under the name of the URL. */
+  /** No worker is connected under the name in the URL. */
   | 'no_receiver'
-  /** The program was about to leave, and has not begun. */
+  /** The worker is shutting down and has not started the run. */
   | 'given_back'
-  /** No place in flight became free within the time that an attempt may wait. */
+  /** The attempt timed out waiting for a free slot. */
   | 'waited_too_long'
   /** The sender is closing. */
   | 'closed';

@@ -2,37 +2,36 @@ import { Client } from 'undici';
 import type { Clock } from '../clock.ts';
 import { ConnectFailure } from './callback-error.ts';
 import type { CallbackProxy } from './callback-proxy.ts';
-import type { Connecting, GuardedConnector } from './guarded-connector.ts';
+import type { GuardedConnector, PendingConnection } from './guarded-connector.ts';
 import type { SenderLimits } from './limits.ts';
-import { type AnswerReader, readPlainHeads } from './response.ts';
+import { installHeadNormalizer, type ResponseReader } from './response.ts';
 
 /**
- * A pool of connections for each target (origin). undici's own Pool is not used, because there a request gets
- * its connection only when one is free. A deadline or a cancel could then not stop the connecting that was
- * started for it. Here each attempt holds one connection from beginning to end, and undici's Client handles one
- * request at a time (no pipelining).
+ * One connection pool per origin. undici's own Pool is not used, because it binds a request to a connection only when
+ * one is free, so a deadline or a cancellation could not abort the connect that was started for it. Here each attempt
+ * owns one connection throughout, and undici's Client handles one request at a time (no pipelining).
  *
- * Idle connections are limited over all targets. After 100,000 different hosts were called once, at most
- * `idleConnectionsMax` connections are left, and after `keepAliveMsMax` none.
+ * The limit on idle connections applies across all origins. After 100,000 different hosts were each called once, at
+ * most `idleConnectionsMax` connections remain, and none after `keepAliveMsMax`.
  */
 export interface Connection {
   readonly origin: string;
   readonly client: Client;
-  /** The socket has already carried an earlier request. */
+  /** Whether the socket has carried an earlier request. */
   readonly reused: boolean;
   /** Call this when a request is about to be written to the connection. */
-  expectAnswer(): void;
-  /** The program has opened it (receivers.ts). */
+  expectResponse(): void;
+  /** Set if a worker opened this connection (`receivers.ts`). */
   readonly isReceiver?: true;
-  readonly proxied?: Proxied | null;
-  /** Called when the program says that it is still at work. */
-  atWork?: (() => void) | null;
-  /** Call this with the headers of each response. They may say how long the target keeps the connection. */
-  answered(headers: ResponseHeaders): void;
+  readonly proxied?: ProxyRouting | null;
+  /** Called when the worker signals that it is still running the job. */
+  onHeartbeat?: (() => void) | null;
+  /** Call this with the headers of each response, which may contain the target's keep-alive timeout. */
+  onResponseHeaders(headers: ResponseHeaders): void;
 }
 
-/** A proxy sends each request on. So it needs the whole URL (RFC 9112 §3.2.2), and may want to know who asks. */
-interface Proxied {
+/** What a forward proxy needs with each request: the absolute URL (RFC 9112 §3.2.2), and optional credentials. */
+interface ProxyRouting {
   readonly origin: string;
   readonly headers: readonly string[];
 }
@@ -44,9 +43,9 @@ interface ConnectionPools {
    * Returns the most recently used idle connection, because it is the most likely to be alive. If there is none, or if
    * `fresh` is true, returns a new one that is not connected yet.
    */
-  take(origin: string, fresh: boolean): Connection;
-  /** The last response is complete, so the connection can carry another request. */
-  giveBack(connection: Connection): void;
+  acquire(origin: string, fresh: boolean): Connection;
+  /** Returns a connection to the pool after its response is complete. */
+  release(connection: Connection): void;
   /** Closes a connection in any state: connecting, in use or idle. */
   drop(connection: Connection): void;
   readonly idle: number;
@@ -55,16 +54,16 @@ interface ConnectionPools {
   close(): Promise<void>;
 }
 
-interface Held extends Connection {
+interface PooledConnection extends Connection {
   reused: boolean;
   /** True between undici's events `connect` and `disconnect`. */
-  live: boolean;
+  isConnected: boolean;
   connectedAtMs: number;
   idleSinceMs: number;
-  /** How long it may be idle and still carry another request. */
-  keepMs: number;
-  connecting: Connecting | null;
-  answers: AnswerReader | null;
+  /** How long the connection may be idle and still be reused. */
+  idleTimeoutMs: number;
+  connecting: PendingConnection | null;
+  responseReader: ResponseReader | null;
 }
 
 type PoolLimits = Pick<
@@ -79,26 +78,26 @@ type PoolLimits = Pick<
 const KEEP_ALIVE_MARGIN_MS = 500;
 
 /**
- * The time in a Keep-Alive header, or null. The header counts only if `Connection` names it (RFC 2068 §19.7.1.1).
- * Proxies such as HAProxy pass on the one of the server behind them without that, and close the connection when they
- * like.
+ * Returns the timeout in a Keep-Alive header, or null. The header counts only if `Connection` names it (RFC 2068
+ * §19.7.1.1). Proxies such as HAProxy forward the backend's header without that, and close the connection on their own
+ * schedule.
  */
-function announcedMs({ connection, 'keep-alive': keepAlive }: ResponseHeaders): number | null {
+function parseKeepAliveMs({ connection, 'keep-alive': keepAlive }: ResponseHeaders): number | null {
   if (keepAlive === undefined || !/\bkeep-alive\b/i.test(String(connection))) return null;
   const seconds = /\btimeout=(\d+)/i.exec(String(keepAlive))?.[1];
   return seconds === undefined ? null : Number(seconds) * 1_000;
 }
 
 /**
- * Only attempts that are already over receive this error. All share one object, because a stack trace for each closed
- * connection took 6 % of the time when many hosts were called once.
+ * Only attempts that have already finished receive this error. It is a shared object, because a stack trace for each
+ * closed connection took 6 % of the time when many hosts were called once.
  */
-const GIVEN_UP = new ConnectFailure('connect_failed', 'given up');
+const ABANDONED = new ConnectFailure('connect_failed', 'given up');
 
-/** Null if the requests to this origin have a tunnel, or need no proxy. */
-function proxiedRequests({ authorization, isFor }: CallbackProxy, origin: string): Proxied | null {
+/** Returns the proxy routing for plain HTTP requests. Null if the origin uses a tunnel or no proxy. */
+function proxyRoutingOf({ authorization, appliesTo }: CallbackProxy, origin: string): ProxyRouting | null {
   const { protocol, hostname } = new URL(origin);
-  if (protocol !== 'http:' || !isFor(hostname.replace(/^\[(.*)\]$/, '$1'))) return null;
+  if (protocol !== 'http:' || !appliesTo(hostname.replace(/^\[(.*)\]$/, '$1'))) return null;
   return { origin, headers: authorization === null ? [] : ['proxy-authorization', authorization] };
 }
 
@@ -108,13 +107,13 @@ export function createConnectionPools(
   clock: Pick<Clock, 'monotonicMs'>,
   proxy: CallbackProxy | null = null,
 ): ConnectionPools {
-  const open = new Set<Held>();
-  /** In the order in which they became idle. */
-  const idle = new Set<Held>();
-  const idleByOrigin = new Map<string, Held[]>();
+  const open = new Set<PooledConnection>();
+  /** The idle connections, oldest first. */
+  const idle = new Set<PooledConnection>();
+  const idleByOrigin = new Map<string, PooledConnection[]>();
   const closing = new Set<Promise<void>>();
 
-  function connectionTo(origin: string): Held {
+  function createConnection(origin: string): PooledConnection {
     const client = new Client(origin, {
       pipelining: 1,
       allowH2: false,
@@ -122,104 +121,105 @@ export function createConnectionPools(
       keepAliveMaxTimeout: limits.keepAliveMsMax,
       keepAliveTimeoutThreshold: KEEP_ALIVE_MARGIN_MS,
       maxHeaderSize: limits.responseHeadBytesMax,
-      // The attempt watches all deadlines with the injected clock. undici's timers are off: they are only accurate to
+      // The attempt enforces all deadlines with the injected clock. undici's timers are off: they are only accurate to
       // 500 ms and do not cover the whole request.
       headersTimeout: 0,
       bodyTimeout: 0,
       connect(target, callback) {
-        held.connecting = connector(target, (...result) => {
-          held.connecting = null;
-          held.answers = result[1] && readPlainHeads(result[1], limits.responseHeadBytesMax);
+        pooled.connecting = connector(target, (...result) => {
+          pooled.connecting = null;
+          pooled.responseReader = result[1] && installHeadNormalizer(result[1], limits.responseHeadBytesMax);
           callback(...result);
         });
       },
     });
-    const held: Held = {
+    const pooled: PooledConnection = {
       origin,
       client,
       reused: false,
-      live: false,
+      isConnected: false,
       connectedAtMs: 0,
       idleSinceMs: 0,
-      keepMs: limits.keepAliveMs,
+      idleTimeoutMs: limits.keepAliveMs,
       connecting: null,
-      answers: null,
-      proxied: proxy === null ? null : proxiedRequests(proxy, origin),
-      expectAnswer: () => held.answers?.expectHead(),
-      answered(headers) {
-        const saidMs = announcedMs(headers);
-        held.keepMs =
-          saidMs === null ? limits.keepAliveMs : Math.min(saidMs - KEEP_ALIVE_MARGIN_MS, limits.keepAliveMsMax);
+      responseReader: null,
+      proxied: proxy === null ? null : proxyRoutingOf(proxy, origin),
+      expectResponse: () => pooled.responseReader?.expectHead(),
+      onResponseHeaders(headers) {
+        const announcedMs = parseKeepAliveMs(headers);
+        pooled.idleTimeoutMs =
+          announcedMs === null
+            ? limits.keepAliveMs
+            : Math.min(announcedMs - KEEP_ALIVE_MARGIN_MS, limits.keepAliveMsMax);
       },
     };
     client.on('connect', () => {
-      held.live = true;
-      held.connectedAtMs = clock.monotonicMs();
+      pooled.isConnected = true;
+      pooled.connectedAtMs = clock.monotonicMs();
     });
     client.on('disconnect', () => {
-      held.live = false;
-      held.reused = false;
-      if (idle.has(held)) drop(held);
+      pooled.isConnected = false;
+      pooled.reused = false;
+      if (idle.has(pooled)) drop(pooled);
     });
-    open.add(held);
-    return held;
+    open.add(pooled);
+    return pooled;
   }
 
   /**
-   * undici closes most idle connections in time (`onHeadersComplete` in its `client-h1.js`). But if the event loop was
-   * blocked, a new attempt may ask for a connection before undici's timer runs. And undici believes every Keep-Alive
-   * header.
+   * Whether a connection is too old to reuse. undici closes most idle connections in time (`onHeadersComplete` in its
+   * `client-h1.js`), but after a blocked event loop a new attempt may come before undici's timer. undici also trusts
+   * every Keep-Alive header.
    */
-  function isOld({ connectedAtMs, idleSinceMs, keepMs }: Held): boolean {
+  function isExpired({ connectedAtMs, idleSinceMs, idleTimeoutMs }: PooledConnection): boolean {
     const nowMs = clock.monotonicMs();
-    return nowMs - idleSinceMs > keepMs || nowMs - connectedAtMs > limits.connectionAgeMsMax;
+    return nowMs - idleSinceMs > idleTimeoutMs || nowMs - connectedAtMs > limits.connectionAgeMsMax;
   }
 
-  function leaveIdle(held: Held): void {
-    if (!idle.delete(held)) return;
-    const ofOrigin = idleByOrigin.get(held.origin) ?? [];
-    const at = ofOrigin.lastIndexOf(held);
-    if (at >= 0) ofOrigin.splice(at, 1);
-    if (ofOrigin.length === 0) idleByOrigin.delete(held.origin);
+  function removeFromIdle(pooled: PooledConnection): void {
+    if (!idle.delete(pooled)) return;
+    const originIdle = idleByOrigin.get(pooled.origin) ?? [];
+    const at = originIdle.lastIndexOf(pooled);
+    if (at >= 0) originIdle.splice(at, 1);
+    if (originIdle.length === 0) idleByOrigin.delete(pooled.origin);
   }
 
   function drop(connection: Connection): void {
-    const held = connection as Held;
-    leaveIdle(held);
-    if (!open.delete(held)) return;
-    const closed = held.client.destroy(GIVEN_UP).finally(() => closing.delete(closed));
+    const pooled = connection as PooledConnection;
+    removeFromIdle(pooled);
+    if (!open.delete(pooled)) return;
+    const closed = pooled.client.destroy(ABANDONED).finally(() => closing.delete(closed));
     closing.add(closed);
     // This comes after `destroy`, because otherwise undici would start another connection.
-    held.connecting?.abort(GIVEN_UP);
+    pooled.connecting?.abort(ABANDONED);
   }
 
   return {
-    take(origin, fresh) {
+    acquire(origin, fresh) {
       const warm = fresh ? undefined : idleByOrigin.get(origin)?.at(-1);
-      if (warm !== undefined && !isOld(warm)) {
-        leaveIdle(warm);
+      if (warm !== undefined && !isExpired(warm)) {
+        removeFromIdle(warm);
         return warm;
       }
       if (warm !== undefined) drop(warm);
-      return connectionTo(origin);
+      return createConnection(origin);
     },
-    giveBack(connection) {
-      const held = connection as Held;
-      if (!open.has(held)) return;
-      // The connection was closed together with its last response. An idle connection
-      // would not be told about that again.
-      if (!held.live) {
-        drop(held);
+    release(connection) {
+      const pooled = connection as PooledConnection;
+      if (!open.has(pooled)) return;
+      // The connection closed with its last response. No further `disconnect` event would remove it from the idle set.
+      if (!pooled.isConnected) {
+        drop(pooled);
         return;
       }
-      held.reused = true;
-      held.idleSinceMs = clock.monotonicMs();
-      idle.add(held);
-      const ofOrigin = idleByOrigin.get(held.origin);
-      if (ofOrigin === undefined) idleByOrigin.set(held.origin, [held]);
-      else ofOrigin.push(held);
-      const [longest] = idle;
-      if (idle.size > limits.idleConnectionsMax && longest !== undefined) drop(longest);
+      pooled.reused = true;
+      pooled.idleSinceMs = clock.monotonicMs();
+      idle.add(pooled);
+      const originIdle = idleByOrigin.get(pooled.origin);
+      if (originIdle === undefined) idleByOrigin.set(pooled.origin, [pooled]);
+      else originIdle.push(pooled);
+      const [oldest] = idle;
+      if (idle.size > limits.idleConnectionsMax && oldest !== undefined) drop(oldest);
     },
     drop,
     get idle() {
@@ -229,7 +229,7 @@ export function createConnectionPools(
       return open.size;
     },
     async close() {
-      for (const held of [...open]) drop(held);
+      for (const pooled of [...open]) drop(pooled);
       await Promise.all(closing);
     },
   };

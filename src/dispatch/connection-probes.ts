@@ -4,7 +4,7 @@ import type { CallbackUrl } from './callback-url.ts';
 import type { GuardedConnector } from './guarded-connector.ts';
 
 interface ConnectionProbes {
-  /** Opens a connection and closes it again. Calls `done` exactly once, and never during this call. */
+  /** Opens a connection and closes it again. Calls `done` exactly once, and never synchronously. */
   start(url: CallbackUrl, done: (isReachable: boolean) => void): void;
   /** Aborts the probes in flight, which report `false`. */
   abortAll(): void;

@@ -2,47 +2,50 @@ import { type LookupAddress, lookup as systemLookup } from 'node:dns';
 import { connect, isIP, type Socket } from 'node:net';
 import { buildConnector } from 'undici';
 import type { Clock, Timer } from '../clock.ts';
-import { type AddressGuard, type AddressRules, judgeAddress } from './address-guard.ts';
-import { ConnectFailure, connectFailure } from './callback-error.ts';
+import { type AddressRules, checkAddress, type SsrfGuard } from './address-guard.ts';
+import { ConnectFailure, mergeConnectErrors } from './callback-error.ts';
 import { type CallbackProxy, openTunnel } from './callback-proxy.ts';
-import { hostRefusal, isLocalhost } from './callback-url.ts';
-import { createNameServers, type Lookup, type SharedLookup, sharedLookup } from './shared-lookup.ts';
-import { type TrustEnvironment, trustedContext } from './trusted-authorities.ts';
+import { hostDenyReason, isLocalhost } from './callback-url.ts';
+import { createNameServerProbe, createSharedLookup, type Lookup, type SharedLookup } from './shared-lookup.ts';
+import { createTrustedTlsContext, type TrustEnvironment } from './trusted-authorities.ts';
 
-/** TCP sends keep-alive probes on a connection that has been silent for a minute. */
-const TCP = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 };
+/** TCP sends keep-alive probes after a connection has been idle for a minute. */
+const TCP_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 };
 
-export interface Connecting {
+export interface PendingConnection {
   /** Stops connecting, at any stage. The callback is still called once, with an error. */
   abort(failure: ConnectFailure): void;
 }
 
-export type GuardedConnector = (options: buildConnector.Options, callback: buildConnector.Callback) => Connecting;
+export type GuardedConnector = (
+  options: buildConnector.Options,
+  callback: buildConnector.Callback,
+) => PendingConnection;
 
 /**
- * Makes connections for undici and checks their addresses with the guard three times. First the host itself: an IP
- * address is never looked up, so a check during the lookup alone would miss it. Then each address that a name resolves
- * to. Finally the peer of the connected socket, before any byte is sent.
+ * Creates an undici connector that applies the SSRF guard three times. First to the host itself: an IP address is never
+ * resolved, so a check during DNS lookup alone would miss it. Then to each address that a name resolves to. Finally to
+ * the peer of the connected socket, before any byte is sent.
  *
- * Of a target behind a proxy, only the host itself can be checked, because the proxy looks up its name.
+ * For a target behind a proxy, only the host itself can be checked, because the proxy resolves the name.
  *
- * There is no deadline here. The attempt has one, and calls `abort`.
+ * The connector has no deadline. The attempt has one, and calls `abort`.
  */
 export function createGuardedConnector(options: {
   readonly clock: Clock;
-  readonly guard: AddressGuard;
+  readonly guard: SsrfGuard;
   readonly lookupsMax: number;
   readonly lookup?: Lookup;
   readonly environment?: TrustEnvironment;
   readonly proxy?: CallbackProxy | null;
 }): GuardedConnector {
   const { clock, guard, proxy = null } = options;
-  const resolve = guardedLookup(
-    sharedLookup({
+  const resolve = createGuardedLookup(
+    createSharedLookup({
       lookup: options.lookup ?? (systemLookup as Lookup),
-      nameServers: createNameServers(),
+      probeNameServers: createNameServerProbe(),
       clock,
-      atOnceMax: options.lookupsMax,
+      concurrency: options.lookupsMax,
     }),
   );
   // This connector only adds TLS to a socket that has already been checked, with SNI, ALPN for HTTP/1.1 and a limited
@@ -52,7 +55,7 @@ export function createGuardedConnector(options: {
     buildConnector({
       allowH2: false,
       timeout: 0,
-      secureContext: await trustedContext(options.environment ?? process.env),
+      secureContext: await createTrustedTlsContext(options.environment ?? process.env),
     });
 
   return (target, callback) => {
@@ -71,20 +74,20 @@ export function createGuardedConnector(options: {
       }
     };
 
-    const refusal = hostRefusal(hostname, port, guard.rules());
-    if (refusal !== null) {
-      // undici sets its own state after this call returns, so the answer must come later, like all others.
-      queueMicrotask(() => finish(new ConnectFailure('blocked_address', `${hostname} port ${port}: ${refusal}`)));
+    const reason = hostDenyReason(hostname, port, guard.rules());
+    if (reason !== null) {
+      // undici sets its own state after this call returns, so the callback must be asynchronous.
+      queueMicrotask(() => finish(new ConnectFailure('blocked_address', `${hostname} port ${port}: ${reason}`)));
       return { abort: () => {} };
     }
 
-    const through = proxy?.isFor(hostname) === true ? proxy : null;
-    // Whoever has set the proxy trusts its address.
-    const rulesOf = (): AddressRules => (through === null ? guard.rules() : ANY_ADDRESS);
-    const [host, hostPort] = through === null ? [hostname, port] : [through.hostname, through.port];
-    const named = (failure: ConnectFailure): ConnectFailure =>
-      through === null ? failure : new ConnectFailure(failure.code, `the proxy ${host}: ${failure.message}`, failure);
-    /** Stops whatever is in progress at the moment. */
+    const viaProxy = proxy?.appliesTo(hostname) === true ? proxy : null;
+    // The operator has configured the proxy, so its address is trusted.
+    const rulesOf = (): AddressRules => (viaProxy === null ? guard.rules() : ANY_ADDRESS);
+    const [host, hostPort] = viaProxy === null ? [hostname, port] : [viaProxy.hostname, viaProxy.port];
+    const withProxyContext = (failure: ConnectFailure): ConnectFailure =>
+      viaProxy === null ? failure : new ConnectFailure(failure.code, `the proxy ${host}: ${failure.message}`, failure);
+    /** Aborts the current stage. */
     let stop = (): void => {};
     const fail = (failure: ConnectFailure): void => {
       finish(failure);
@@ -95,39 +98,39 @@ export function createGuardedConnector(options: {
       () => !done,
       (addresses) => {
         if (done) return;
-        const begin = (address: string): Socket => connect({ ...TCP, host: address, port: hostPort });
-        if (addresses instanceof ConnectFailure) finish(named(addresses));
-        else stop = firstToConnect(addresses, begin, clock, connected);
+        const openSocket = (address: string): Socket => connect({ ...TCP_OPTIONS, host: address, port: hostPort });
+        if (addresses instanceof ConnectFailure) finish(withProxyContext(addresses));
+        else stop = raceConnections(addresses, openSocket, clock, onConnected);
       },
     );
     return { abort: fail };
 
-    function connected(tcp: Socket | null, errors: readonly Error[]): void {
+    function onConnected(tcp: Socket | null, errors: readonly Error[]): void {
       if (tcp === null) {
-        finish(named(connectFailure(errors)));
+        finish(withProxyContext(mergeConnectErrors(errors)));
         return;
       }
       stop = () => tcp.destroy();
-      const judgement = judgeAddress(tcp.remoteAddress ?? '', tcp.remotePort ?? hostPort, rulesOf());
-      if (!judgement.allowed) {
-        fail(new ConnectFailure('blocked_address', `connected to ${tcp.remoteAddress}: ${judgement.reason}`));
+      const verdict = checkAddress(tcp.remoteAddress ?? '', tcp.remotePort ?? hostPort, rulesOf());
+      if (!verdict.allowed) {
+        fail(new ConnectFailure('blocked_address', `connected to ${tcp.remoteAddress}: ${verdict.reason}`));
         return;
       }
       if (target.protocol !== 'https:') {
         finish(tcp);
         return;
       }
-      if (through === null) {
-        beginTls(tcp);
+      if (viaProxy === null) {
+        startTls(tcp);
         return;
       }
-      openTunnel(through, tcp, { hostname, port }, (refusal) => {
-        if (refusal === null) beginTls(tcp);
-        else fail(named(new ConnectFailure('connect_failed', `${refusal} to CONNECT ${hostname}:${port}`)));
+      openTunnel(viaProxy, tcp, { hostname, port }, (reason) => {
+        if (reason === null) startTls(tcp);
+        else fail(withProxyContext(new ConnectFailure('connect_failed', `${reason} to CONNECT ${hostname}:${port}`)));
       });
     }
 
-    function beginTls(tcp: Socket): void {
+    function startTls(tcp: Socket): void {
       tcp.on('error', (error) => finish(tlsFailure(error)));
       tcp.once('close', () => finish(new ConnectFailure('tls_failed', 'closed while connecting')));
       secure ??= makeSecure();
@@ -146,18 +149,18 @@ export function createGuardedConnector(options: {
 }
 
 const tlsFailure = (error: Error): ConnectFailure =>
-  error instanceof ConnectFailure ? error : new ConnectFailure('tls_failed', tlsInWords(error), error);
+  error instanceof ConnectFailure ? error : new ConnectFailure('tls_failed', describeTlsError(error), error);
 
 const NO_TLS = /^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/;
 const NOT_TRUSTED = /SELF_SIGNED|UNABLE_TO_(?:VERIFY|GET_ISSUER)/;
 
-/** Node's own advice is about its command line, and OpenSSL names lines of its source. */
-function tlsInWords(error: Error & { readonly code?: string }): string {
+/** Rewords TLS errors, because Node's messages refer to its command line and OpenSSL's to its source code. */
+function describeTlsError(error: Error & { readonly code?: string }): string {
   const { code = '', message } = error;
   if (NO_TLS.test(code)) return 'the target does not speak TLS on this port: write http:// in the URL';
   if (!NOT_TRUSTED.test(code)) return message;
-  const [what] = message.split(';', 1);
-  return `${what}: put the file of the authority that signed it into NODE_EXTRA_CA_CERTS of the nodes, and restart them`;
+  const [summary] = message.split(';', 1);
+  return `${summary}: put the file of the authority that signed it into NODE_EXTRA_CA_CERTS of the nodes, and restart them`;
 }
 
 const ANY_ADDRESS: AddressRules = {
@@ -165,17 +168,17 @@ const ANY_ADDRESS: AddressRules = {
   ...{ allow: { includes: () => true }, deny: { includes: () => false } },
 };
 
-interface AskedHost {
+interface HostQuery {
   readonly hostname: string;
   readonly port: number;
   readonly rules: () => AddressRules;
 }
 
-/** Finds the addresses of a host, in the order in which to try them, or the reason why there are none. */
+/** Resolves a host to its addresses, in connection order, or to the reason why there are none. */
 type GuardedLookup = (
-  host: AskedHost,
+  host: HostQuery,
   isAwaited: () => boolean,
-  found: (result: readonly string[] | ConnectFailure) => void,
+  callback: (result: readonly string[] | ConnectFailure) => void,
 ) => void;
 
 /** The addresses of `localhost`, in the order that systems use (RFC 6724 §2.1). */
@@ -185,26 +188,26 @@ const LOOPBACK_ADDRESSES = ['::1', '127.0.0.1'];
  * Returns only the addresses that the guard allows. This check happens at each connection, so it also stops DNS
  * rebinding, where a name first resolves to a public address and later to 127.0.0.1.
  */
-function guardedLookup(lookup: SharedLookup): GuardedLookup {
-  return ({ hostname, port, rules }, isAwaited, found) => {
-    const judge = (addresses: readonly string[]): void => {
-      const judged = rules();
+function createGuardedLookup(lookup: SharedLookup): GuardedLookup {
+  return ({ hostname, port, rules }, isAwaited, callback) => {
+    const filterAllowed = (addresses: readonly string[]): void => {
+      const currentRules = rules();
       const reasons = new Set<string>();
       const allowed = addresses.filter((address) => {
-        const judgement = judgeAddress(address, port, judged);
-        if (!judgement.allowed) reasons.add(judgement.reason);
-        return judgement.allowed;
+        const verdict = checkAddress(address, port, currentRules);
+        if (!verdict.allowed) reasons.add(verdict.reason);
+        return verdict.allowed;
       });
-      found(allowed.length > 0 ? allowed : noAddress(hostname, [...reasons]));
+      callback(allowed.length > 0 ? allowed : noAddressFailure(hostname, [...reasons]));
     };
-    if (isIP(hostname) !== 0) judge([hostname]);
-    // These names are never looked up (RFC 6761 §6.3). Many name servers return nothing, or something else, for
+    if (isIP(hostname) !== 0) filterAllowed([hostname]);
+    // These names are never resolved (RFC 6761 §6.3). Many name servers return nothing, or something else, for
     // `localhost.` or `x.localhost`.
-    else if (isLocalhost(hostname)) judge(LOOPBACK_ADDRESSES);
+    else if (isLocalhost(hostname)) filterAllowed(LOOPBACK_ADDRESSES);
     else {
       lookup(hostname, isAwaited, (error, addresses) => {
-        if (error === null) judge(inTurns(addresses));
-        else found(new ConnectFailure('dns_failed', error.message, error));
+        if (error === null) filterAllowed(interleaveFamilies(addresses));
+        else callback(new ConnectFailure('dns_failed', error.message, error));
       });
     }
   };
@@ -214,7 +217,7 @@ function guardedLookup(lookup: SharedLookup): GuardedLookup {
  * Alternates between IPv4 and IPv6, beginning with the family that the system returned first (RFC 8305 §4). So if one
  * family does not work, the next address tried is of the other one.
  */
-function inTurns(addresses: readonly LookupAddress[]): readonly string[] {
+function interleaveFamilies(addresses: readonly LookupAddress[]): readonly string[] {
   const first = addresses.filter(({ family }) => family === addresses[0]?.family);
   const other = addresses.filter(({ family }) => family !== addresses[0]?.family);
   const longer = Math.max(first.length, other.length);
@@ -224,57 +227,57 @@ function inTurns(addresses: readonly LookupAddress[]): readonly string[] {
     .map(({ address }) => address);
 }
 
-function noAddress(hostname: string, reasons: readonly string[]): ConnectFailure {
+function noAddressFailure(hostname: string, reasons: readonly string[]): ConnectFailure {
   return reasons.length === 0
     ? new ConnectFailure('dns_failed', `${hostname} has no address`)
     : new ConnectFailure('blocked_address', `${hostname} resolves to a guarded address: ${reasons.join(', ')}`);
 }
 
 /** How long to wait for one address before trying the next one as well (RFC 8305 §5). */
-export const NEXT_ADDRESS_MS = 250;
+export const CONNECTION_ATTEMPT_DELAY_MS = 250;
 
 /**
- * Tries several addresses of a host and uses the first that connects. The next address is tried after a short wait, or
- * at once if the previous one has failed. Earlier attempts go on, because a distant host, or one whose first packet was
- * lost, may answer late. Node's own `autoSelectFamily` gives up each address after 250 ms. The caller decides how long
- * all of this may take, and stops it with the returned function.
+ * Happy Eyeballs (RFC 8305): tries several addresses of a host and uses the first that connects. The next address is
+ * tried after a short delay, or immediately if the previous one has failed. Earlier attempts continue, because a
+ * distant host, or one whose first packet was lost, may respond late. Node's own `autoSelectFamily` abandons each
+ * address after 250 ms. The caller enforces the overall deadline with the returned abort function.
  */
-export function firstToConnect(
+export function raceConnections(
   addresses: readonly string[],
-  begin: (address: string) => Socket,
+  openSocket: (address: string) => Socket,
   clock: Clock,
   done: (socket: Socket | null, errors: readonly Error[]) => void,
 ): () => void {
-  const left = [...addresses];
-  const trying = new Set<Socket>();
+  const remaining = [...addresses];
+  const pending = new Set<Socket>();
   const errors: Error[] = [];
   let timer: Timer | null = null;
 
   function stop(): void {
     timer?.cancel();
-    left.length = 0;
-    for (const socket of trying) socket.destroy();
-    trying.clear();
+    remaining.length = 0;
+    for (const socket of pending) socket.destroy();
+    pending.clear();
   }
 
   function next(): void {
     timer?.cancel();
-    const address = left.shift();
+    const address = remaining.shift();
     if (address === undefined) return;
-    const socket = begin(address);
-    trying.add(socket);
+    const socket = openSocket(address);
+    pending.add(socket);
     socket.on('error', (error) => {
-      if (!trying.delete(socket)) return;
+      if (!pending.delete(socket)) return;
       errors.push(error);
-      if (left.length > 0) next();
-      else if (trying.size === 0) done(null, errors);
+      if (remaining.length > 0) next();
+      else if (pending.size === 0) done(null, errors);
     });
     socket.once('connect', () => {
-      if (!trying.delete(socket)) return;
+      if (!pending.delete(socket)) return;
       stop();
       done(socket, errors);
     });
-    if (left.length > 0) timer = clock.setTimer(NEXT_ADDRESS_MS, next);
+    if (remaining.length > 0) timer = clock.setTimer(CONNECTION_ATTEMPT_DELAY_MS, next);
   }
 
   next();

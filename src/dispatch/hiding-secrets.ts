@@ -1,118 +1,125 @@
-import { KEY_PREFIX } from './signatures.ts';
-
-/** The secrets that went out with a request, by name. What the target says about them must not be kept (I11). */
-export type Revealed = Map<string, readonly string[]>;
-
-/** How a task refers to a secret. */
-export const REFERENCE_BEGINNING = '$' + '{secret:';
-export const reference = (name: string): string => `${REFERENCE_BEGINNING}${name}}`;
-
-/** A shorter beginning of a secret reveals too little, and may be there by chance. */
-export const CUT_SECRET_CHARS_MIN = 4;
+import { SIGNING_KEY_PREFIX } from './signatures.ts';
 
 /**
- * Puts names in the place of secrets. A target may repeat the request in its answer or its report, and both are kept in
- * the history of the task. It may write a secret as it is, or with the escapes of JSON, HTML and URLs, also one within
- * the other. The text may end within a secret, because only its first bytes are kept. Then that beginning is left out.
+ * The secrets that were sent with a request, by name. They must be redacted from anything that the target returns
+ * (I11).
  */
-export function withoutSecrets(text: string, revealed: Revealed): string {
-  const found: Found = { ends: new Int32Array(text.length), names: [] };
-  const plain = withoutEscapes(text);
-  for (const [name, lines] of revealed) {
-    // Many programs keep a key without its prefix.
-    for (const line of new Set(lines.flatMap((one) => [one, one.replace(KEY_PREFIX, '')]))) {
-      const mark = (from: number, end: number, isCut: boolean): void => {
-        if (end <= (found.ends[from] ?? 0)) return;
-        found.ends[from] = end;
-        found.names[from] = isCut ? '' : reference(name);
+export type ExposedSecrets = Map<string, readonly string[]>;
+
+/** The start of a secret reference in a task's URL or headers. */
+export const SECRET_REFERENCE_PREFIX = '$' + '{secret:';
+export const formatSecretReference = (name: string): string => `${SECRET_REFERENCE_PREFIX}${name}}`;
+
+/** The shortest prefix of a secret that is redacted. A shorter one reveals too little, and may match by chance. */
+export const PARTIAL_SECRET_CHARS_MIN = 4;
+
+/**
+ * Replaces secrets with their references. A target may echo the request in its response or report, and both are stored
+ * in the task's history. A secret may appear verbatim or with JSON, HTML and URL escapes, even nested. Truncated text
+ * may end inside a secret, and that prefix is removed.
+ */
+export function redactSecrets(text: string, exposed: ExposedSecrets): string {
+  const matches: Matches = { ends: new Int32Array(text.length), names: [] };
+  const unescaped = decodeEscapes(text);
+  for (const [name, lines] of exposed) {
+    // Many libraries store a key without its prefix.
+    for (const line of new Set(lines.flatMap((one) => [one, one.replace(SIGNING_KEY_PREFIX, '')]))) {
+      const mark = (from: number, end: number, isTruncated: boolean): void => {
+        if (end <= (matches.ends[from] ?? 0)) return;
+        matches.ends[from] = end;
+        matches.names[from] = isTruncated ? '' : formatSecretReference(name);
       };
       search(text, line, text.length, mark);
-      for (const form of plainFormsOf(line))
-        search(plain.text, form, plain.unfinishedAt, (from, end, isCut) =>
-          mark(plain.from[from] ?? 0, isCut ? text.length : (plain.to[end - 1] ?? 0), isCut),
+      for (const form of unescapedFormsOf(line))
+        search(unescaped.text, form, unescaped.unfinishedAt, (from, end, isTruncated) =>
+          mark(unescaped.from[from] ?? 0, isTruncated ? text.length : (unescaped.to[end - 1] ?? 0), isTruncated),
         );
     }
   }
-  return found.names.length === 0 ? text : withNames(text, found);
+  return matches.names.length === 0 ? text : replaceMatches(text, matches);
 }
 
-/** Where secrets begin in a text. Each of them has its end there, and what takes its place. */
-interface Found {
+/** The secrets in a text, indexed by start offset: the end offset and the replacement of each. */
+interface Matches {
   readonly ends: Int32Array;
   readonly names: string[];
 }
 
-function withNames(text: string, { ends, names }: Found): string {
+function replaceMatches(text: string, { ends, names }: Matches): string {
   const parts: string[] = [];
-  let keptTo = 0;
+  let copiedTo = 0;
   for (let at = 0; at < text.length; at += 1) {
     let end = ends[at] ?? 0;
     if (end === 0) continue;
-    parts.push(text.slice(keptTo, at), names[at] ?? '');
-    // Another secret may begin within this one, and end behind it.
+    parts.push(text.slice(copiedTo, at), names[at] ?? '');
+    // Another secret may overlap this one and extend past it.
     for (at += 1; at < end; at += 1) end = Math.max(end, ends[at] ?? 0);
     at -= 1;
-    keptTo = end;
+    copiedTo = end;
   }
-  return [...parts, text.slice(keptTo)].join('');
+  return [...parts, text.slice(copiedTo)].join('');
 }
 
 /**
- * Finds all places of a secret, and its beginning at the end of the text or of what is finished there. It reads each
- * character once (Knuth, Morris and Pratt 1977), and no more of the secret than the text could hold.
+ * Finds all occurrences of a secret, and a prefix of it at the end of the text or before an unfinished escape. It reads
+ * each character once (Knuth, Morris and Pratt 1977), and no more of the secret than the text could hold.
  */
 function search(
   text: string,
   secret: string,
   unfinishedAt: number,
-  found: (from: number, end: number, isCut: boolean) => void,
+  onMatch: (from: number, end: number, isTruncated: boolean) => void,
 ): void {
-  const sought = secret.slice(0, text.length + 1);
-  if (sought === '') return;
-  const borders = bordersOf(sought);
+  const pattern = secret.slice(0, text.length + 1);
+  if (pattern === '') return;
+  const borders = buildFailureTable(pattern);
   let matched = 0;
   for (let at = 0; at <= text.length; at += 1) {
     const mayBeCut = at === unfinishedAt || at === text.length;
-    if (mayBeCut && matched >= CUT_SECRET_CHARS_MIN && matched < sought.length) found(at - matched, text.length, true);
+    if (mayBeCut && matched >= PARTIAL_SECRET_CHARS_MIN && matched < pattern.length)
+      onMatch(at - matched, text.length, true);
     if (at === text.length) return;
-    matched = longer(sought, borders, matched, text.charCodeAt(at));
-    if (matched === sought.length) found(at + 1 - matched, at + 1, false);
+    matched = extendMatch(pattern, borders, matched, text.charCodeAt(at));
+    if (matched === pattern.length) onMatch(at + 1 - matched, at + 1, false);
   }
 }
 
-/** How much of `sought` ends with this character, if `matched` characters of it stand before that. */
-function longer(sought: string, borders: Int32Array, matched: number, character: number): number {
+/** One KMP step: returns the length of the match after this character, given `matched` characters before it. */
+function extendMatch(pattern: string, borders: Int32Array, matched: number, character: number): number {
   let length = matched;
-  while (length > 0 && sought.charCodeAt(length) !== character) length = borders[length - 1] ?? 0;
-  return sought.charCodeAt(length) === character ? length + 1 : 0;
+  while (length > 0 && pattern.charCodeAt(length) !== character) length = borders[length - 1] ?? 0;
+  return pattern.charCodeAt(length) === character ? length + 1 : 0;
 }
 
-/** For each beginning of the text: the length of the longest shorter one with which it ends. */
-function bordersOf(text: string): Int32Array {
+/** Builds the KMP failure table: for each prefix, the length of its longest proper prefix that is also a suffix. */
+function buildFailureTable(text: string): Int32Array {
   const borders = new Int32Array(text.length);
   for (let at = 1; at < text.length; at += 1)
-    borders[at] = longer(text, borders, borders[at - 1] ?? 0, text.charCodeAt(at));
+    borders[at] = extendMatch(text, borders, borders[at - 1] ?? 0, text.charCodeAt(at));
   return borders;
 }
 
-/** A text in which each character is written in only one way. */
-interface Plain {
+/** A text with all escapes decoded, and its mapping to the original. */
+interface UnescapedText {
   readonly text: string;
-  /** Where each of its characters begins and ends in the original. */
+  /** The start and end offset of each character in the original. */
   readonly from: readonly number[];
   readonly to: readonly number[];
-  /** Where an escape begins that the end of the text has cut off; otherwise the end. */
+  /** The offset of a truncated escape at the end of the text, or else the length of the text. */
   readonly unfinishedAt: number;
 }
 
-/** A tab is `\t` in JSON, and other characters than ASCII are bytes in a URL. */
-function plainFormsOf(line: string): readonly string[] {
-  const isOrdinary = /^[ -~]*$/.test(line);
-  const written = isOrdinary
+/**
+ * Returns the decoded forms in which a secret can appear. A tab is `\t` in JSON, and non-ASCII characters are bytes in
+ * a URL.
+ */
+function unescapedFormsOf(line: string): readonly string[] {
+  const isPrintableAscii = /^[ -~]*$/.test(line);
+  const encodings = isPrintableAscii
     ? [line]
     : [line, JSON.stringify(line).slice(1, -1), encodeURIComponent(line.toWellFormed())];
-  // A backslash at the end belongs to what follows it.
-  return [...new Set(written.map((one) => withoutEscapes(one).text.replace(/\\$/, '')))];
+  // A trailing backslash would escape the character after the secret, so it is dropped.
+  return [...new Set(encodings.map((one) => decodeEscapes(one).text.replace(/\\$/, '')))];
 }
 
 const ESCAPE_CHARS_MAX = 12;
@@ -120,7 +127,7 @@ const ESCAPE =
   /(?:%([\da-f]{2})|\\u([\da-f]{4})|\\u\{([\da-f]{1,6})\}|\\x([\da-f]{2})|&#x([\da-f]{1,8});|&#(\d{1,9});|&([a-z]{2,8});)$/i;
 const UNFINISHED = /(?:%[\da-f]?|\\(?:u\{?[\da-f]{0,6}|x[\da-f]?)?|&#?[\da-z]{0,9})$/i;
 
-/** The names that HTML has for characters of ASCII. */
+/** The named HTML entities for ASCII characters. */
 const ENTITIES: Readonly<Record<string, string>> = {
   ...{ amp: '&', lt: '<', gt: '>', quot: '"', apos: "'", sol: '/', bsol: '\\', plus: '+', equals: '=', num: '#' },
   ...{ excl: '!', dollar: '$', percnt: '%', lpar: '(', rpar: ')', ast: '*', comma: ',', period: '.', colon: ':' },
@@ -129,14 +136,14 @@ const ENTITIES: Readonly<Record<string, string>> = {
 };
 
 /**
- * Undoes the escapes of JSON, HTML and URLs. What an escape stands for may complete another one, as in `%252F`. Each
- * escape makes the text shorter, so the work grows with the text alone.
+ * Decodes JSON, HTML and URL escapes. A decoded character may complete another escape, as in `%252F`. Each decoding
+ * shortens the text, so the total work is linear.
  */
-function withoutEscapes(text: string): Plain {
+function decodeEscapes(text: string): UnescapedText {
   const characters: string[] = [];
   const from: number[] = [];
   const to: number[] = [];
-  /** The last place at which an escape may have begun. */
+  /** The last offset at which an escape may have begun. */
   let openedAt = Number.NEGATIVE_INFINITY;
   const drop = (count: number): number => {
     const begin = from[from.length - count] ?? 0;
@@ -147,31 +154,31 @@ function withoutEscapes(text: string): Plain {
     let character: string | null = text.charAt(at);
     let begin = at;
     while (character !== null) {
-      // Only these letters have a meaning of their own behind a backslash. Before others it changes nothing.
+      // Only `u` and `x` start a longer escape. Before any other character, the backslash is dropped.
       if (characters.at(-1) === '\\' && !/[ux]/.test(character)) {
         const backslashAt = drop(1);
         if (!/\w/.test(character)) begin = backslashAt;
         openedAt = Number.NEGATIVE_INFINITY;
       }
-      // In a form, a plus is a blank.
+      // In form encoding, a plus is a space.
       characters.push(character === '+' ? ' ' : character);
       from.push(begin);
       to.push(at + 1);
       if (character === '%' || character === '&' || character === '\\') openedAt = characters.length;
       character = null;
       if (characters.length - openedAt >= ESCAPE_CHARS_MAX) break;
-      const found = ESCAPE.exec(characters.slice(-ESCAPE_CHARS_MAX).join(''));
-      character = found === null ? null : meaningOf(found);
-      if (found !== null && character !== null) begin = drop(found[0].length);
+      const match = ESCAPE.exec(characters.slice(-ESCAPE_CHARS_MAX).join(''));
+      character = match === null ? null : decodeEscape(match);
+      if (match !== null && character !== null) begin = drop(match[0].length);
     }
   }
   const unfinished = UNFINISHED.exec(characters.slice(-ESCAPE_CHARS_MAX).join(''))?.[0] ?? '';
   return { text: characters.join(''), from, to, unfinishedAt: characters.length - unfinished.length };
 }
 
-function meaningOf([, percent, unit, point, byte, hex, decimal, name = '']: RegExpExecArray): string | null {
+function decodeEscape([, percent, unit, point, byte, hex, decimal, name = '']: RegExpExecArray): string | null {
   const code =
     decimal === undefined ? Number.parseInt(percent ?? unit ?? point ?? byte ?? hex ?? '', 16) : Number(decimal);
-  // Pairs of surrogates are left as they are: no header can have them.
+  // Code points above U+FFFF stay encoded, because no header can contain them.
   return code <= 0xffff ? String.fromCharCode(code) : (ENTITIES[name.toLowerCase()] ?? null);
 }

@@ -3,75 +3,77 @@ import { Client } from 'undici';
 import type { Clock, Timer } from '../clock.ts';
 import type { Connection } from './connection-pools.ts';
 import { SENDER_LIMITS } from './limits.ts';
-import { type AnswerReader, readPlainHeads } from './response.ts';
+import { installHeadNormalizer, type ResponseReader } from './response.ts';
 
-/** A connection that was silent for this long is asked whether its program is there: proxies close idle ones. */
-const ASK_AFTER_MS = 20_000;
-/** A program that does not answer in this time is frozen or gone. */
-const ANSWER_MS_MAX = 5_000;
-/** All connections of one node, and their names: what it tells its leader about them has to fit into one message. */
+/** An idle connection is pinged after this long, because proxies close idle connections. */
+const PING_INTERVAL_MS = 20_000;
+/** A worker that does not respond to a ping within this time is considered hung or dead. */
+const PING_TIMEOUT_MS = 5_000;
+/** Limits the connections and worker names of one node, so that its report to the leader fits into one message. */
 const CONNECTIONS_MAX = 4_096;
 const NAMES_MAX = 1_000;
-/** undici must not close a connection that the program has opened. */
+/** An effectively infinite timeout, because undici must not close a connection that a worker has opened. */
 const NEVER_MS = 1_000_000_000;
 
-/** The connected programs of each name: how many callbacks they take at a time, and since when one is there. */
-export type ConnectedPrograms = Readonly<Record<string, { readonly places: number; readonly sinceMs: number }>>;
-
-/** A program with this name is free again, or has even come or gone. */
-type ProgramsChanged = (receiver: string, haveMoved: boolean) => void;
-
-/** The part of `Receivers` that says which programs are there. */
-export type ProgramsHere = Pick<Receivers, 'onChanged' | 'programs' | 'placesOf'>;
+/** The connected workers by name: their total concurrency, and since when at least one has been connected. */
+export type ConnectedWorkers = Readonly<Record<string, { readonly places: number; readonly sinceMs: number }>>;
 
 /**
- * The programs that have opened connections to this node, because they have no address. Each connection carries one
- * callback at a time, so a free connection is a free place at its program, and several programs can share a name.
+ * Called when a connection of this worker name becomes free. `didCapacityChange` is true if it was added or removed.
+ */
+type WorkersListener = (receiver: string, didCapacityChange: boolean) => void;
+
+/** The read-only view of `Receivers`: which workers are connected to this node. */
+export type LocalWorkers = Pick<Receivers, 'onChanged' | 'workers' | 'slotsOf'>;
+
+/**
+ * The workers that have opened reverse connections to this node, because they have no reachable address. Each
+ * connection carries one callback at a time, so a free connection is a free slot. Several workers can share a name.
  */
 export class Receivers {
   readonly #clock: Clock;
-  readonly #open = new Map<string, Set<Held>>();
-  /** Since when at least one program of each name is connected. */
+  readonly #open = new Map<string, Set<WorkerConnection>>();
+  /** Per name: since when at least one worker has been connected. */
   readonly #sinceMs = new Map<string, number>();
   #isClosed = false;
-  readonly #listeners: ProgramsChanged[] = [];
+  readonly #listeners: WorkersListener[] = [];
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  onChanged(changed: ProgramsChanged): void {
-    this.#listeners.push(changed);
+  onChanged(listener: WorkersListener): void {
+    this.#listeners.push(listener);
   }
 
-  #changed(receiver: string, haveMoved: boolean): void {
-    for (const changed of this.#listeners) changed(receiver, haveMoved);
+  #notifyListeners(receiver: string, didCapacityChange: boolean): void {
+    for (const listener of this.#listeners) listener(receiver, didCapacityChange);
   }
 
-  /** The programs that are there, by name. */
-  get programs(): ConnectedPrograms {
-    const programs = [...this.#open.keys()].map((receiver) => {
-      const seen = { places: this.placesOf(receiver), sinceMs: this.#sinceMs.get(receiver) ?? 0 };
-      return [receiver, seen] as const;
+  /** The connected workers, by name. */
+  get workers(): ConnectedWorkers {
+    const entries = [...this.#open.keys()].map((receiver) => {
+      const status = { places: this.slotsOf(receiver), sinceMs: this.#sinceMs.get(receiver) ?? 0 };
+      return [receiver, status] as const;
     });
-    return Object.fromEntries(programs.filter(([, { places }]) => places > 0));
+    return Object.fromEntries(entries.filter(([, { places }]) => places > 0));
   }
 
-  /** Whether any program is connected, or is about to be. */
+  /** Whether any worker with this name has a connection, even one that has not responded to its first ping. */
   has(receiver: string): boolean {
     return this.#open.has(receiver);
   }
 
-  placesOf(receiver: string): number {
-    return countOf(this.#open.get(receiver) ?? [], ({ isThere }) => isThere);
+  slotsOf(receiver: string): number {
+    return countWhere(this.#open.get(receiver) ?? [], ({ hasResponded }) => hasResponded);
   }
 
-  /** How many of them have a callback or could have one now. The others are being asked whether they are there. */
-  usableOf(receiver: string): number {
-    return countOf(this.#open.get(receiver) ?? [], ({ state }) => state !== 'asked');
+  /** Returns the number of connections that are busy or free. The rest are being pinged. */
+  usableSlotsOf(receiver: string): number {
+    return countWhere(this.#open.get(receiver) ?? [], ({ state }) => state !== 'asked');
   }
 
-  hasRoomFor(receiver: string): boolean {
+  hasCapacityFor(receiver: string): boolean {
     let connections = 0;
     for (const all of this.#open.values()) connections += all.size;
     return (
@@ -80,119 +82,126 @@ export class Receivers {
   }
 
   /**
-   * A program has opened a connection. It gets callbacks as soon as it has answered a first question, and only while it
-   * is allowed to. Returns what ends the connection, after the callback that it has.
+   * Registers a worker's connection. It gets callbacks once it has responded to a first ping, and only while
+   * `isAllowed` returns true. Returns a function that closes the connection after its current callback.
    */
   join(receiver: string, socket: Duplex, isAllowed: () => boolean = () => true): () => void {
-    // Programs come back while this node stops. A connection would keep its process alive.
+    // Workers reconnect while this node is shutting down, and a connection would keep the process alive.
     if (this.#isClosed) {
       socket.destroy();
       return () => {};
     }
-    const held = new Held(receiver, socket, isAllowed, (gone) => this.drop(gone));
+    const worker = new WorkerConnection(receiver, socket, isAllowed, (closed) => this.drop(closed));
     const all = this.#open.get(receiver) ?? new Set();
-    this.#open.set(receiver, all.add(held));
-    this.#ask(held);
-    return () => this.#end(held);
+    this.#open.set(receiver, all.add(worker));
+    this.#ping(worker);
+    return () => this.#closeWhenIdle(worker);
   }
 
-  #end(held: Held): void {
-    held.isLast = true;
-    if (held.state !== 'taken') this.drop(held);
+  #closeWhenIdle(worker: WorkerConnection): void {
+    worker.isClosing = true;
+    if (worker.state !== 'taken') this.drop(worker);
   }
 
-  #ask(held: Held): void {
-    held.state = 'asked';
-    held.timer = this.#clock.setTimer(ANSWER_MS_MAX, () => this.drop(held));
-    held.ask(() => {
-      if (this.placesOf(held.receiver) === 0) this.#sinceMs.set(held.receiver, this.#clock.nowMs());
-      const isNew = !held.isThere;
-      held.isThere = true;
-      this.#free(held, isNew);
+  #ping(worker: WorkerConnection): void {
+    worker.state = 'asked';
+    worker.timer = this.#clock.setTimer(PING_TIMEOUT_MS, () => this.drop(worker));
+    worker.ping(() => {
+      if (this.slotsOf(worker.receiver) === 0) this.#sinceMs.set(worker.receiver, this.#clock.nowMs());
+      const isNew = !worker.hasResponded;
+      worker.hasResponded = true;
+      this.#markFree(worker, isNew);
     });
   }
 
-  /** Returns the connection that has been free for longest, so that the programs of a name take turns. */
-  take(receiver: string): Connection | null {
+  /** Returns the least recently used free connection, so that the workers of a name are served round robin. */
+  acquire(receiver: string): Connection | null {
     const all = this.#open.get(receiver);
-    for (const held of all ?? []) {
-      if (held.state !== 'free' || !held.isAllowed()) continue;
-      held.state = 'taken';
-      held.timer?.cancel();
-      // The order of the set is that of their turns.
-      all?.delete(held);
-      all?.add(held);
-      return held;
+    for (const worker of all ?? []) {
+      if (worker.state !== 'free' || !worker.isAllowed()) continue;
+      worker.state = 'taken';
+      worker.timer?.cancel();
+      // Move the connection to the end of the round robin.
+      all?.delete(worker);
+      all?.add(worker);
+      return worker;
     }
     return null;
   }
 
-  giveBack(connection: Connection): void {
-    this.#free(connection as Held, false);
+  release(connection: Connection): void {
+    this.#markFree(connection as WorkerConnection, false);
   }
 
-  #free(held: Held, isNew: boolean): void {
-    if (this.#open.get(held.receiver)?.has(held) !== true) return;
-    if (held.isLast) {
-      this.drop(held);
+  #markFree(worker: WorkerConnection, isNew: boolean): void {
+    if (this.#open.get(worker.receiver)?.has(worker) !== true) return;
+    if (worker.isClosing) {
+      this.drop(worker);
       return;
     }
-    held.atWork = null;
-    held.state = 'free';
-    held.timer?.cancel();
-    held.timer = this.#clock.setTimer(ASK_AFTER_MS, () => this.#ask(held));
-    this.#changed(held.receiver, isNew);
+    worker.onHeartbeat = null;
+    worker.state = 'free';
+    worker.timer?.cancel();
+    worker.timer = this.#clock.setTimer(PING_INTERVAL_MS, () => this.#ping(worker));
+    this.#notifyListeners(worker.receiver, isNew);
   }
 
   drop(connection: Connection): void {
-    const held = connection as Held;
-    const all = this.#open.get(held.receiver);
-    if (all?.delete(held) !== true) return;
+    const worker = connection as WorkerConnection;
+    const all = this.#open.get(worker.receiver);
+    if (all?.delete(worker) !== true) return;
     if (all.size === 0) {
-      this.#open.delete(held.receiver);
-      this.#sinceMs.delete(held.receiver);
+      this.#open.delete(worker.receiver);
+      this.#sinceMs.delete(worker.receiver);
     }
-    held.timer?.cancel();
-    void held.client.destroy();
-    this.#changed(held.receiver, true);
+    worker.timer?.cancel();
+    void worker.client.destroy();
+    this.#notifyListeners(worker.receiver, true);
   }
 
-  /** Programs can go to another node as soon as they have answered. */
+  /** Closes each connection after its current callback, so that its worker can connect to another node. */
   close(): void {
     this.#isClosed = true;
-    for (const all of [...this.#open.values()]) for (const held of [...all]) this.#end(held);
+    for (const all of [...this.#open.values()]) for (const worker of [...all]) this.#closeWhenIdle(worker);
   }
 }
 
-const countOf = (all: Iterable<Held>, isCounted: (held: Held) => boolean): number => {
+const countWhere = (all: Iterable<WorkerConnection>, isCounted: (worker: WorkerConnection) => boolean): number => {
   let count = 0;
-  for (const held of all) if (isCounted(held)) count += 1;
+  for (const worker of all) if (isCounted(worker)) count += 1;
   return count;
 };
 
-class Held implements Connection {
+class WorkerConnection implements Connection {
   readonly receiver: string;
   readonly origin: string;
   readonly client: Client;
   readonly isReceiver = true;
   readonly reused = false;
-  atWork: (() => void) | null = null;
+  onHeartbeat: (() => void) | null = null;
   state: 'asked' | 'free' | 'taken' = 'asked';
-  /** Whether it has ever answered. */
-  isThere = false;
-  /** Whether it ends after the callback that it has. */
-  isLast = false;
+  /** Whether the worker has responded to a ping on this connection. */
+  hasResponded = false;
+  /** Whether the connection closes after its current callback. */
+  isClosing = false;
   readonly isAllowed: () => boolean;
   timer: Timer | null = null;
   readonly #socket: Duplex;
-  readonly #answers: AnswerReader;
+  readonly #responseReader: ResponseReader;
 
-  constructor(receiver: string, socket: Duplex, isAllowed: () => boolean, gone: (held: Held) => void) {
+  constructor(
+    receiver: string,
+    socket: Duplex,
+    isAllowed: () => boolean,
+    onClosed: (worker: WorkerConnection) => void,
+  ) {
     this.receiver = receiver;
     this.isAllowed = isAllowed;
     this.origin = `xcron://${receiver}`;
     this.#socket = socket;
-    this.#answers = readPlainHeads(socket, SENDER_LIMITS.responseHeadBytesMax, () => this.atWork?.());
+    this.#responseReader = installHeadNormalizer(socket, SENDER_LIMITS.responseHeadBytesMax, () =>
+      this.onHeartbeat?.(),
+    );
     let isUsed = false;
     const [name = ''] = receiver.split('.', 1);
     this.client = new Client(`http://${name}`, {
@@ -204,7 +213,7 @@ class Held implements Connection {
       headersTimeout: 0,
       bodyTimeout: 0,
       connect(_target, callback) {
-        // There is only this one connection. undici would replace it if it is closed.
+        // undici would reconnect after a close, but there is only this one socket.
         const isGone = isUsed || socket.destroyed;
         isUsed = true;
         queueMicrotask(() =>
@@ -212,21 +221,24 @@ class Held implements Connection {
         );
       },
     });
-    this.client.on('disconnect', () => gone(this));
-    this.client.on('connectionError', () => gone(this));
-    socket.once('close', () => gone(this));
+    this.client.on('disconnect', () => onClosed(this));
+    this.client.on('connectionError', () => onClosed(this));
+    socket.once('close', () => onClosed(this));
   }
 
-  expectAnswer(): void {
-    this.#answers.expectHead();
+  expectResponse(): void {
+    this.#responseReader.expectHead();
   }
 
-  answered(): void {}
+  onResponseHeaders(): void {}
 
-  /** Calls `there` if the program answers. Servers answer `OPTIONS *` by themselves, without the code that does the work. */
-  ask(there: () => void): void {
+  /**
+   * Calls `onPong` if the worker responds. HTTP servers respond to `OPTIONS *` without running the application's
+   * handler.
+   */
+  ping(onPong: () => void): void {
     const socket = this.#socket;
-    // undici refuses the path `*`.
+    // undici rejects the path `*`, so the request line is patched as it is written.
     const write = socket.write.bind(socket) as (text: string, ...others: unknown[]) => boolean;
     socket.write = (text: string, ...others: unknown[]) => {
       socket.write = write as typeof socket.write;
@@ -235,11 +247,11 @@ class Held implements Connection {
     this.client.dispatch(
       { method: 'OPTIONS', path: '/*' },
       {
-        onRequestStart: () => this.expectAnswer(),
+        onRequestStart: () => this.expectResponse(),
         onResponseStart: () => {},
         onResponseData: () => {},
-        onResponseEnd: () => queueMicrotask(there),
-        // The client tells that the connection has ended.
+        onResponseEnd: () => queueMicrotask(onPong),
+        // The client's `disconnect` event handles the failure.
         onResponseError: () => {},
       },
     );

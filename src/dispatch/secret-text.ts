@@ -1,35 +1,35 @@
 import { plainLineEnds, UNDECODED } from '../decoded-text.ts';
 
-/** Reads the text of a secret as people save and copy it. */
-const AROUND = '[\\s\\p{Cc}\\p{Cf}]';
-/** Without the lookbehind, a long row of blanks would take quadratic time. */
-const AT_ENDS = new RegExp(`^${AROUND}+|(?<!${AROUND})${AROUND}+$`, 'gu');
-const IN_MARKS = /^(\p{Quotation_Mark})(.*)(\p{Quotation_Mark})$/su;
+/** Normalizes the text of a secret, tolerating the artifacts of editors and of copy and paste. */
+const PADDING = '[\\s\\p{Cc}\\p{Cf}]';
+/** Without the lookbehind, a long run of whitespace would take quadratic time. */
+const OUTER_PADDING = new RegExp(`^${PADDING}+|(?<!${PADDING})${PADDING}+$`, 'gu');
+const QUOTED = /^(\p{Quotation_Mark})(.*)(\p{Quotation_Mark})$/su;
 
-/** The lines of a secret, without empty ones. */
-export const linesOf = (text: string): readonly string[] =>
+/** Splits a secret into trimmed, non-empty lines. */
+export const splitSecretLines = (text: string): readonly string[] =>
   plainLineEnds(text)
     .split('\n')
-    .map(asMeant)
+    .map(trimLine)
     .filter((line) => line !== '');
 
 /**
- * Blanks, invisible characters and typographic quotation marks around a line were added by a program: no request can
- * have them. Plain quotation marks may be part of a secret, and stay.
+ * Strips whitespace, invisible characters and typographic quotation marks around a line. An editor must have added
+ * them, because no request can contain them. ASCII quotation marks may be part of a secret, and are kept.
  */
-function asMeant(line: string): string {
-  const bare = line.replace(AT_ENDS, '');
-  const [, first = '', inner = '', last = ''] = IN_MARKS.exec(bare) ?? [];
-  return /[^ -~]/.test(first + last) ? inner.replace(AT_ENDS, '') : bare;
+function trimLine(line: string): string {
+  const bare = line.replace(OUTER_PADDING, '');
+  const [, first = '', inner = '', last = ''] = QUOTED.exec(bare) ?? [];
+  return /[^ -~]/.test(first + last) ? inner.replace(OUTER_PADDING, '') : bare;
 }
 
 export const isQuoted = (line: string): boolean => /^(["'`]).*\1$/.test(line);
 
 /**
- * Names the first character that neither a header nor a key can have, and what helps. Null if there is none. The text is
- * not repeated (I11).
+ * Describes the first character that is invalid in a header or key, and how to fix it. Null if there is none. The
+ * message does not include the secret (I11).
  */
-export function strangeIn(line: string): string | null {
+export function describeInvalidCharacter(line: string): string | null {
   const [found] = /[^\t -~]/u.exec(line) ?? [];
   if (found === undefined) return null;
   if (found === '\uFFFD' || found === UNDECODED.charAt(0)) return 'characters that cannot be read: save it as UTF-8';

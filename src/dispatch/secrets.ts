@@ -3,18 +3,17 @@ import { join } from 'node:path';
 import type { Clock } from '../clock.ts';
 import { decodeText } from '../decoded-text.ts';
 import { ok, type Result, refused } from '../result.ts';
-import { isQuoted, linesOf, strangeIn } from './secret-text.ts';
-import { perhapsWrapped } from './signatures.ts';
+import { describeInvalidCharacter, isQuoted, splitSecretLines } from './secret-text.ts';
+import { groupWrappedLines } from './signatures.ts';
 
 /**
- * The secrets that tasks refer to by name. Each is a file in one directory, or an environment variable. A file is read
- * again when its secret is needed. So a changed secret is used without a restart, and there is no file watcher that
- * could stop unnoticed.
+ * The secrets that tasks reference by name. Each is a file in one directory, or an environment variable. Files are
+ * re-read on demand, so rotation needs no restart and no file watcher that could fail silently.
  */
 export interface Secrets {
   /**
-   * Returns the lines of a secret, or the reason why there is none. The first line is in use, and the others are
-   * accepted beside it during a rotation.
+   * Returns the lines of a secret, or the reason why it is unavailable. The first line is the current value, and the
+   * others are also accepted during a rotation.
    */
   read(name: string): Result<readonly string[], string>;
 }
@@ -26,43 +25,43 @@ interface SecretsOptions {
   /** If this is null, only environment variables are used. */
   readonly directory: string | null;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Called when a secret that can be used is read, and may mean something else than it says. */
-  readonly doubted?: (name: string, doubt: string) => void;
+  /** Called with a warning when a secret is usable but probably malformed. */
+  readonly onWarning?: (name: string, warning: string) => void;
 }
 
-/** No separators and no leading dot, so that a name cannot lead out of the directory. */
+/** No separators and no leading dot, which prevents path traversal. */
 export const SECRET_NAME = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,99}$/;
-const SECRET_NAME_IN_WORDS = 'up to 100 letters, digits, dots, dashes and underscores, without a dot or dash first';
+const SECRET_NAME_DESCRIPTION = 'up to 100 letters, digits, dots, dashes and underscores, without a dot or dash first';
 const SECRET_BYTES_MAX = 16_384;
 const SECRET_LINES_MAX = 8;
-/** How long a secret is kept in memory, so that a burst of callbacks reads it from disk only once. */
-const FRESH_MS = 1_000;
-const REMEMBERED_MAX = 1_000;
+/** How long a secret is cached, so that a burst of callbacks reads it from disk only once. */
+const CACHE_TTL_MS = 1_000;
+const CACHE_SIZE_MAX = 1_000;
 
 /** `billing-key` is XCRON_SECRET_BILLING_KEY. */
 const VARIABLE_PREFIX = 'XCRON_SECRET_';
-export const secretVariable = (name: string): string => `${VARIABLE_PREFIX}${name.replace(/[.-]/g, '_').toUpperCase()}`;
+export const secretEnvVarOf = (name: string): string => `${VARIABLE_PREFIX}${name.replace(/[.-]/g, '_').toUpperCase()}`;
 
-export function createSecrets({ clock, directory, environment, doubted }: SecretsOptions): Secrets {
-  const remembered = new Map<string, { readonly untilMs: number; readonly found: Result<readonly string[], string> }>();
-  const lookFor = (name: string): Result<readonly string[], string> => {
-    if (!SECRET_NAME.test(name)) return refused(`a secret's name has ${SECRET_NAME_IN_WORDS}`);
+export function createSecrets({ clock, directory, environment, onWarning }: SecretsOptions): Secrets {
+  const cache = new Map<string, { readonly untilMs: number; readonly found: Result<readonly string[], string> }>();
+  const loadSecret = (name: string): Result<readonly string[], string> => {
+    if (!SECRET_NAME.test(name)) return refused(`a secret's name has ${SECRET_NAME_DESCRIPTION}`);
     const inFile = directory === null ? null : readSecretFile(directory, name);
-    if (inFile !== null) return inFile.ok ? checked(name, inFile.value) : inFile;
-    const inVariable = environment[secretVariable(name)] ?? '';
-    if (inVariable !== '') return checked(name, inVariable);
+    if (inFile !== null) return inFile.ok ? parseSecret(name, inFile.value) : inFile;
+    const inVariable = environment[secretEnvVarOf(name)] ?? '';
+    if (inVariable !== '') return parseSecret(name, inVariable);
     const where = directory === null ? 'secrets_dir is not set' : 'secrets_dir has no such file';
-    return refused(`there is no secret "${name}": ${where}, and ${secretVariable(name)} is not set`);
+    return refused(`there is no secret "${name}": ${where}, and ${secretEnvVarOf(name)} is not set`);
   };
   return {
     read(name) {
-      const known = remembered.get(name);
-      if (known !== undefined && clock.monotonicMs() < known.untilMs) return known.found;
-      if (remembered.size >= REMEMBERED_MAX) remembered.clear();
-      const found = lookFor(name);
-      const doubt = found.ok ? doubtAbout(name, found.value) : null;
-      if (doubt !== null) doubted?.(name, doubt);
-      remembered.set(name, { untilMs: clock.monotonicMs() + FRESH_MS, found });
+      const cached = cache.get(name);
+      if (cached !== undefined && clock.monotonicMs() < cached.untilMs) return cached.found;
+      if (cache.size >= CACHE_SIZE_MAX) cache.clear();
+      const found = loadSecret(name);
+      const warning = found.ok ? warningFor(name, found.value) : null;
+      if (warning !== null) onWarning?.(name, warning);
+      cache.set(name, { untilMs: clock.monotonicMs() + CACHE_TTL_MS, found });
       return found;
     },
   };
@@ -74,7 +73,7 @@ function readSecretFile(directory: string, name: string): Result<string, string>
   try {
     const found = statSync(path, { throwIfNoEntry: false });
     if (found === undefined) return null;
-    // A pipe would hold up the whole node until somebody writes into it.
+    // Reading a pipe would block the whole node until a writer appears.
     if (!found.isFile()) return refused(`the secret "${name}" is not a regular file`);
     if (found.size > SECRET_BYTES_MAX) return refused(`the secret "${name}" has more than ${SECRET_BYTES_MAX} bytes`);
     return ok(decodeText(readFileSync(path)));
@@ -84,20 +83,20 @@ function readSecretFile(directory: string, name: string): Result<string, string>
   }
 }
 
-function checked(name: string, text: string): Result<readonly string[], string> {
-  const lines = linesOf(text);
+function parseSecret(name: string, text: string): Result<readonly string[], string> {
+  const lines = splitSecretLines(text);
   const [first] = lines;
   if (first === undefined) return refused(`the secret "${name}" is empty`);
   if (lines.length > SECRET_LINES_MAX) return refused(`the secret "${name}" has more than ${SECRET_LINES_MAX} lines`);
-  // Headers do not use the other lines.
-  const strange = strangeIn(first);
-  return strange === null ? ok(lines) : refused(`the secret "${name}" has ${strange}`);
+  // Only the first line is used in headers.
+  const invalid = describeInvalidCharacter(first);
+  return invalid === null ? ok(lines) : refused(`the secret "${name}" has ${invalid}`);
 }
 
-function doubtAbout(name: string, lines: readonly string[]): string | null {
+function warningFor(name: string, lines: readonly string[]): string | null {
   if (isQuoted(lines[0] ?? ''))
     return `the quotation marks around the secret "${name}" count as part of it; remove them if they are not`;
-  if (perhapsWrapped(lines).length < lines.length)
+  if (groupWrappedLines(lines).length < lines.length)
     return `the lines of the secret "${name}" may be one text that was wrapped; if so, write it on one line, because headers have only the first`;
   return null;
 }

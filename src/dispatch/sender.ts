@@ -2,30 +2,35 @@ import type { Clock, Timer } from '../clock.ts';
 import { invariant } from '../invariant.ts';
 import type { StateMeta } from '../tasks/entities.ts';
 import { YoungMap } from '../young-map.ts';
-import type { AddressGuard } from './address-guard.ts';
+import type { SsrfGuard } from './address-guard.ts';
 import { Attempt, type AttemptTransition } from './attempt.ts';
-import { BusiestTargets, type TargetRequests } from './busiest-targets.ts';
+import { BusiestTargets, type TargetRequestStats } from './busiest-targets.ts';
 import type { CallbackOutcome, CallbackRequest, WithheldReason } from './callback.ts';
 import type { CallbackProxy } from './callback-proxy.ts';
-import { type CallbackUrl, rememberingUrlParser } from './callback-url.ts';
+import { type CallbackUrl, createCachingUrlParser } from './callback-url.ts';
 import { createConnectionPools } from './connection-pools.ts';
 import { createConnectionProbes } from './connection-probes.ts';
 import { createGuardedConnector } from './guarded-connector.ts';
-import { checkLimits, lookupsOf, SENDER_LIMITS, type SenderLimits } from './limits.ts';
+import { lookupConcurrencyOf, SENDER_LIMITS, type SenderLimits, validateSenderLimits } from './limits.ts';
 import type { Receivers } from './receivers.ts';
 import { NO_SECRETS, type Secrets } from './secrets.ts';
 import type { Lookup } from './shared-lookup.ts';
-import { PathSpeeds, placesOfEach } from './target-places.ts';
+import { PathSpeeds, slotsPerNode } from './target-places.ts';
 import type { TrustEnvironment } from './trusted-authorities.ts';
-import { createWaitingLines } from './waiting-line.ts';
+import { createFairQueue } from './waiting-line.ts';
+
+/**
+ * The HTTP sender. It accepts attempts, queues them fairly per target, enforces the concurrency limits, and runs each
+ * one on a pooled connection or a worker's connection. Every accepted attempt gets exactly one outcome.
+ */
 
 export interface Sender {
   /**
-   * Makes one attempt. `mayStillSend` is called at the very moment when the request is about to be written to a live
-   * connection. If it returns false, nothing is sent. `settled` is called exactly once, and never during this call.
+   * Makes one attempt. `mayStillSend` is called just before the request is written to a live connection; if it returns
+   * false, nothing is sent. `settled` is called exactly once, and never synchronously.
    *
-   * Throws if the key is already in use (I6) or if there are more than `acceptedMax` attempts (I10). The
-   * caller has to limit its claims.
+   * Throws if the key is already in use (I6) or if there are more than `acceptedMax` attempts (I10). The caller has to
+   * limit its claims.
    */
   send(request: CallbackRequest, mayStillSend: () => boolean, settled: (outcome: CallbackOutcome) => void): void;
   /**
@@ -35,22 +40,22 @@ export interface Sender {
    * `close` aborts the probe without a grace period, and the result is then `false`.
    */
   connect(url: string, done: (isReachable: boolean) => void): void;
-  /** Attempts that were accepted and are not settled yet, in flight and waiting together. */
+  /** The number of accepted attempts without an outcome, both in flight and queued. */
   readonly inFlight: number;
-  /** For metrics and tests. `targets` and `connections` show whether anything is left over. */
+  /** For metrics and tests. `targets` and `connections` reveal leaks. */
   readonly counts: SenderCounts;
-  /** The targets that were called most lately. */
-  readonly busiest: readonly TargetRequests[];
+  /** Statistics of the targets that have recently had the most requests. */
+  readonly busiest: readonly TargetRequestStats[];
   /**
-   * This attempt may no longer be sent. If it is waiting in line, it is withheld now. If it already has a connection,
-   * `mayStillSend` is asked before the request is written.
+   * Prevents an attempt from being sent. A queued attempt is withheld now. For one that already has a connection,
+   * `mayStillSend` is called before the request is written.
    */
   withhold(key: string): void;
-  /** Withholds an attempt that was not sent yet, and ends one that was. Unknown keys are ignored. */
+  /** Withholds an unsent attempt, or aborts one that is in flight. Unknown keys are ignored. */
   cancel(key: string): void;
   /**
-   * Accepts no new attempts. Resolves when all accepted ones are settled. Those that are not done
-   * after `graceMs` are cancelled.
+   * Shuts down gracefully: accepts no new attempts, and resolves when all accepted ones have an outcome. Attempts that
+   * are unfinished after `graceMs` are cancelled.
    */
   close(graceMs: number): Promise<void>;
 }
@@ -65,30 +70,29 @@ interface SenderCounts {
 
 export interface SenderOptions {
   readonly clock: Clock;
-  readonly guard: AddressGuard;
+  readonly guard: SsrfGuard;
   readonly limits?: Partial<SenderLimits>;
   /**
    * The number of nodes that send to the same targets. `perTargetMax` applies to all of them
    * together, and this node uses its share.
    */
   readonly sharedBy?: () => number;
-  /** Targets with a concurrency of their own, in place of `perTargetMax`. */
+  /** Per-target concurrency settings, which override `perTargetMax`. */
   readonly targets?: () => StateMeta['targets'];
   readonly userAgent: string;
-  /** Connections that programs have opened. Absent: there are none. */
+  /** The connections that workers have opened. Defaults to none. */
   readonly receivers?: Receivers;
-  /** Absent: this node has none. */
+  /** Defaults to no secrets. */
   readonly secrets?: Secrets | undefined;
   /**
-   * The time that is sent as `webhook-timestamp`, if that is not the one of `clock`. Targets compare it with their own
-   * clocks.
+   * The clock for `webhook-timestamp`, if it differs from `clock`. Targets compare the timestamp with their own clocks.
    */
   readonly timestampMs?: (() => number) | undefined;
-  /** Called when a bug was noticed. If this is left out, the error is thrown where nobody catches it. */
+  /** Called when an invariant is violated. By default the error is thrown as an uncaught exception. */
   readonly broken?: (error: unknown) => void;
-  /** Called for each step of an attempt's machine, for the debugger. */
+  /** Called for each state transition of an attempt, for the debugger. */
   readonly onTransition?: (transition: AttemptTransition) => void;
-  /** Absent: targets are called directly. */
+  /** Without a proxy, targets are called directly. */
   readonly proxy?: CallbackProxy | null;
   /** Replaces the system's resolver. */
   readonly lookup?: Lookup;
@@ -96,14 +100,14 @@ export interface SenderOptions {
   readonly environment?: TrustEnvironment;
 }
 
-interface Accepted {
+interface AcceptedAttempt {
   readonly request: CallbackRequest;
   readonly url: CallbackUrl;
   readonly mayStillSend: () => boolean;
   readonly settled: (outcome: CallbackOutcome) => void;
-  /** Which line of its target it is in. Undefined for the one that all share. */
-  line: string | undefined;
-  /** When it has waited for a place too long, by the monotonic clock. */
+  /** The attempt's lane at its target. Undefined for the shared default lane. */
+  lane: string | undefined;
+  /** When the wait for a slot times out, by the monotonic clock. */
   waitsUntilMs: number;
   /** Null while the attempt waits. */
   attempt: Attempt | null;
@@ -111,44 +115,44 @@ interface Accepted {
 
 export function createSender(options: SenderOptions): Sender {
   const { clock, sharedBy = () => 1, targets = () => undefined, secrets = NO_SECRETS, receivers } = options;
-  const lookupsMax = lookupsOf(process.env.UV_THREADPOOL_SIZE);
-  const limits = checkLimits({ ...SENDER_LIMITS, lookupsMax, ...options.limits });
+  const lookupsMax = lookupConcurrencyOf(process.env.UV_THREADPOOL_SIZE);
+  const limits = validateSenderLimits({ ...SENDER_LIMITS, lookupsMax, ...options.limits });
   const connector = createGuardedConnector({ ...options, lookupsMax: limits.lookupsMax });
   const pools = createConnectionPools(connector, limits, clock, options.proxy);
   const probes = createConnectionProbes(connector, clock, limits.connectMsMax);
-  const lines = createWaitingLines<Accepted>({
+  const queue = createFairQueue<AcceptedAttempt>({
     inFlightMax: limits.inFlightMax,
     get perTargetMax() {
-      return placesOfEach(limits.perTargetMax, sharedBy());
+      return slotsPerNode(limits.perTargetMax, sharedBy());
     },
-    ownMax(origin) {
-      if (receivers !== undefined && origin.startsWith(RECEIVER))
-        return receivers.usableOf(origin.slice(RECEIVER.length));
+    concurrencyOf(origin) {
+      if (receivers !== undefined && origin.startsWith(RECEIVER_PREFIX))
+        return receivers.usableSlotsOf(origin.slice(RECEIVER_PREFIX.length));
       const own = targets()?.[origin];
-      return own && placesOfEach(own.concurrency, sharedBy());
+      return own && slotsPerNode(own.concurrency, sharedBy());
     },
   });
-  const parseUrl = rememberingUrlParser();
-  const accepted = new YoungMap<string, Accepted>();
+  const parseUrl = createCachingUrlParser();
+  const accepted = new YoungMap<string, AcceptedAttempt>();
   const speeds = new PathSpeeds();
   const busiest = new BusiestTargets();
-  /** The one timer that ends waits for a place, and when it runs. */
-  let waitEnd: { readonly atMs: number; readonly timer: Timer } | null = null;
+  /** The single timer for queue timeouts, and its due time. */
+  let waitTimer: { readonly atMs: number; readonly timer: Timer } | null = null;
   /** The waiting attempts, by the length of their timeout. Each map is therefore in deadline order. */
-  const shortWaits = new YoungMap<string, Accepted>();
-  const longWaits = new YoungMap<string, Accepted>();
+  const shortWaits = new YoungMap<string, AcceptedAttempt>();
+  const longWaits = new YoungMap<string, AcceptedAttempt>();
   let closed: Promise<void> | null = null;
   let drained: (() => void) | null = null;
 
-  function clearDeadline({ request }: Accepted): void {
+  function clearDeadline({ request }: AcceptedAttempt): void {
     shortWaits.delete(request.key);
     longWaits.delete(request.key);
   }
 
-  function settle(item: Accepted, outcome: CallbackOutcome): void {
+  function settle(item: AcceptedAttempt, outcome: CallbackOutcome): void {
     clearDeadline(item);
     accepted.delete(item.request.key);
-    if (accepted.size === 0) endWaitsAt(null);
+    if (accepted.size === 0) setWaitTimer(null);
     try {
       item.settled(outcome);
     } finally {
@@ -156,43 +160,45 @@ export function createSender(options: SenderOptions): Sender {
     }
   }
 
-  function withhold(item: Accepted, reason: WithheldReason): void {
-    if (lines.remove(item.url.origin, item.request.key, item.line) === null) return;
+  function withhold(item: AcceptedAttempt, reason: WithheldReason): void {
+    if (queue.remove(item.url.origin, item.request.key, item.lane) === null) return;
     queueMicrotask(() => settle(item, { kind: 'withheld', reason }));
   }
 
-  /** No limit has a blank in its name. */
-  function lineOf({ protocol, origin }: CallbackUrl, request: CallbackRequest): string | undefined {
-    // A program takes as many at a time as it says, so nobody can take the places of others there.
+  /**
+   * Returns the lane of a request. Limit names contain no spaces, so they cannot collide with the names of speed lanes.
+   */
+  function laneOf({ protocol, origin }: CallbackUrl, request: CallbackRequest): string | undefined {
+    // A worker sets its own concurrency, so it needs no lanes to protect its slots.
     if (protocol === 'xcron:') return undefined;
-    return request.limit ?? speeds.lineOf(origin, request.url, clock.monotonicMs());
+    return request.limit ?? speeds.laneOf(origin, request.url, clock.monotonicMs());
   }
 
   function startNext(): void {
-    for (let item = lines.take(); item !== null; item = lines.take()) {
-      const line = lineOf(item.url, item.request);
-      if (line === item.line) {
+    for (let item = queue.take(); item !== null; item = queue.take()) {
+      const lane = laneOf(item.url, item.request);
+      if (lane === item.lane) {
         start(item);
         continue;
       }
-      // Its path has turned out to be slow, or to be quick, while it waited.
-      lines.release(item.url.origin, item.line);
-      item.line = line;
-      lines.add(item.url.origin, item.request.key, item, line);
+      // The speed class of the path has changed while the attempt was queued.
+      queue.release(item.url.origin, item.lane);
+      item.lane = lane;
+      queue.add(item.url.origin, item.request.key, item, lane);
     }
   }
 
-  function start(item: Accepted): void {
+  function start(item: AcceptedAttempt): void {
     const { request, url } = item;
     clearDeadline(item);
-    const lender = url.protocol === 'xcron:' ? receivers : pools;
-    // A retry also gets a new connection, because a kept one may have been the reason for the failure.
+    const pool = url.protocol === 'xcron:' ? receivers : pools;
+    // A retry also gets a new connection, because a reused one may have caused the failure.
     const connection =
       url.protocol === 'xcron:'
-        ? receivers?.take(url.hostname)
-        : pools.take(url.origin, request.atMostOnce || request.attempt > 1);
-    if (lender === undefined || connection == null) {
-      lines.release(url.origin, item.line);
+        ? receivers?.acquire(url.hostname)
+        : pools.acquire(url.origin, request.atMostOnce || request.attempt > 1);
+    if (pool === undefined || connection == null) {
+      queue.release(url.origin, item.lane);
       queueMicrotask(() => settle(item, { kind: 'withheld', reason: 'no_receiver' }));
       return;
     }
@@ -209,19 +215,19 @@ export function createSender(options: SenderOptions): Sender {
       onTransition: options.onTransition,
       timestampMs: options.timestampMs,
       broken: options.broken ?? throwUncaught,
-      finished(outcome, reusable) {
-        if (reusable) lender.giveBack(connection);
-        else lender.drop(connection);
-        lines.release(url.origin, item.line);
-        // Another program of this node may have it now or in a moment.
-        if (outcome.kind === 'withheld' && outcome.reason === 'given_back' && closed === null && isSomebodyThere(url)) {
+      onFinished(outcome, reusable) {
+        if (reusable) pool.release(connection);
+        else pool.drop(connection);
+        queue.release(url.origin, item.lane);
+        // Requeue the attempt, because another worker of this node may be able to take it.
+        if (outcome.kind === 'withheld' && outcome.reason === 'given_back' && closed === null && isAvailable(url)) {
           item.attempt = null;
-          wait(item);
+          enqueue(item);
           return;
         }
-        busiest.note(url.origin, outcome);
+        busiest.record(url.origin, outcome);
         if (outcome.kind !== 'withheld')
-          speeds.note(url.origin, request.url, outcome.endedAtMs - outcome.startedAtMs, clock.monotonicMs());
+          speeds.record(url.origin, request.url, outcome.endedAtMs - outcome.startedAtMs, clock.monotonicMs());
         try {
           settle(item, outcome);
         } finally {
@@ -233,34 +239,34 @@ export function createSender(options: SenderOptions): Sender {
   }
 
   receivers?.onChanged((receiver) => {
-    const origin = RECEIVER + receiver;
-    // Another node may have such a program.
+    const origin = RECEIVER_PREFIX + receiver;
+    // Withhold the queued attempts, because another node may have a worker with this name.
     if (!receivers.has(receiver))
       for (const item of accepted.values())
         if (item.url.origin === origin && item.attempt === null) withhold(item, 'no_receiver');
-    lines.look(origin);
+    queue.refresh(origin);
     startNext();
   });
 
-  const isSomebodyThere = ({ protocol, hostname }: CallbackUrl): boolean =>
+  const isAvailable = ({ protocol, hostname }: CallbackUrl): boolean =>
     protocol !== 'xcron:' || receivers?.has(hostname) === true;
 
-  function wait(item: Accepted): void {
-    const { url, request, line } = item;
-    lines.add(url.origin, request.key, item, line);
+  function enqueue(item: AcceptedAttempt): void {
+    const { url, request, lane } = item;
+    queue.add(url.origin, request.key, item, lane);
     startNext();
     if (item.attempt !== null) return;
     const isShort = request.atMostOnce || request.report !== undefined || url.protocol === 'xcron:';
-    const waitMs = isShort ? limits.onceWaitMsMax : limits.waitMsMax;
+    const waitMs = isShort ? limits.atMostOnceWaitMsMax : limits.waitMsMax;
     item.waitsUntilMs = clock.monotonicMs() + waitMs;
     (isShort ? shortWaits : longWaits).set(request.key, item);
-    if (waitEnd === null || item.waitsUntilMs < waitEnd.atMs) endWaitsAt(item.waitsUntilMs);
+    if (waitTimer === null || item.waitsUntilMs < waitTimer.atMs) setWaitTimer(item.waitsUntilMs);
   }
 
-  /** Null means that nothing waits. */
-  function endWaitsAt(atMs: number | null): void {
-    waitEnd?.timer.cancel();
-    waitEnd = null;
+  /** Sets the timer for queue timeouts, or cancels it if `atMs` is null. */
+  function setWaitTimer(atMs: number | null): void {
+    waitTimer?.timer.cancel();
+    waitTimer = null;
     if (atMs === null) return;
     const timer = clock.setTimer(Math.max(0, atMs - clock.monotonicMs()), () => {
       let nextMs: number | null = null;
@@ -273,12 +279,12 @@ export function createSender(options: SenderOptions): Sender {
           }
           withhold(item, 'waited_too_long');
         }
-      endWaitsAt(nextMs);
+      setWaitTimer(nextMs);
     });
-    waitEnd = { atMs, timer };
+    waitTimer = { atMs, timer };
   }
 
-  function cancel(item: Accepted, reason: WithheldReason): void {
+  function cancel(item: AcceptedAttempt, reason: WithheldReason): void {
     if (item.attempt === null) withhold(item, reason);
     else item.attempt.cancel(reason);
   }
@@ -306,23 +312,23 @@ export function createSender(options: SenderOptions): Sender {
         queueMicrotask(() => settled({ kind: 'withheld', reason }));
         return;
       }
-      const line = lineOf(url.value, request);
-      const item: Accepted = {
+      const lane = laneOf(url.value, request);
+      const item: AcceptedAttempt = {
         request,
         url: url.value,
         mayStillSend,
         settled,
-        line,
+        lane,
         waitsUntilMs: Number.POSITIVE_INFINITY,
         attempt: null,
       };
       accepted.set(request.key, item);
-      wait(item);
+      enqueue(item);
     },
     connect(text, done) {
       const url = parseUrl(text);
       if (!url.ok || closed !== null) queueMicrotask(() => done(false));
-      else if (url.value.protocol === 'xcron:') queueMicrotask(() => done(isSomebodyThere(url.value)));
+      else if (url.value.protocol === 'xcron:') queueMicrotask(() => done(isAvailable(url.value)));
       else probes.start(url.value, done);
     },
     get inFlight() {
@@ -330,9 +336,9 @@ export function createSender(options: SenderOptions): Sender {
     },
     get counts() {
       return {
-        sending: lines.inFlight,
-        waiting: accepted.size - lines.inFlight,
-        targets: lines.targets,
+        sending: queue.inFlight,
+        waiting: accepted.size - queue.inFlight,
+        targets: queue.targets,
         connections: pools.open,
         idleConnections: pools.idle,
       };
@@ -356,8 +362,8 @@ export function createSender(options: SenderOptions): Sender {
 
   function reasonToWithhold(url: CallbackUrl): WithheldReason | null {
     if (closed !== null) return 'closed';
-    if (!isSomebodyThere(url)) return 'no_receiver';
-    return lines.countOf(url.origin) < limits.perTargetAcceptedMax ? null : 'target_line_full';
+    if (!isAvailable(url)) return 'no_receiver';
+    return queue.countOf(url.origin) < limits.perTargetAcceptedMax ? null : 'target_line_full';
   }
 
   async function drain(graceMs: number): Promise<void> {
@@ -378,7 +384,7 @@ export function createSender(options: SenderOptions): Sender {
   }
 }
 
-const RECEIVER = 'xcron://';
+const RECEIVER_PREFIX = 'xcron://';
 
 /** Throws in a microtask. If it were thrown directly, undici would catch it and report a failed request. */
 function throwUncaught(error: unknown): void {

@@ -2,174 +2,175 @@ import { type LookupAddress, Resolver } from 'node:dns';
 import { readFile } from 'node:fs/promises';
 import type { Clock } from '../clock.ts';
 
-type Found = (error: Error | null, addresses: readonly LookupAddress[]) => void;
+type LookupCallback = (error: Error | null, addresses: readonly LookupAddress[]) => void;
 /** The interface of `dns.lookup` with `all: true`. */
-export type Lookup = (hostname: string, options: { readonly all: true }, found: Found) => void;
-/** `isAwaited` tells whether the caller still needs the answer. If nobody does, the lookup is not started. */
-export type SharedLookup = (hostname: string, isAwaited: () => boolean, found: Found) => void;
+export type Lookup = (hostname: string, options: { readonly all: true }, callback: LookupCallback) => void;
+/** `isAwaited` returns whether the caller still needs the result. A lookup that no caller needs is not started. */
+export type SharedLookup = (hostname: string, isAwaited: () => boolean, callback: LookupCallback) => void;
 
-interface Asked {
+interface PendingLookup {
   readonly hostname: string;
-  askers: { readonly isAwaited: () => boolean; readonly found: Found }[];
+  callers: { readonly isAwaited: () => boolean; readonly callback: LookupCallback }[];
 }
 
-/** A group of places for running lookups, and the names that wait for one of them. */
-interface Places {
+/** A pool of slots for concurrent lookups, and the names that wait for one. */
+interface SlotPool {
   free: number;
-  readonly waiting: Set<Asked>;
+  readonly waiting: Set<PendingLookup>;
 }
 
-/** A lookup that takes longer than this is assumed to hang. Most answers arrive within a few milliseconds. */
-const HANGS_MS = 100;
-/** If a lookup takes longer than this although the name's servers answer, something else is slow. */
-const SLOW_MS = 1_000;
+/** A lookup that takes longer than this is assumed to hang. Most responses arrive within a few milliseconds. */
+const HANG_THRESHOLD_MS = 100;
+/** If a lookup takes longer than this although the name servers respond, the delay has another cause. */
+const SLOW_THRESHOLD_MS = 1_000;
 const SLOW_NAMES_MAX = 1_000;
 
 /**
- * Runs one lookup for all callers that ask for the same name at the same time, and keeps hanging names from blocking
- * others. `dns.lookup` occupies a thread until the system's resolver answers. If a name's servers are dead, that takes
- * 10 s or more and cannot be cancelled.
+ * Creates a DNS lookup with request coalescing and bulkheads: concurrent callers for one name share a lookup, and
+ * hanging names cannot block others. `dns.lookup` occupies a thread until the system resolver returns. With dead name
+ * servers, that takes 10 s or more and cannot be cancelled.
  *
- * So every name may use only half of the places. When those are all occupied by hanging lookups, a waiting name is
- * checked first: its name servers are asked in a way that needs no thread. If they answer, the name gets one of the
- * reserved places. Names with dead servers never get those, however many there are.
+ * Unchecked names may therefore use only half of the slots. When hanging lookups occupy all of those, a waiting name's
+ * servers are probed without a thread. If they respond, the name gets a reserved slot. Names with dead servers never
+ * get one, however many there are.
  *
- * No answer is kept. Each connection looks the name up again and checks the addresses.
+ * Results are not cached. Each connection resolves the name again and checks the addresses.
  */
-export function sharedLookup(options: {
+export function createSharedLookup(options: {
   readonly lookup: Lookup;
-  readonly nameServers: NameServers;
+  readonly probeNameServers: NameServerProbe;
   readonly clock: Clock;
   /**
-   * How many lookups the system runs at the same time. If we started more, they would wait inside the system, where
-   * we cannot choose between them.
+   * How many lookups the system runs concurrently. Further lookups would queue inside the system, where they cannot be
+   * prioritized.
    */
-  readonly atOnceMax: number;
+  readonly concurrency: number;
 }): SharedLookup {
-  const { lookup, nameServers, clock, atOnceMax } = options;
-  const keptMax = Math.floor(atOnceMax / 2);
-  const doubtedMax = Math.floor(keptMax / 4);
-  const open: Places = { free: atOnceMax - keptMax, waiting: new Set() };
-  const kept: Places = { free: keptMax - doubtedMax, waiting: new Set() };
+  const { lookup, probeNameServers, clock, concurrency } = options;
+  const reservedMax = Math.floor(concurrency / 2);
+  const slowPoolMax = Math.floor(reservedMax / 4);
+  const general: SlotPool = { free: concurrency - reservedMax, waiting: new Set() };
+  const reserved: SlotPool = { free: reservedMax - slowPoolMax, waiting: new Set() };
   /**
-   * A part of the reserved places, for names that were slow there although their servers answer. This happens with mDNS
-   * names, or when an answer was lost.
+   * A share of the reserved slots, for names that were slow although their servers respond. This happens with mDNS
+   * names, or after packet loss.
    */
-  const doubted: Places = { free: doubtedMax, waiting: new Set() };
+  const slowPool: SlotPool = { free: slowPoolMax, waiting: new Set() };
   const slow = new Set<string>();
-  const asked = new Map<string, Asked>();
-  let lastBegunMs = 0;
+  const pending = new Map<string, PendingLookup>();
+  let lastStartedAtMs = 0;
 
-  function begin(name: Asked, places: Places): void {
+  function start(name: PendingLookup, pool: SlotPool): void {
     const { hostname } = name;
-    const begunMs = clock.monotonicMs();
-    if (places === open) lastBegunMs = begunMs;
-    places.free -= 1;
+    const startedAtMs = clock.monotonicMs();
+    if (pool === general) lastStartedAtMs = startedAtMs;
+    pool.free -= 1;
     lookup(hostname, { all: true }, (error, addresses) => {
-      places.free += 1;
-      asked.delete(hostname);
-      if (clock.monotonicMs() - begunMs < SLOW_MS) slow.delete(hostname);
-      else if (places !== open && slow.size < SLOW_NAMES_MAX) slow.add(hostname);
-      beginNext(places);
-      for (const { found } of name.askers) found(error, addresses ?? []);
+      pool.free += 1;
+      pending.delete(hostname);
+      if (clock.monotonicMs() - startedAtMs < SLOW_THRESHOLD_MS) slow.delete(hostname);
+      else if (pool !== general && slow.size < SLOW_NAMES_MAX) slow.add(hostname);
+      startNext(pool);
+      for (const { callback } of name.callers) callback(error, addresses ?? []);
     });
   }
 
-  function beginNext(places: Places): void {
-    for (const name of places.waiting) {
-      if (places.free === 0) return;
-      if (!isStillAwaited(name)) continue;
-      leave(name);
-      begin(name, places);
+  function startNext(pool: SlotPool): void {
+    for (const name of pool.waiting) {
+      if (pool.free === 0) return;
+      if (!pruneCallers(name)) continue;
+      dequeue(name);
+      start(name, pool);
     }
   }
 
-  function leave(name: Asked): void {
-    for (const { waiting } of [open, kept, doubted]) waiting.delete(name);
+  function dequeue(name: PendingLookup): void {
+    for (const { waiting } of [general, reserved, slowPool]) waiting.delete(name);
   }
 
-  /** Removes the callers that have given up. If none is left, the name is removed as well. */
-  function isStillAwaited(name: Asked): boolean {
-    name.askers = name.askers.filter(({ isAwaited }) => isAwaited());
-    if (name.askers.length > 0) return true;
-    leave(name);
-    asked.delete(name.hostname);
+  /**
+   * Removes the callers that no longer wait, and the name itself if none is left. Returns whether any caller remains.
+   */
+  function pruneCallers(name: PendingLookup): boolean {
+    name.callers = name.callers.filter(({ isAwaited }) => isAwaited());
+    if (name.callers.length > 0) return true;
+    dequeue(name);
+    pending.delete(name.hostname);
     return false;
   }
 
-  /** Repeated while the name waits, because its servers may come back. */
-  async function askServers(name: Asked): Promise<void> {
-    if (!open.waiting.has(name) || !isStillAwaited(name)) return;
-    const doAnswer = await nameServers(name.hostname);
-    if (!open.waiting.has(name)) return;
-    if (doAnswer) {
-      const places = slow.has(name.hostname) ? doubted : kept;
-      places.waiting.add(name);
-      beginNext(places);
+  /** Probes the name servers. This repeats while the name waits, because the servers may recover. */
+  async function probeServers(name: PendingLookup): Promise<void> {
+    if (!general.waiting.has(name) || !pruneCallers(name)) return;
+    const didRespond = await probeNameServers(name.hostname);
+    if (!general.waiting.has(name)) return;
+    if (didRespond) {
+      const pool = slow.has(name.hostname) ? slowPool : reserved;
+      pool.waiting.add(name);
+      startNext(pool);
     } else {
-      clock.setTimer(HANGS_MS, () => void askServers(name));
+      clock.setTimer(HANG_THRESHOLD_MS, () => void probeServers(name));
     }
   }
 
-  return (hostname, isAwaited, found) => {
-    const same = asked.get(hostname);
-    if (same !== undefined) {
-      same.askers.push({ isAwaited, found });
+  return (hostname, isAwaited, callback) => {
+    const existing = pending.get(hostname);
+    if (existing !== undefined) {
+      existing.callers.push({ isAwaited, callback });
       return;
     }
-    const name: Asked = { hostname, askers: [{ isAwaited, found }] };
-    asked.set(hostname, name);
-    if (open.free > 0) {
-      begin(name, open);
+    const name: PendingLookup = { hostname, callers: [{ isAwaited, callback }] };
+    pending.set(hostname, name);
+    if (general.free > 0) {
+      start(name, general);
       return;
     }
-    open.waiting.add(name);
-    // Waits until the running lookups have had time to finish. In a burst of names that all work, the name then gets a
-    // place without an extra question to its servers.
-    clock.setTimer(lastBegunMs + HANGS_MS - clock.monotonicMs(), () => void askServers(name));
+    general.waiting.add(name);
+    // Give the running lookups time to finish. In a burst of healthy names, this name then gets a slot without a probe.
+    clock.setTimer(lastStartedAtMs + HANG_THRESHOLD_MS - clock.monotonicMs(), () => void probeServers(name));
   };
 }
 
 /**
- * Whether the name servers say anything about a name, even that it does not exist. If they do, a lookup will not hang.
+ * Resolves to whether the name servers respond at all for a name, even with NXDOMAIN. If they do, a lookup will not
+ * hang.
  */
-type NameServers = (hostname: string) => Promise<boolean>;
+type NameServerProbe = (hostname: string) => Promise<boolean>;
 
 /**
- * The timeout of the first question. Each repetition waits twice as long. All four take 3.75 s, which is less than
- * an attempt has for connecting.
+ * The timeout of the first query, doubled on each retry. All four take 3.75 s, which is less than the connect timeout.
  */
-const ANSWER_MS = 250;
-const QUESTIONS_MAX = 4;
+const QUERY_TIMEOUT_MS = 250;
+const QUERY_TRIES_MAX = 4;
 
-/** The names in this file are known without a name server. If the file does not exist, all names are asked for. */
+/** Names in this file resolve without a name server. If the file does not exist, all names are probed. */
 const HOSTS_FILE = '/etc/hosts';
 
 /**
- * Asks the name servers the same questions as `getaddrinfo`, but with a socket on the event loop instead of a thread.
- * Only the fact that they answer matters here. The addresses come from `getaddrinfo`, which also knows search domains,
- * mDNS and the other settings of the system.
+ * Creates a probe that sends the same queries as `getaddrinfo`, but from a socket on the event loop instead of a
+ * thread. It only detects whether the servers respond. The addresses come from `getaddrinfo`, which also applies search
+ * domains, mDNS and other system settings.
  */
-export function createNameServers(servers?: readonly string[]): NameServers {
+export function createNameServerProbe(servers?: readonly string[]): NameServerProbe {
   let resolver: Resolver | null = null;
-  let open = 0;
+  let inFlight = 0;
 
   /**
-   * Each resolver reads the system's settings when it is created. So a new one is made whenever no question is open.
+   * A resolver reads the system's settings only on creation, so a new one is created whenever no query is in flight.
    */
-  function resolverOfNow(): Resolver {
-    if (resolver !== null && open > 0) return resolver;
-    resolver = new Resolver({ timeout: ANSWER_MS, tries: QUESTIONS_MAX });
+  function getResolver(): Resolver {
+    if (resolver !== null && inFlight > 0) return resolver;
+    resolver = new Resolver({ timeout: QUERY_TIMEOUT_MS, tries: QUERY_TRIES_MAX });
     if (servers !== undefined) resolver.setServers(servers);
     return resolver;
   }
 
-  function isAnswered(hostname: string, type: 'A' | 'AAAA'): Promise<boolean> {
-    const asked = resolverOfNow();
-    open += 1;
+  function probeType(hostname: string, type: 'A' | 'AAAA'): Promise<boolean> {
+    const current = getResolver();
+    inFlight += 1;
     return new Promise((resolve) => {
-      asked.resolve(hostname, type, (error) => {
-        open -= 1;
+      current.resolve(hostname, type, (error) => {
+        inFlight -= 1;
         resolve(error?.code !== 'ETIMEOUT');
       });
     });
@@ -178,9 +179,8 @@ export function createNameServers(servers?: readonly string[]): NameServers {
   return async (hostname) => {
     const hosts = await readFile(HOSTS_FILE, 'utf8').catch(() => '');
     if (hosts.split(/\s+/).includes(hostname)) return true;
-    // Both types are asked, because some servers answer for one type of address and never for the other. They
-    // are asked one after the other, because dead names are asked for repeatedly, and too many questions
-    // delay the answers for other names.
-    return (await isAnswered(hostname, 'A')) && isAnswered(hostname, 'AAAA');
+    // Query both types, because some servers respond for only one. The queries are sequential, because dead names are
+    // probed repeatedly, and too many queries delay the responses for other names.
+    return (await probeType(hostname, 'A')) && probeType(hostname, 'AAAA');
   };
 }

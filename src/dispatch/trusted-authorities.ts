@@ -6,15 +6,15 @@ import { createSecureContext, getCACertificates, type SecureContext } from 'node
 /** The environment variables that OpenSSL also uses for the locations of trusted certificate authorities. */
 export interface TrustEnvironment {
   readonly SSL_CERT_FILE?: string | undefined;
-  /** Folders, separated by colons. */
+  /** Directories, separated by colons. */
   readonly SSL_CERT_DIR?: string | undefined;
 }
 
 /**
- * The default locations: Debian and most others, Red Hat, SUSE, and systems that use OpenSSL's own name. The first file
- * that exists contains all authorities.
+ * The default CA bundles of Debian and most others, Red Hat, SUSE, and systems that use OpenSSL's own name. The first
+ * file that exists is used.
  */
-const BUNDLES = [
+const CA_BUNDLES = [
   '/etc/ssl/certs/ca-certificates.crt',
   '/etc/pki/tls/certs/ca-bundle.crt',
   '/etc/ssl/ca-bundle.pem',
@@ -24,25 +24,29 @@ const BUNDLES = [
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 /**
- * Trusts the authorities that Node trusts (its built-in ones and those in NODE_EXTRA_CA_CERTS), and also those of
- * the machine. Node uses the machine's authorities only if it is told to when it starts. Its function
- * `getCACertificates('system')` reads some 300 files and blocks everything else meanwhile. So it is used only if
- * none of the files above exist.
+ * Creates a TLS context that trusts Node's CA certificates (built in, and NODE_EXTRA_CA_CERTS) and the system's. Node
+ * uses the system store only with a startup flag. `getCACertificates('system')` reads some 300 files synchronously, so
+ * it is only the fallback when none of the bundles exists.
  */
-export async function trustedContext(environment: TrustEnvironment): Promise<SecureContext> {
-  const ofNode = getCACertificates('default');
-  const known = new Set(ofNode.map(bare));
-  const added = (await ofMachine(environment)).filter((each) => !known.has(bare(each)) && known.add(bare(each)));
-  // If there is nothing to add, Node can use the store that it has already built. Certificates that cannot be parsed
-  // are left out, because one of them would make the whole list fail.
-  return createSecureContext(added.length === 0 ? {} : { ca: [...ofNode, ...added.filter(isReadable)] });
+export async function createTrustedTlsContext(environment: TrustEnvironment): Promise<SecureContext> {
+  const nodeCertificates = getCACertificates('default');
+  const known = new Set(nodeCertificates.map(stripWhitespace));
+  const added = (await readSystemCertificates(environment)).filter(
+    (each) => !known.has(stripWhitespace(each)) && known.add(stripWhitespace(each)),
+  );
+  // With nothing to add, Node reuses its existing store. Unparsable certificates are skipped, because one would
+  // invalidate the whole list.
+  return createSecureContext(added.length === 0 ? {} : { ca: [...nodeCertificates, ...added.filter(isParsable)] });
 }
 
-const bare = (certificate: string): string => certificate.replace(/\s+/g, '');
+const stripWhitespace = (certificate: string): string => certificate.replace(/\s+/g, '');
 
-async function ofMachine({ SSL_CERT_FILE: file, SSL_CERT_DIR: folders }: TrustEnvironment): Promise<readonly string[]> {
+async function readSystemCertificates({
+  SSL_CERT_FILE: file,
+  SSL_CERT_DIR: folders,
+}: TrustEnvironment): Promise<readonly string[]> {
   const texts: string[] = [];
-  for (const path of file ? [file] : BUNDLES) {
+  for (const path of file ? [file] : CA_BUNDLES) {
     const text = await readFile(path, 'latin1').catch(() => null);
     if (text === null) continue;
     texts.push(text);
@@ -57,7 +61,7 @@ async function ofMachine({ SSL_CERT_FILE: file, SSL_CERT_DIR: folders }: TrustEn
   return found.length > 0 ? found : getCACertificates('system');
 }
 
-function isReadable(certificate: string): boolean {
+function isParsable(certificate: string): boolean {
   try {
     return new X509Certificate(certificate).raw.length > 0;
   } catch {

@@ -1,140 +1,141 @@
 import { YoungMap } from '../young-map.ts';
-import { roomAtTarget } from './target-places.ts';
+import { freeTargetSlots } from './target-places.ts';
 
 /**
- * The sender's local queues, which decide which attempt gets the next free slot. Each target has a FIFO queue, and the
- * targets take turns. The leader divides the node's slots among targets and namespaces (`node/due/limiter.ts`).
+ * The sender's local fair queue, which decides which attempt gets the next free slot. Each target has a FIFO queue, and
+ * targets are served round robin. The leader divides the node's slots among targets and namespaces
+ * (`src/scheduler/limits/concurrency-limiter.ts`).
  *
- * Each named limit has its own queue at a target, which gets three quarters of the slots that others leave there. So
- * does each lane of slow paths (see `PathSpeeds`).
+ * Each named limit has its own lane at a target, which gets three quarters of the slots that other lanes leave. So does
+ * each lane of slow paths (see `PathSpeeds`).
  */
-interface WaitingLines<T> {
-  /** `limit` is the name of the limit that the task shares. It is left out if there is none. */
+interface FairQueue<T> {
+  /** `limit` is the name of the task's limit or lane. Omit it for the default lane. */
   add(origin: string, key: string, item: T, limit?: string): void;
   /** Returns null if the item is not waiting. */
   remove(origin: string, key: string, limit?: string): T | null;
-  /** Returns the next item whose target may have a place, and gives it that place. Null if there is none. */
+  /** Returns the next item whose target has a free slot, and acquires that slot. Null if there is none. */
   take(): T | null;
-  /** Frees a place of the target. */
+  /** Frees a slot of the target. */
   release(origin: string, limit?: string): void;
-  /** The target may have more places than before. */
-  look(origin: string): void;
-  /** The items of one target, in flight and waiting together. */
+  /** Re-evaluates a target whose concurrency may have increased. */
+  refresh(origin: string): void;
+  /** Returns the number of items of one target, in flight and queued together. */
   countOf(origin: string): number;
   /** The number of targets that have anything in flight or waiting. */
   readonly targets: number;
   readonly inFlight: number;
 }
 
-interface Line<T> {
+interface LaneQueue<T> {
   readonly waiting: YoungMap<string, T>;
   inFlight: number;
 }
 
 interface Target<T> {
-  /** By the name of the limit. */
-  readonly lines: Map<string, Line<T>>;
+  /** The lanes, by limit name. */
+  readonly lanes: Map<string, LaneQueue<T>>;
   inFlight: number;
 }
 
-const UNLIMITED = '';
+const DEFAULT_LANE = '';
 
-export function createWaitingLines<T>(limits: {
+export function createFairQueue<T>(limits: {
   readonly inFlightMax: number;
   readonly perTargetMax: number;
-  /** For a target with a number of its own, in place of `perTargetMax`. */
-  readonly ownMax?: (origin: string) => number | undefined;
-}): WaitingLines<T> {
+  /** Returns a target's own concurrency, which overrides `perTargetMax`. */
+  readonly concurrencyOf?: (origin: string) => number | undefined;
+}): FairQueue<T> {
   const targets = new Map<string, Target<T>>();
-  /** Targets that have waiting items and a free place, in the order of their turns. */
+  /** Targets that have queued items and a free slot, in round-robin order. */
   const ready = new Set<string>();
   let inFlight = 0;
 
-  function nextLine(origin: string, target: Target<T>): [string, Line<T>] | null {
-    const places = limits.ownMax?.(origin) ?? limits.perTargetMax;
-    for (const [limit, line] of target.lines) {
-      const inLine = limit === UNLIMITED ? null : line.inFlight;
-      const room = roomAtTarget({ places, open: target.inFlight, inLine });
-      if (line.waiting.size > 0 && room > 0) return [limit, line];
+  function nextLane(origin: string, target: Target<T>): [string, LaneQueue<T>] | null {
+    const slots = limits.concurrencyOf?.(origin) ?? limits.perTargetMax;
+    for (const [limit, lane] of target.lanes) {
+      const inLane = limit === DEFAULT_LANE ? null : lane.inFlight;
+      const free = freeTargetSlots({ slots, inFlight: target.inFlight, inLane });
+      if (lane.waiting.size > 0 && free > 0) return [limit, lane];
     }
     return null;
   }
 
-  function settle(origin: string, target: Target<T>): void {
-    if (nextLine(origin, target) === null) ready.delete(origin);
+  function updateReadiness(origin: string, target: Target<T>): void {
+    if (nextLane(origin, target) === null) ready.delete(origin);
     else ready.add(origin);
-    if (target.lines.size === 0) targets.delete(origin);
+    if (target.lanes.size === 0) targets.delete(origin);
   }
 
-  function leaveEmpty(target: Target<T>, limit: string, line: Line<T>): void {
-    if (line.waiting.size === 0 && line.inFlight === 0) target.lines.delete(limit);
+  function removeIfEmpty(target: Target<T>, limit: string, lane: LaneQueue<T>): void {
+    if (lane.waiting.size === 0 && lane.inFlight === 0) target.lanes.delete(limit);
   }
 
   return {
-    add(origin, key, item, limit = UNLIMITED) {
+    add(origin, key, item, limit = DEFAULT_LANE) {
       let target = targets.get(origin);
       if (target === undefined) {
-        target = { lines: new Map(), inFlight: 0 };
+        target = { lanes: new Map(), inFlight: 0 };
         targets.set(origin, target);
       }
-      let line = target.lines.get(limit);
-      if (line === undefined) {
-        line = { waiting: new YoungMap(), inFlight: 0 };
-        target.lines.set(limit, line);
+      let lane = target.lanes.get(limit);
+      if (lane === undefined) {
+        lane = { waiting: new YoungMap(), inFlight: 0 };
+        target.lanes.set(limit, lane);
       }
-      line.waiting.set(key, item);
-      settle(origin, target);
+      lane.waiting.set(key, item);
+      updateReadiness(origin, target);
     },
-    remove(origin, key, limit = UNLIMITED) {
+    remove(origin, key, limit = DEFAULT_LANE) {
       const target = targets.get(origin);
-      const line = target?.lines.get(limit);
-      const item = line?.waiting.get(key);
-      if (target === undefined || line === undefined || item === undefined) return null;
-      line.waiting.delete(key);
-      leaveEmpty(target, limit, line);
-      settle(origin, target);
+      const lane = target?.lanes.get(limit);
+      const item = lane?.waiting.get(key);
+      if (target === undefined || lane === undefined || item === undefined) return null;
+      lane.waiting.delete(key);
+      removeIfEmpty(target, limit, lane);
+      updateReadiness(origin, target);
       return item;
     },
     take() {
       if (inFlight >= limits.inFlightMax) return null;
       for (const origin of ready) {
         const target = targets.get(origin);
-        const next = target === undefined ? null : nextLine(origin, target);
+        const next = target === undefined ? null : nextLane(origin, target);
         if (target === undefined || next === null) continue;
-        const [limit, line] = next;
-        const [first] = line.waiting;
+        const [limit, lane] = next;
+        const [first] = lane.waiting;
         if (first === undefined) continue;
-        line.waiting.delete(first[0]);
-        line.inFlight += 1;
+        lane.waiting.delete(first[0]);
+        lane.inFlight += 1;
         target.inFlight += 1;
         inFlight += 1;
-        // Moves the line and the target to the end of the turns.
-        target.lines.delete(limit);
-        target.lines.set(limit, line);
+        // Move the lane and the target to the end of the round robin.
+        target.lanes.delete(limit);
+        target.lanes.set(limit, lane);
         ready.delete(origin);
-        settle(origin, target);
+        updateReadiness(origin, target);
         return first[1];
       }
       return null;
     },
-    release(origin, limit = UNLIMITED) {
+    release(origin, limit = DEFAULT_LANE) {
       const target = targets.get(origin);
-      const line = target?.lines.get(limit);
-      if (target === undefined || line === undefined) return;
-      line.inFlight -= 1;
+      const lane = target?.lanes.get(limit);
+      if (target === undefined || lane === undefined) return;
+      lane.inFlight -= 1;
       target.inFlight -= 1;
       inFlight -= 1;
-      leaveEmpty(target, limit, line);
-      settle(origin, target);
+      removeIfEmpty(target, limit, lane);
+      updateReadiness(origin, target);
     },
-    look(origin) {
+    refresh(origin) {
       const target = targets.get(origin);
-      if (target !== undefined) settle(origin, target);
+      if (target !== undefined) updateReadiness(origin, target);
     },
     countOf(origin) {
       const target = targets.get(origin);
       if (target === undefined) return 0;
-      return [...target.lines.values()].reduce((sum, { waiting }) => sum + waiting.size, target.inFlight);
+      return [...target.lanes.values()].reduce((sum, { waiting }) => sum + waiting.size, target.inFlight);
     },
     get targets() {
       return targets.size;

@@ -8,7 +8,7 @@ import { parseDuration } from '../duration.ts';
 import { type Certificate, readCertificate } from '../http/connections/certificates.ts';
 import { RECEIVER_NAME } from '../http/connections/receiving.ts';
 import { isNamespace, NAMESPACE_IN_WORDS } from '../http/namespaces.ts';
-import { secretVariable } from '../node/sending/callback-guard.ts';
+import { secretEnvVarOf } from '../node/sending/callback-guard.ts';
 import { insideOf } from './movable-clock.ts';
 import type { NodeOptions } from './types.ts';
 
@@ -83,7 +83,7 @@ export function settingsOf(options: NodeOptions): NodeSettings {
     problems.push('a movable clock works for single nodes only: leave out clock or nats_url');
   if (problems.length > 0 || !loaded.ok || peering?.ok !== true || certificate?.ok === false)
     throw new TypeError(problems.join('\n'));
-  const secrets = Object.entries(options.secrets ?? {}).map(([name, value]) => [secretVariable(name), value]);
+  const secrets = Object.entries(options.secrets ?? {}).map(([name, value]) => [secretEnvVarOf(name), value]);
   return {
     values: loaded.values,
     peering: peering.value,

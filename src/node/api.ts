@@ -1,4 +1,4 @@
-import type { TargetRequests } from '../dispatch/busiest-targets.ts';
+import type { TargetRequestStats } from '../dispatch/busiest-targets.ts';
 import type { RaftRole } from '../raft/role.ts';
 import type { LogIndex, Term } from '../raft/types.ts';
 import type { Result } from '../result.ts';
@@ -396,7 +396,7 @@ export interface NodeMetrics {
   readonly fires: number;
   readonly attempts: Readonly<Record<'succeeded' | 'failed' | 'error' | 'withheld' | 'lost', number>>;
   /** The requests of this node to the targets that it called most lately. */
-  readonly targets: readonly TargetRequests[];
+  readonly targets: readonly TargetRequestStats[];
   /** The targets that do not answer, and how many runs wait for each. Only the leader knows that. */
   readonly targetsDown: readonly { readonly target: string; readonly waiting: number }[];
   /** Executions that failed for good, as far as this node has applied them since its start. */

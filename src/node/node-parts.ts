@@ -1,5 +1,5 @@
 import type { Clock } from '../clock.ts';
-import type { ProgramsHere } from '../dispatch/receivers.ts';
+import type { LocalWorkers } from '../dispatch/receivers.ts';
 import type { Secrets } from '../dispatch/secrets.ts';
 import type { Sender } from '../dispatch/sender.ts';
 import type { JoinIntent } from '../raft/forming.ts';
@@ -86,7 +86,7 @@ export interface NodeParts {
   readonly transport: Transport;
   readonly sender: Sender;
   /** Programs that have opened connections to this node. */
-  readonly receivers?: ProgramsHere | undefined;
+  readonly receivers?: LocalWorkers | undefined;
   readonly planner: SchedulePlanner;
   readonly clock: Clock;
   readonly random: () => number;

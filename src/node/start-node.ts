@@ -1,8 +1,8 @@
 import { existsSync, statSync } from 'node:fs';
 import { systemClock } from '../clock.ts';
-import type { AddressGuard } from '../dispatch/address-guard.ts';
+import type { SsrfGuard } from '../dispatch/address-guard.ts';
 import { createCallbackProxy, type ProxyOptions } from '../dispatch/callback-proxy.ts';
-import { scaleLimits } from '../dispatch/limits.ts';
+import { scaleSenderLimits } from '../dispatch/limits.ts';
 import { Receivers } from '../dispatch/receivers.ts';
 import type { Secrets } from '../dispatch/secrets.ts';
 import { createSender } from '../dispatch/sender.ts';
@@ -45,7 +45,7 @@ export { Receivers };
 
 export interface StartNodeOptions extends OpenStoresOptions {
   readonly nodeId: string;
-  readonly guard: AddressGuard;
+  readonly guard: SsrfGuard;
   readonly userAgent: string;
   /** The secrets that tasks may name. */
   readonly secrets?: Secrets;
@@ -177,7 +177,7 @@ function beginNode(options: StartNodeOptions, opened: Opened, transport: Transpo
     // be wrong.
     clock: { ...clock, nowMs: () => node.nowMs },
     guard,
-    limits: scaleLimits(maxInFlight),
+    limits: scaleSenderLimits(maxInFlight),
     userAgent,
     secrets,
     ...(receivers === undefined ? {} : { receivers }),

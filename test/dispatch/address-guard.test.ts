@@ -4,29 +4,29 @@ import fc from 'fast-check';
 import { systemClock } from '../../src/clock.ts';
 import {
   type AddressRules,
-  createAddressGuard,
+  checkAddress,
+  createSsrfGuard,
   ipv6Bytes,
-  judgeAddress,
-  OWN_PORT,
+  OWN_PORT_REASON,
   parseCidrs,
 } from '../../src/dispatch/address-guard.ts';
-import { cidrs } from './sending.ts';
+import { parseCidrList } from './sending.ts';
 
 const rules = (change: Partial<AddressRules> = {}): AddressRules => ({
   allowLoopback: false,
-  allow: cidrs(),
-  deny: cidrs(),
+  allow: parseCidrList(),
+  deny: parseCidrList(),
   own: [],
   localAddresses: [],
   ...change,
 });
 
-const reason = (address: string, change: Partial<AddressRules> = {}, port = 80): string | null => {
-  const judgement = judgeAddress(address, port, rules(change));
-  return judgement.allowed ? null : judgement.reason;
+const denyReason = (address: string, change: Partial<AddressRules> = {}, port = 80): string | null => {
+  const verdict = checkAddress(address, port, rules(change));
+  return verdict.allowed ? null : verdict.reason;
 };
 
-test('defaults: denied', () => {
+test('the SSRF guard denies loopback, link-local, metadata, multicast and invalid addresses by default', () => {
   const denied: Record<string, readonly string[]> = {
     loopback: ['127.0.0.1', '127.255.255.254', '::1'],
     'link-local': ['169.254.0.1', 'fe80::1', 'fe80::1%eth0', 'febf::1'],
@@ -52,11 +52,11 @@ test('defaults: denied', () => {
     broadcast: ['255.255.255.255'],
     'not an IP address': ['', 'localhost', '1.2.3', '2130706433'],
   };
-  for (const [why, addresses] of Object.entries(denied))
-    for (const address of addresses) assert.equal(reason(address), why, address);
+  for (const [expectedReason, addresses] of Object.entries(denied))
+    for (const address of addresses) assert.equal(denyReason(address), expectedReason, address);
 });
 
-test('defaults: allowed, private ranges among them', () => {
+test('the SSRF guard allows public and private addresses by default', () => {
   const allowed = [
     '8.8.8.8',
     '10.0.0.1',
@@ -67,13 +67,13 @@ test('defaults: allowed, private ranges among them', () => {
     'fd12:3456::1',
     'fec0::1',
   ];
-  for (const address of allowed) assert.equal(reason(address), null, address);
+  for (const address of allowed) assert.equal(denyReason(address), null, address);
   for (const address of ['127.0.0.1', '127.9.9.9', '::1', '::ffff:127.0.0.1'])
-    assert.equal(reason(address, { allowLoopback: true }), null);
-  assert.equal(reason('169.254.169.254', { allowLoopback: true }), 'cloud metadata');
+    assert.equal(denyReason(address, { allowLoopback: true }), null);
+  assert.equal(denyReason('169.254.169.254', { allowLoopback: true }), 'cloud metadata');
 });
 
-test('an IPv4 address inside an IPv6 one is judged', () => {
+test('the SSRF guard checks an IPv4 address that is embedded in an IPv6 address', () => {
   const forms: Record<string, string> = {
     mapped: '::ffff:169.254.169.254',
     'mapped, in hex': '::ffff:a9fe:a9fe',
@@ -90,31 +90,31 @@ test('an IPv4 address inside an IPv6 one is judged', () => {
     'isatap, global': '2606:4700::200:5efe:a9fe:a9fe',
     'with a zone': '64:ff9b::a9fe:a9fe%eth0',
   };
-  for (const [form, address] of Object.entries(forms)) assert.equal(reason(address), 'cloud metadata', form);
-  assert.equal(reason('64:ff9b::7f00:1', { allowLoopback: true }), null);
+  for (const [form, address] of Object.entries(forms)) assert.equal(denyReason(address), 'cloud metadata', form);
+  assert.equal(denyReason('64:ff9b::7f00:1', { allowLoopback: true }), null);
   for (const address of ['64:ff9b::808:808', '64:ff9b:1::808:808', '64:ff9b:1:808:8:800::'])
-    assert.equal(reason(address), null);
-  assert.equal(reason('2002:808:808::1'), null);
-  assert.equal(reason('::ffff:8.8.8.8'), null);
+    assert.equal(denyReason(address), null);
+  assert.equal(denyReason('2002:808:808::1'), null);
+  assert.equal(denyReason('::ffff:8.8.8.8'), null);
 });
 
-test('order: own ports, deny, allow, defaults', () => {
-  const deny = cidrs('10.0.0.0/8', '::1');
-  const allow = cidrs('10.1.0.0/16', '169.254.169.254', 'fe80::/10');
-  assert.equal(reason('10.1.2.3', { deny, allow }), 'denied by callback_deny');
-  assert.equal(reason('169.254.169.254', { deny, allow }), null);
-  assert.equal(reason('::ffff:169.254.169.254', { deny, allow }), null);
-  assert.equal(reason('169.254.169.253', { deny, allow }), 'link-local');
-  assert.equal(reason('fe80::1', { deny, allow }), null);
-  assert.equal(reason('::1', { deny, allowLoopback: true }), 'denied by callback_deny');
+test('the SSRF guard applies the deny list before the allow list, and both before its defaults', () => {
+  const deny = parseCidrList('10.0.0.0/8', '::1');
+  const allow = parseCidrList('10.1.0.0/16', '169.254.169.254', 'fe80::/10');
+  assert.equal(denyReason('10.1.2.3', { deny, allow }), 'denied by callback_deny');
+  assert.equal(denyReason('169.254.169.254', { deny, allow }), null);
+  assert.equal(denyReason('::ffff:169.254.169.254', { deny, allow }), null);
+  assert.equal(denyReason('169.254.169.253', { deny, allow }), 'link-local');
+  assert.equal(denyReason('fe80::1', { deny, allow }), null);
+  assert.equal(denyReason('::1', { deny, allowLoopback: true }), 'denied by callback_deny');
   // A list with only IPv4 networks does not affect IPv6 addresses, and the other way round.
-  assert.equal(reason('10.9.9.9', { deny: cidrs('::/0') }), null);
-  assert.equal(reason('fe80::1', { allow: cidrs('0.0.0.0/0') }), 'link-local');
+  assert.equal(denyReason('10.9.9.9', { deny: parseCidrList('::/0') }), null);
+  assert.equal(denyReason('fe80::1', { allow: parseCidrList('0.0.0.0/0') }), 'link-local');
   // An IPv6 address can contain an IPv4 address. Allowing the outer network does not allow the inner address.
-  assert.equal(reason('64:ff9b::a9fe:a9fe', { allow: cidrs('64:ff9b::/96') }), 'cloud metadata');
+  assert.equal(denyReason('64:ff9b::a9fe:a9fe', { allow: parseCidrList('64:ff9b::/96') }), 'cloud metadata');
 });
 
-test('an IPv4 address in a list is the same in every spelling', () => {
+test('an IPv4 address in an allow or deny list matches in every notation', () => {
   for (const list of [
     '10.0.0.1',
     '::ffff:10.0.0.1',
@@ -123,50 +123,57 @@ test('an IPv4 address in a list is the same in every spelling', () => {
     '::FFFF:10.0.0.0/120',
   ]) {
     for (const address of ['10.0.0.1', '::ffff:10.0.0.1']) {
-      assert.equal(reason(address, { deny: cidrs(list) }), 'denied by callback_deny', `${address} by ${list}`);
-      assert.equal(reason(address, { deny: cidrs('10.0.0.0/8'), allow: cidrs(list) }), 'denied by callback_deny');
+      assert.equal(
+        denyReason(address, { deny: parseCidrList(list) }),
+        'denied by callback_deny',
+        `${address} by ${list}`,
+      );
+      assert.equal(
+        denyReason(address, { deny: parseCidrList('10.0.0.0/8'), allow: parseCidrList(list) }),
+        'denied by callback_deny',
+      );
     }
-    assert.equal(reason('10.0.1.1', { deny: cidrs(list) }), null);
-    assert.equal(reason('127.0.0.1', { allow: cidrs('::ffff:127.0.0.0/104') }), null);
+    assert.equal(denyReason('10.0.1.1', { deny: parseCidrList(list) }), null);
+    assert.equal(denyReason('127.0.0.1', { allow: parseCidrList('::ffff:127.0.0.0/104') }), null);
   }
-  assert.equal(reason('10.9.9.9', { deny: cidrs('::ffff:0:0/96') }), 'denied by callback_deny');
+  assert.equal(denyReason('10.9.9.9', { deny: parseCidrList('::ffff:0:0/96') }), 'denied by callback_deny');
   const short = parseCidrs(['::ffff:10.0.0.0/8']);
   assert.match(short.ok ? '' : short.error.message, /write it as one, such as 10\.0\.0\.0\/8/);
 });
 
-test("the cluster's own ports stay closed, whatever is allowed", () => {
+test('the SSRF guard denies the cluster’s own ports regardless of the allow list', () => {
   const own = [
     { host: '127.0.0.1', port: 8000 },
     { host: '10.0.0.2', port: 8001 },
   ];
-  const open = { own, allowLoopback: true, allow: cidrs('0.0.0.0/0', '::/0') };
-  assert.equal(reason('127.0.0.1', open, 8000), OWN_PORT);
-  assert.equal(reason('::ffff:127.0.0.1', open, 8000), OWN_PORT);
-  assert.equal(reason('0.0.0.0', open, 8000), OWN_PORT);
-  assert.equal(reason('10.0.0.2', open, 8001), OWN_PORT);
-  assert.equal(reason('127.0.0.1', open, 9000), null);
-  assert.equal(reason('10.0.0.2', open, 8000), null);
+  const open = { own, allowLoopback: true, allow: parseCidrList('0.0.0.0/0', '::/0') };
+  assert.equal(denyReason('127.0.0.1', open, 8000), OWN_PORT_REASON);
+  assert.equal(denyReason('::ffff:127.0.0.1', open, 8000), OWN_PORT_REASON);
+  assert.equal(denyReason('0.0.0.0', open, 8000), OWN_PORT_REASON);
+  assert.equal(denyReason('10.0.0.2', open, 8001), OWN_PORT_REASON);
+  assert.equal(denyReason('127.0.0.1', open, 9000), null);
+  assert.equal(denyReason('10.0.0.2', open, 8000), null);
 });
 
-test('a wildcard bind closes the port on every address of the machine', () => {
+test('with a wildcard bind, the SSRF guard denies the node’s port on every local address', () => {
   for (const host of ['0.0.0.0', '::']) {
     const change = { own: [{ host, port: 8000 }], localAddresses: ['10.0.0.5', 'fd00::5'], allowLoopback: true };
     for (const address of ['127.0.0.1', '127.0.0.2', '::1', '10.0.0.5', 'fd00::5', '0.0.0.0', '::']) {
-      assert.equal(reason(address, change, 8000), OWN_PORT, `${address} while bound to ${host}`);
+      assert.equal(denyReason(address, change, 8000), OWN_PORT_REASON, `${address} while bound to ${host}`);
     }
-    assert.equal(reason('10.0.0.6', change, 8000), null);
+    assert.equal(denyReason('10.0.0.6', change, 8000), null);
   }
-  const guard = createAddressGuard({
+  const guard = createSsrfGuard({
     clock: systemClock,
     allowLoopback: true,
-    allow: cidrs(),
-    deny: cidrs(),
+    allow: parseCidrList(),
+    deny: parseCidrList(),
     ownAddresses: () => [{ host: '0.0.0.0', port: 8000 }],
   });
   assert.ok(guard.rules().localAddresses.includes('127.0.0.1'));
 });
 
-test('CIDRs that are none are refused with their place', () => {
+test('parseCidrs rejects an invalid CIDR and reports its index', () => {
   for (const bad of [
     '10.0.0.0/33',
     '10.0.0/8',
@@ -185,7 +192,7 @@ test('CIDRs that are none are refused with their place', () => {
   assert.ok(parseCidrs([' 10.0.0.1 ', '::/0', '0.0.0.0/0']).ok);
 });
 
-test('IPv6 text is read as the URL parser reads it', () => {
+test('ipv6Bytes parses full, compressed and dotted IPv6 notation to the same bytes', () => {
   const bytes = fc.uint8Array({ minLength: 16, maxLength: 16 });
   // Many zero groups, because addresses with zeros have several short forms.
   const sparse = fc.array(fc.constantFrom(0, 0, 0, 1, 255), { minLength: 16, maxLength: 16 });

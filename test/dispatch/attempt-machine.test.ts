@@ -5,7 +5,7 @@ import { getShortestPaths } from 'xstate/graph';
 import { ATTEMPT_EVENTS, type AttemptState, attemptMachine } from '../../machines/attempt.ts';
 import { nextAttemptState } from '../../src/dispatch/attempt.ts';
 
-test('an attempt steps as the machine does, on every path', () => {
+test('the attempt’s transition table matches the XState machine on every path', () => {
   const paths = getShortestPaths(attemptMachine, { events: ATTEMPT_EVENTS.map((type) => ({ type })) });
   assert.equal(paths.length, Object.keys(attemptMachine.states).length, 'every state is reached');
   for (const path of paths) {
@@ -27,7 +27,7 @@ test('an attempt steps as the machine does, on every path', () => {
   }
 });
 
-test('nothing leaves a final state, and what was released is never withheld', () => {
+test('an attempt never leaves a final state, and is never withheld once its request is written', () => {
   for (const state of ['responded', 'failed', 'withheld'] as const) {
     for (const type of ATTEMPT_EVENTS) assert.equal(nextAttemptState(state, type), null);
   }

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { BusiestTargets, TARGETS_COUNTED_MAX, TARGETS_LISTED_MAX } from '../../src/dispatch/busiest-targets.ts';
 import type { CallbackOutcome } from '../../src/dispatch/callback.ts';
 
-const answer = (status: number, tookMs = 100): CallbackOutcome => {
+const response = (status: number, tookMs = 100): CallbackOutcome => {
   const times = { startedAtMs: 1_000, endedAtMs: 1_000 + tookMs };
   return { kind: 'response', status, retryAfterMs: null, excerpt: null, ...times };
 };
@@ -16,20 +16,20 @@ const refused: CallbackOutcome = {
   endedAtMs: 1_001,
 };
 
-test('the requests of a target are counted by what came of them, with the time that they took', () => {
+test('BusiestTargets counts the requests of a target by result, and sums their durations', () => {
   const busiest = new BusiestTargets();
-  for (const outcome of [answer(200), answer(204), answer(500), answer(301), refused, answer(200, -5_000)])
-    busiest.note('http://a', outcome);
-  busiest.note('http://b', { kind: 'withheld', reason: 'closed' });
+  for (const outcome of [response(200), response(204), response(500), response(301), refused, response(200, -5_000)])
+    busiest.record('http://a', outcome);
+  busiest.record('http://b', { kind: 'withheld', reason: 'closed' });
   assert.deepEqual(busiest.read(), [
     { target: 'http://a', results: { succeeded: 3, failed: 2, error: 1 }, seconds: 0.401 },
   ]);
 });
 
-test('a target that was busy long ago gives way to those that are busy now', () => {
+test('BusiestTargets replaces a formerly busy target with currently busy ones', () => {
   const busiest = new BusiestTargets();
   const call = (target: string, times: number): void => {
-    for (let at = 0; at < times; at += 1) busiest.note(target, answer(200));
+    for (let at = 0; at < times; at += 1) busiest.record(target, response(200));
   };
   call('http://before', 9_000);
   for (let round = 0; round < 900; round += 1)
@@ -39,13 +39,13 @@ test('a target that was busy long ago gives way to those that are busy now', () 
   assert.ok(!listed.includes('http://before'));
 });
 
-test('I10: however many hosts are called, few are kept, and no counter goes back while its target is listed', () => {
+test('BusiestTargets stays bounded for any number of hosts, and listed counters never decrease (I10)', () => {
   const busiest = new BusiestTargets();
   let before = new Map<string, number>();
   for (let round = 1; round <= 50; round += 1) {
     for (let host = 0; host < TARGETS_COUNTED_MAX; host += 1) {
-      busiest.note(`http://once${round}-${host}`, answer(200));
-      if (host % 100 === 0) busiest.note(`http://often${host}`, answer(200));
+      busiest.record(`http://once${round}-${host}`, response(200));
+      if (host % 100 === 0) busiest.record(`http://often${host}`, response(200));
     }
     const now = new Map(busiest.read().map(({ target, results }) => [target, results.succeeded]));
     assert.equal(now.size, TARGETS_LISTED_MAX);

@@ -1,27 +1,27 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
+  buildRequestHeaders,
   CALLBACK_HEADER_VALUE_CHARS_MAX,
   CALLBACK_HEADERS_MAX,
   checkCallbackHeaders,
-  requestHeaders,
 } from '../../src/dispatch/callback-headers.ts';
-import { callback, outcomeOf, senderFor } from './sending.ts';
-import { httpTarget } from './targets.ts';
+import { createCallbackRequest, createTestSender, sendAndWait } from './sending.ts';
+import { startHttpTarget } from './targets.ts';
 
-const paths = (headers: Record<string, string>): string[] => {
+const errorPaths = (headers: Record<string, string>): string[] => {
   const checked = checkCallbackHeaders(headers);
   return checked.ok ? [] : checked.error.map(({ path }) => path);
 };
 
-test('ordinary headers pass', () => {
+test('header validation accepts ordinary headers', () => {
   assert.deepEqual(
-    paths({ Authorization: 'Bearer x', 'X-Trace': 'a\tb', 'content-type': 'text/plain', empty: '' }),
+    errorPaths({ Authorization: 'Bearer x', 'X-Trace': 'a\tb', 'content-type': 'text/plain', empty: '' }),
     [],
   );
 });
 
-test('what is ours or the connection is refused, in any case', () => {
+test('header validation rejects reserved and hop-by-hop headers, case-insensitively', () => {
   const names = [
     'Host',
     'content-length',
@@ -42,10 +42,10 @@ test('what is ours or the connection is refused, in any case', () => {
     'xcron-task-id',
     'XCRON-x',
   );
-  for (const name of names) assert.deepEqual(paths({ [name]: 'x' }), [`/${name}`], name);
+  for (const name of names) assert.deepEqual(errorPaths({ [name]: 'x' }), [`/${name}`], name);
 });
 
-test('a refusal names its place by JSON pointer, and never repeats a value', () => {
+test('a header error has a JSON Pointer to the header, and never includes its value', () => {
   const checked = checkCallbackHeaders({
     'a/b~c': 'x',
     good: 'x',
@@ -61,20 +61,20 @@ test('a refusal names its place by JSON pointer, and never repeats a value', () 
     ['/a~1b~0c', '/bad', '/né', '/', '/nul', '/é'],
   );
   assert.ok(!JSON.stringify(checked.error).includes('secret'));
-  assert.deepEqual(paths({ twice: '1', Twice: '2' }), ['/Twice']);
-  assert.deepEqual(paths({ utf8: 'é' }), ['/utf8']);
+  assert.deepEqual(errorPaths({ twice: '1', Twice: '2' }), ['/Twice']);
+  assert.deepEqual(errorPaths({ utf8: 'é' }), ['/utf8']);
 });
 
-test('bounds', () => {
+test('header validation enforces the limits on count, name length, value length and total size', () => {
   const many = Object.fromEntries(Array.from({ length: CALLBACK_HEADERS_MAX + 1 }, (_, n) => [`h${n}`, 'x']));
-  assert.deepEqual(paths(many), ['']);
-  assert.deepEqual(paths({ long: 'x'.repeat(CALLBACK_HEADER_VALUE_CHARS_MAX) }), []);
-  assert.deepEqual(paths({ long: 'x'.repeat(CALLBACK_HEADER_VALUE_CHARS_MAX + 1) }), ['/long']);
-  assert.deepEqual(paths({ a: 'x'.repeat(4_000), b: 'x'.repeat(4_000) }), ['']);
-  assert.deepEqual(paths({ ['n'.repeat(129)]: 'x' }), [`/${'n'.repeat(129)}`]);
+  assert.deepEqual(errorPaths(many), ['']);
+  assert.deepEqual(errorPaths({ long: 'x'.repeat(CALLBACK_HEADER_VALUE_CHARS_MAX) }), []);
+  assert.deepEqual(errorPaths({ long: 'x'.repeat(CALLBACK_HEADER_VALUE_CHARS_MAX + 1) }), ['/long']);
+  assert.deepEqual(errorPaths({ a: 'x'.repeat(4_000), b: 'x'.repeat(4_000) }), ['']);
+  assert.deepEqual(errorPaths({ ['n'.repeat(129)]: 'x' }), [`/${'n'.repeat(129)}`]);
 });
 
-test('on the wire, a task that slipped through an older check still cannot override', () => {
+test('a stored task’s reserved headers are dropped when the request is built', () => {
   const headers = {
     'Webhook-Id': 'forged',
     host: 'other',
@@ -82,8 +82,8 @@ test('on the wire, a task that slipped through an older check still cannot overr
     'transfer-encoding': 'chunked',
     'x-a': '1',
   };
-  const request = callback('http://example.com/', { headers, executionId: 'e-1' });
-  const wire = requestHeaders(request, 1_700_000_000_999, 'xcron/1');
+  const request = createCallbackRequest('http://example.com/', { headers, executionId: 'e-1' });
+  const wire = buildRequestHeaders(request, 1_700_000_000_999, 'xcron/1');
   const pairs = wire.flatMap((each, index) => (index % 2 === 0 ? [[each, wire[index + 1]]] : []));
   assert.deepEqual(pairs, [
     ['Content-Type', 'text/plain'],
@@ -99,13 +99,13 @@ test('on the wire, a task that slipped through an older check still cannot overr
   ]);
 });
 
-test('the token for reports goes out with the callback, and is hidden in what the target says about it', async (t) => {
-  const target = await httpTarget(t, (request, response) => {
+test('the report token is sent with the callback, and redacted from the response excerpt', async (t) => {
+  const target = await startHttpTarget(t, (request, response) => {
     response.statusCode = 500;
     response.end(JSON.stringify(request.headers));
   });
   const report = { url: 'http://node/v1/executions/1-2/report', token: '1.1.abcdefghijkl' };
-  const outcome = await outcomeOf(senderFor(t), callback(target.url, { report }));
+  const outcome = await sendAndWait(createTestSender(t), createCallbackRequest(target.url, { report }));
   const { 'xcron-report-url': url, 'xcron-report-token': token } = target.received[0]?.headers ?? {};
   assert.deepEqual({ url, token }, report);
   assert.ok(outcome.kind === 'response' && outcome.excerpt !== null);

@@ -4,12 +4,18 @@ import type { AddressRules } from '../../src/dispatch/address-guard.ts';
 import {
   CALLBACK_URL_CHARS_MAX,
   checkCallbackUrl,
+  createCachingUrlParser,
   parseCallbackUrl,
-  rememberingUrlParser,
 } from '../../src/dispatch/callback-url.ts';
-import { cidrs } from './sending.ts';
+import { parseCidrList } from './sending.ts';
 
-const strict: AddressRules = { allowLoopback: false, allow: cidrs(), deny: cidrs(), own: [], localAddresses: [] };
+const strict: AddressRules = {
+  allowLoopback: false,
+  allow: parseCidrList(),
+  deny: parseCidrList(),
+  own: [],
+  localAddresses: [],
+};
 const open = {
   ...strict,
   allowLoopback: true,
@@ -19,12 +25,12 @@ const open = {
   ],
 };
 
-const code = (url: string, rules = strict): string => {
+const resultCodeOf = (url: string, rules = strict): string => {
   const checked = checkCallbackUrl(url, rules);
   return checked.ok ? 'ok' : checked.error.code;
 };
 
-test('a good URL, in its parts', () => {
+test('a valid callback URL is parsed into origin, protocol, host name, port and path', () => {
   assert.deepEqual(checkCallbackUrl('https://Example.com/a b'.replace(' ', '%20').concat('?x=1#part'), strict), {
     ok: true,
     value: {
@@ -42,7 +48,7 @@ test('a good URL, in its parts', () => {
   assert.equal(literal.value.path, '/');
 });
 
-test('what cannot be called', () => {
+test('a malformed callback URL, another scheme, credentials or port 0 is rejected with its error code', () => {
   for (const url of [
     '',
     'hook',
@@ -55,36 +61,36 @@ test('what cannot be called', () => {
     'http://1.2.3.4.5/',
     'http://a:99999/',
   ]) {
-    assert.equal(code(url), 'callback_url_malformed', JSON.stringify(url));
+    assert.equal(resultCodeOf(url), 'callback_url_malformed', JSON.stringify(url));
   }
   for (const url of ['ftp://a/', 'file:///etc/passwd', 'javascript:1', 'ws://a/'])
-    assert.equal(code(url), 'callback_url_scheme', url);
-  const said = (url: string): string => {
+    assert.equal(resultCodeOf(url), 'callback_url_scheme', url);
+  const messageOf = (url: string): string => {
     const checked = checkCallbackUrl(url, strict);
     return checked.ok ? '' : checked.error.message;
   };
   for (const url of ['localhost:9000/hook', '127.0.0.1:9000', 'example.com/hook', '/hook'])
-    assert.match(said(url), /has to begin with http:/, url);
-  assert.match(said('http://a:99999/'), /there is no port 99999/);
-  assert.match(said('http://127.0.0.1/'), /loopback.*callback_allow/);
+    assert.match(messageOf(url), /has to begin with http:/, url);
+  assert.match(messageOf('http://a:99999/'), /there is no port 99999/);
+  assert.match(messageOf('http://127.0.0.1/'), /loopback.*callback_allow/);
   for (const url of ['http://u@a/', 'http://u:p@a/', 'http://:p@a/'])
-    assert.equal(code(url), 'callback_url_credentials', url);
-  assert.equal(code('http://a:0/'), 'callback_url_port');
+    assert.equal(resultCodeOf(url), 'callback_url_credentials', url);
+  assert.equal(resultCodeOf('http://a:0/'), 'callback_url_port');
 });
 
-test('a refusal does not repeat a password', () => {
+test('the error for a URL with credentials does not include the password', () => {
   const checked = checkCallbackUrl('http://user:hunter2@example.com/', strict);
   assert.ok(!checked.ok && !checked.error.message.includes('hunter2'));
 });
 
-test('the length is that of the wire', () => {
+test('the URL length limit applies to the percent-encoded form', () => {
   const base = 'http://example.com/';
-  assert.equal(code(base + 'x'.repeat(CALLBACK_URL_CHARS_MAX - base.length)), 'ok');
-  assert.equal(code(base + 'x'.repeat(CALLBACK_URL_CHARS_MAX - base.length + 1)), 'callback_url_too_long');
-  assert.equal(code(base + 'é'.repeat(500)), 'callback_url_too_long');
+  assert.equal(resultCodeOf(base + 'x'.repeat(CALLBACK_URL_CHARS_MAX - base.length)), 'ok');
+  assert.equal(resultCodeOf(base + 'x'.repeat(CALLBACK_URL_CHARS_MAX - base.length + 1)), 'callback_url_too_long');
+  assert.equal(resultCodeOf(base + 'é'.repeat(500)), 'callback_url_too_long');
 });
 
-test('a literal host is judged in every spelling', () => {
+test('the SSRF guard checks a literal host in a callback URL in every notation', () => {
   const loopback = [
     '127.0.0.1',
     '127.1',
@@ -106,8 +112,8 @@ test('a literal host is judged in every spelling', () => {
     '127。0。0。1',
   );
   for (const host of loopback) {
-    assert.equal(code(`http://${host}/`), 'callback_url_address', host);
-    assert.equal(code(`http://${host}/`, open), 'ok', host);
+    assert.equal(resultCodeOf(`http://${host}/`), 'callback_url_address', host);
+    assert.equal(resultCodeOf(`http://${host}/`, open), 'ok', host);
   }
   for (const host of [
     '0',
@@ -119,21 +125,21 @@ test('a literal host is judged in every spelling', () => {
     '[64:ff9b::a9fe:a9fe]',
     '[fd00:ec2::254]',
   ]) {
-    assert.equal(code(`http://${host}/`, open), 'callback_url_address', host);
+    assert.equal(resultCodeOf(`http://${host}/`, open), 'callback_url_address', host);
   }
   for (const host of ['10.0.0.1', '[fd12::1]', 'example.com', 'localhost.example.com'])
-    assert.equal(code(`http://${host}/`), 'ok', host);
+    assert.equal(resultCodeOf(`http://${host}/`), 'ok', host);
 });
 
-test('own ports by address, by localhost and by name', () => {
+test('a callback URL to the cluster’s own port is rejected by address, localhost or host name', () => {
   for (const host of ['127.0.0.1', 'localhost', '[::ffff:7f00:1]', 'node2.example', 'NODE2.example.']) {
-    assert.equal(code(`http://${host}:8000/`, open), 'callback_url_address', host);
-    assert.equal(code(`http://${host}:8009/`, open), 'ok', host);
+    assert.equal(resultCodeOf(`http://${host}:8000/`, open), 'callback_url_address', host);
+    assert.equal(resultCodeOf(`http://${host}:8009/`, open), 'ok', host);
   }
 });
 
-test('what is remembered of a URL is what reading it gives', () => {
-  const parse = rememberingUrlParser();
+test('the caching URL parser returns the same results as the uncached one', () => {
+  const parse = createCachingUrlParser();
   for (let round = 0; round < 2; round += 1) {
     for (let n = 0; n < 3_000; n += 1) {
       const url = n % 7 === 0 ? `ftp://h${n}/` : `http://h${n}.example/?${n}`;

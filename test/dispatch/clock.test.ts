@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { NODE_TIMER_MS_MAX, systemClock } from '../../src/clock.ts';
 
-test('a timer fires once, later than the call, and can be cancelled', async () => {
+test('a system clock timer fires once, asynchronously, and can be cancelled', async () => {
   let fired = 0;
   systemClock.setTimer(0, () => {
     fired += 1;
@@ -14,7 +14,7 @@ test('a timer fires once, later than the call, and can be cancelled', async () =
   assert.equal(fired, 1);
 });
 
-test('a delay that Node cannot hold does not fire at once', async () => {
+test('a timer delay beyond Node’s maximum does not fire immediately', async () => {
   const timers = [NODE_TIMER_MS_MAX + 1, 30 * 86_400_000, Number.MAX_SAFE_INTEGER, Number.POSITIVE_INFINITY].map(
     (delayMs) => systemClock.setTimer(delayMs, () => assert.fail(`${delayMs} ms fired`)),
   );
@@ -22,9 +22,9 @@ test('a delay that Node cannot hold does not fire at once', async () => {
   for (const timer of timers) timer.cancel();
 });
 
-test('a long delay is re-armed until it is over', (t) => {
+test('a timer delay beyond Node’s maximum is re-armed until it has elapsed', (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] });
-  // Node's mock timers do not replace performance.now, which our clock reads. So the test moves it itself.
+  // Node's mock timers do not replace performance.now, which the system clock reads, so the test advances it manually.
   let nowMs = 1_000;
   t.mock.method(performance, 'now', () => nowMs);
   const pass = (ms: number): void => {
@@ -44,6 +44,6 @@ test('a long delay is re-armed until it is over', (t) => {
   assert.equal(fired, 1);
 });
 
-test('no delay is a bug', () => {
+test('setTimer throws a RangeError for a delay of NaN', () => {
   assert.throws(() => systemClock.setTimer(Number.NaN, () => {}), RangeError);
 });

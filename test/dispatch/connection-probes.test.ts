@@ -5,28 +5,28 @@ import { createServer as createTlsServer } from 'node:tls';
 import { answerCallbacks } from '../../src/client/receive.ts';
 import { systemClock } from '../../src/clock.ts';
 import { Receivers } from '../../src/dispatch/receivers.ts';
-import { selfSigned } from './self-signed.ts';
-import { callback, loopbackGuard, outcomeOf, probe, senderFor, until } from './sending.ts';
-import { certificateFile, closedPort, httpTarget, listen, rawTarget } from './targets.ts';
+import { createSelfSigned } from './self-signed.ts';
+import { createCallbackRequest, createLoopbackGuard, createTestSender, probe, sendAndWait, until } from './sending.ts';
+import { findClosedPort, listen, startHttpTarget, startRawTarget, writeCertificateFile } from './targets.ts';
 
-test('a probe connects, writes nothing, and closes the connection', async (t) => {
+test('a connection probe connects, writes nothing, and closes the connection', async (t) => {
   const closed = Promise.withResolvers<void>();
-  const target = await rawTarget(t, (socket) => socket.on('close', () => closed.resolve()));
-  assert.equal(await probe(senderFor(t), target.url), true);
+  const target = await startRawTarget(t, (socket) => socket.on('close', () => closed.resolve()));
+  assert.equal(await probe(createTestSender(t), target.url), true);
   await closed.promise;
   assert.deepEqual([target.connections(), target.bytes()], [1, '']);
 });
 
 test('a probe fails for a refused connection, an unknown host and an invalid URL', async (t) => {
-  const sender = senderFor(t, { lookup: (_name, _options, done) => done(new Error('ENOTFOUND'), []) });
-  for (const url of [`http://127.0.0.1:${await closedPort()}/`, 'http://hook.example/', 'not a URL'])
+  const sender = createTestSender(t, { lookup: (_name, _options, done) => done(new Error('ENOTFOUND'), []) });
+  for (const url of [`http://127.0.0.1:${await findClosedPort()}/`, 'http://hook.example/', 'not a URL'])
     assert.equal(await probe(sender, url), false, url);
 });
 
 test('the SSRF guard applies to probes', async (t) => {
-  const target = await rawTarget(t, () => {});
-  const sender = senderFor(t, {
-    guard: loopbackGuard(false),
+  const target = await startRawTarget(t, () => {});
+  const sender = createTestSender(t, {
+    guard: createLoopbackGuard(false),
     lookup: (_name, _options, done) => done(null, [{ address: '127.0.0.1', family: 4 }]),
   });
   for (const host of ['127.0.0.1', 'localhost', 'hook.example'])
@@ -35,7 +35,7 @@ test('the SSRF guard applies to probes', async (t) => {
 });
 
 test('a probe of an HTTPS origin sends the server name and verifies the certificate', async (t) => {
-  const certified = selfSigned('hook.localhost');
+  const certified = createSelfSigned('hook.localhost');
   const closed = Promise.withResolvers<unknown>();
   const server = createTlsServer(certified, (socket) => {
     const { servername } = socket;
@@ -46,11 +46,11 @@ test('a probe of an HTTPS origin sends the server name and verifies the certific
     });
   });
   const { port } = await listen(t, server);
-  const trusting = senderFor(t, { environment: { SSL_CERT_FILE: certificateFile(t, certified.cert) } });
+  const trusting = createTestSender(t, { environment: { SSL_CERT_FILE: writeCertificateFile(t, certified.cert) } });
   assert.equal(await probe(trusting, `https://hook.localhost:${port}/`), true);
   assert.deepEqual(await closed.promise, { servername: 'hook.localhost', bytes: 0 });
   assert.equal(await probe(trusting, `https://other.localhost:${port}/`), false, 'another name');
-  assert.equal(await probe(senderFor(t), `https://hook.localhost:${port}/`), false, 'an unknown authority');
+  assert.equal(await probe(createTestSender(t), `https://hook.localhost:${port}/`), false, 'an unknown authority');
 });
 
 for (const [ending, connectMsMax] of [
@@ -59,8 +59,8 @@ for (const [ending, connectMsMax] of [
 ] as const)
   test(`a probe whose TLS handshake hangs fails ${ending}`, { timeout: 10_000 }, async (t) => {
     const closed = Promise.withResolvers<void>();
-    const target = await rawTarget(t, (socket) => socket.on('close', () => closed.resolve()));
-    const sender = senderFor(t, { limits: { connectMsMax } });
+    const target = await startRawTarget(t, (socket) => socket.on('close', () => closed.resolve()));
+    const sender = createTestSender(t, { limits: { connectMsMax } });
     const result = probe(sender, `https://127.0.0.1:${target.port}/`);
     await until('the probe has connected', () => target.connections() === 1);
     if (ending === 'when the sender closes') await sender.close(600_000);
@@ -69,9 +69,9 @@ for (const [ending, connectMsMax] of [
   });
 
 test('a probe needs no free slot, and fails after the sender has closed', async (t) => {
-  const target = await httpTarget(t, () => {});
-  const sender = senderFor(t, { limits: { perTargetMax: 1 } });
-  void outcomeOf(sender, callback(target.url));
+  const target = await startHttpTarget(t, () => {});
+  const sender = createTestSender(t, { limits: { perTargetMax: 1 } });
+  void sendAndWait(sender, createCallbackRequest(target.url));
   await until('the only slot is taken', () => target.received.length === 1);
   const result = probe(sender, target.url);
   assert.equal(sender.inFlight, 1);
@@ -82,7 +82,7 @@ test('a probe needs no free slot, and fails after the sender has closed', async 
 
 test('a worker URL is reachable while its worker is connected', async (t) => {
   const receivers = new Receivers(systemClock);
-  const sender = senderFor(t, { receivers });
+  const sender = createTestSender(t, { receivers });
   assert.equal(await probe(sender, 'xcron://shop/close'), false);
   const [nodeEnd, workerEnd] = duplexPair();
   void (await answerCallbacks(() => {})).serve(workerEnd);

@@ -6,14 +6,21 @@ import { createServer as createTlsServer } from 'node:https';
 import { connect, createServer, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import type { CallbackOutcome } from '../../src/dispatch/callback.ts';
-import { firstToConnect, NEXT_ADDRESS_MS } from '../../src/dispatch/guarded-connector.ts';
+import { CONNECTION_ATTEMPT_DELAY_MS, raceConnections } from '../../src/dispatch/guarded-connector.ts';
 import type { Lookup } from '../../src/dispatch/shared-lookup.ts';
 import { steppedClock } from '../node/stepped-clock.ts';
-import { selfSigned } from './self-signed.ts';
-import { callback, cidrs, loopbackGuard, outcomeOf, senderFor, until } from './sending.ts';
-import { certificateFile, httpTarget, listen, rawTarget } from './targets.ts';
+import { createSelfSigned } from './self-signed.ts';
+import {
+  createCallbackRequest,
+  createLoopbackGuard,
+  createTestSender,
+  parseCidrList,
+  sendAndWait,
+  until,
+} from './sending.ts';
+import { listen, startHttpTarget, startRawTarget, writeCertificateFile } from './targets.ts';
 
-const resolves =
+const resolveTo =
   (...addresses: string[]): Lookup =>
   (_hostname, _options, found) =>
     setImmediate(
@@ -28,111 +35,118 @@ function assertBlocked(outcome: CallbackOutcome): void {
   assert.equal(outcome.sent, false);
 }
 
-test('a literal host is refused in every spelling, though no lookup ever sees it', async (t) => {
-  const target = await rawTarget(t, () => {});
-  const sender = senderFor(t, { guard: loopbackGuard(false), lookup: () => assert.fail('looked up') });
+test('the connector blocks a denied IP literal in every notation, without a DNS lookup', async (t) => {
+  const target = await startRawTarget(t, () => {});
+  const sender = createTestSender(t, { guard: createLoopbackGuard(false), lookup: () => assert.fail('looked up') });
   for (const host of ['127.0.0.1', '[::ffff:127.0.0.1]', '2130706433', '0x7f.1', '0', 'localhost', '[::1]']) {
-    assertBlocked(await outcomeOf(sender, callback(`http://${host}:${target.port}/`)));
+    assertBlocked(await sendAndWait(sender, createCallbackRequest(`http://${host}:${target.port}/`)));
   }
   assert.equal(target.connections(), 0);
   assert.equal(sender.counts.connections, 0);
 });
 
-test('names of loopback are asked of nobody', async (t) => {
-  const target = await httpTarget(t);
-  const sender = senderFor(t, { lookup: () => assert.fail('looked up') });
+test('the connector resolves localhost names without a DNS lookup', async (t) => {
+  const target = await startHttpTarget(t);
+  const sender = createTestSender(t, { lookup: () => assert.fail('looked up') });
   for (const host of ['localhost', 'LocalHost.', 'app.localhost', 'app.localhost.']) {
-    const outcome = await outcomeOf(sender, callback(`http://${host}:${target.port}/`));
+    const outcome = await sendAndWait(sender, createCallbackRequest(`http://${host}:${target.port}/`));
     assert.equal(outcome.kind, 'response', JSON.stringify(outcome));
   }
 });
 
-test('a name that resolves to a guarded address is refused', async (t) => {
-  const target = await rawTarget(t, () => {});
+test('the connector blocks a host name that resolves to a denied address', async (t) => {
+  const target = await startRawTarget(t, () => {});
   for (const address of ['127.0.0.1', '::1', '::ffff:127.0.0.1', '0.0.0.0']) {
-    const sender = senderFor(t, { guard: loopbackGuard(false), lookup: resolves(address) });
-    assertBlocked(await outcomeOf(sender, callback(`http://rebound.example:${target.port}/`)));
+    const sender = createTestSender(t, { guard: createLoopbackGuard(false), lookup: resolveTo(address) });
+    assertBlocked(await sendAndWait(sender, createCallbackRequest(`http://rebound.example:${target.port}/`)));
   }
   assert.equal(target.connections(), 0);
 });
 
-test('a name is judged at each connect: what it meant a moment ago does not count', async (t) => {
-  const target = await httpTarget(t, (_request, response) => response.setHeader('connection', 'close').end());
+test('the connector checks a host name on every connect, which prevents DNS rebinding', async (t) => {
+  const target = await startHttpTarget(t, (_request, response) => response.setHeader('connection', 'close').end());
   let guarded = false;
   const lookup: Lookup = (hostname, options, found) =>
-    resolves(guarded ? '127.0.0.9' : '127.0.0.1')(hostname, options, found);
-  const sender = senderFor(t, { lookup, guard: loopbackGuard(true, [], cidrs('127.0.0.9')) });
+    resolveTo(guarded ? '127.0.0.9' : '127.0.0.1')(hostname, options, found);
+  const sender = createTestSender(t, { lookup, guard: createLoopbackGuard(true, [], parseCidrList('127.0.0.9')) });
   const url = `http://rebound.example:${target.port}/`;
-  assert.equal((await outcomeOf(sender, callback(url))).kind, 'response');
+  assert.equal((await sendAndWait(sender, createCallbackRequest(url))).kind, 'response');
   assert.equal(target.received[0]?.headers.host, `rebound.example:${target.port}`);
   guarded = true;
-  assertBlocked(await outcomeOf(sender, callback(url)));
+  assertBlocked(await sendAndWait(sender, createCallbackRequest(url)));
 });
 
-test('of several addresses only the allowed are tried', async (t) => {
-  const target = await httpTarget(t);
+test('the connector tries only the allowed addresses of a host', async (t) => {
+  const target = await startHttpTarget(t);
   let guarded = 0;
   const server = createServer(() => {
     guarded += 1;
   });
   await listen(t, server, '127.0.0.9', target.port);
-  const guard = loopbackGuard(true, [], cidrs('127.0.0.9'));
-  const sender = senderFor(t, { guard, lookup: resolves('127.0.0.9', '127.0.0.1', '127.0.0.9') });
-  assert.equal((await outcomeOf(sender, callback(`http://several.example:${target.port}/`))).kind, 'response');
+  const guard = createLoopbackGuard(true, [], parseCidrList('127.0.0.9'));
+  const sender = createTestSender(t, { guard, lookup: resolveTo('127.0.0.9', '127.0.0.1', '127.0.0.9') });
+  assert.equal(
+    (await sendAndWait(sender, createCallbackRequest(`http://several.example:${target.port}/`))).kind,
+    'response',
+  );
   assert.equal(guarded, 0);
 });
 
-test("the cluster's own ports, by literal and by name", async (t) => {
-  const target = await httpTarget(t);
-  const guard = loopbackGuard(true, [{ host: '127.0.0.1', port: target.port }]);
-  const sender = senderFor(t, { guard, lookup: resolves('127.0.0.1') });
+test('the connector blocks the cluster’s own ports, by IP literal and by host name', async (t) => {
+  const target = await startHttpTarget(t);
+  const guard = createLoopbackGuard(true, [{ host: '127.0.0.1', port: target.port }]);
+  const sender = createTestSender(t, { guard, lookup: resolveTo('127.0.0.1') });
   for (const host of ['127.0.0.1', 'localhost', 'self.example', '[::ffff:7f00:1]', '0']) {
-    assertBlocked(await outcomeOf(sender, callback(`http://${host}:${target.port}/`)));
+    assertBlocked(await sendAndWait(sender, createCallbackRequest(`http://${host}:${target.port}/`)));
   }
   assert.equal(target.received.length, 0);
 });
 
-test('the peer of the connected socket is judged too', async (t) => {
-  const target = await rawTarget(t, () => {});
-  // This guard changes its mind between the lookup and the connection. That stands for anything that could make the two
-  // differ.
-  const [strict, open] = [loopbackGuard(false), loopbackGuard(true)];
-  let asked = 0;
+test('the connector checks the peer address of the connected socket before sending', async (t) => {
+  const target = await startRawTarget(t, () => {});
+  // This guard changes its rules between the lookup and the connection, to simulate any mismatch between the two.
+  const [strict, open] = [createLoopbackGuard(false), createLoopbackGuard(true)];
+  let ruleReads = 0;
   const guard = {
     rules: () => {
-      asked += 1;
-      return asked <= 2 ? open.rules() : strict.rules();
+      ruleReads += 1;
+      return ruleReads <= 2 ? open.rules() : strict.rules();
     },
   };
-  const sender = senderFor(t, { guard, lookup: resolves('127.0.0.1') });
-  assertBlocked(await outcomeOf(sender, callback(`http://late.example:${target.port}/`)));
+  const sender = createTestSender(t, { guard, lookup: resolveTo('127.0.0.1') });
+  assertBlocked(await sendAndWait(sender, createCallbackRequest(`http://late.example:${target.port}/`)));
   assert.equal(target.bytes(), '');
 });
 
-test('one lookup serves all who wait for the same name', async (t) => {
-  const target = await httpTarget(t);
+test('concurrent requests to one host name share a single DNS lookup', async (t) => {
+  const target = await startHttpTarget(t);
   let lookups = 0;
-  let answer: (() => void) | null = null;
+  let respond: (() => void) | null = null;
   const lookup: Lookup = (hostname, options, found) => {
     lookups += 1;
-    answer = () => resolves('127.0.0.1')(hostname, options, found);
+    respond = () => resolveTo('127.0.0.1')(hostname, options, found);
   };
-  const sender = senderFor(t, { lookup });
-  const outcomes = Array.from({ length: 20 }, () => outcomeOf(sender, callback(`http://slow.example:${target.port}/`)));
+  const sender = createTestSender(t, { lookup });
+  const outcomes = Array.from({ length: 20 }, () =>
+    sendAndWait(sender, createCallbackRequest(`http://slow.example:${target.port}/`)),
+  );
   await new Promise((resolve) => setImmediate(resolve));
   assert.equal(lookups, 1);
-  (answer as (() => void) | null)?.();
+  (respond as (() => void) | null)?.();
   for (const outcome of await Promise.all(outcomes)) assert.equal(outcome.kind, 'response');
 });
 
-test('a lookup that hangs ends at the connect deadline, and others are not affected', async (t) => {
-  const target = await httpTarget(t);
+test('a hanging DNS lookup ends at the connect timeout, and does not affect other hosts', async (t) => {
+  const target = await startHttpTarget(t);
   const lookup: Lookup = (hostname, options, found) => {
-    if (hostname === 'fine.example') resolves('127.0.0.1')(hostname, options, found);
+    if (hostname === 'fine.example') resolveTo('127.0.0.1')(hostname, options, found);
   };
-  const sender = senderFor(t, { lookup, limits: { connectMsMax: 60, lookupsMax: 16 } });
-  const hanging = outcomeOf(sender, callback('http://hangs.example/'));
-  assert.equal((await outcomeOf(sender, callback(`http://fine.example:${target.port}/`))).kind, 'response');
+  const sender = createTestSender(t, { lookup, limits: { connectMsMax: 60, lookupsMax: 16 } });
+  const hanging = sendAndWait(sender, createCallbackRequest('http://hangs.example/'));
+  assert.equal(
+    (await sendAndWait(sender, createCallbackRequest(`http://fine.example:${target.port}/`))).kind,
+    'response',
+  );
   const outcome = await hanging;
   assert.ok(outcome.kind === 'error');
   assert.equal(outcome.error, 'connect_timeout');
@@ -140,8 +154,8 @@ test('a lookup that hangs ends at the connect deadline, and others are not affec
   assert.equal(sender.counts.connections, 1);
 });
 
-test('https, with the name in SNI', async (t) => {
-  const { key, cert } = selfSigned('hook.example');
+test('an HTTPS callback sends SNI, and fails for a mismatched or untrusted certificate', async (t) => {
+  const { key, cert } = createSelfSigned('hook.example');
   const names: string[] = [];
   const bodies: string[] = [];
   const server = createTlsServer({ key, cert }, (request, response) => {
@@ -150,10 +164,13 @@ test('https, with the name in SNI', async (t) => {
   });
   server.on('secureConnection', (socket) => names.push(String(socket.servername)));
   const { port } = await listen(t, server);
-  const trusting = { environment: { SSL_CERT_FILE: certificateFile(t, cert) } };
-  const sender = senderFor(t, { lookup: resolves('127.0.0.1'), ...trusting });
+  const trusting = { environment: { SSL_CERT_FILE: writeCertificateFile(t, cert) } };
+  const sender = createTestSender(t, { lookup: resolveTo('127.0.0.1'), ...trusting });
   for (let n = 0; n < 3; n += 1) {
-    const outcome = await outcomeOf(sender, callback(`https://hook.example:${port}/`, { body: '{"a":1.0}' }));
+    const outcome = await sendAndWait(
+      sender,
+      createCallbackRequest(`https://hook.example:${port}/`, { body: '{"a":1.0}' }),
+    );
     assert.equal(outcome.kind, 'response', JSON.stringify(outcome));
   }
   assert.deepEqual(names, ['hook.example']);
@@ -164,9 +181,9 @@ test('https, with the name in SNI', async (t) => {
     { name: 'hook.example', trusted: {}, why: /^self-signed certificate: .* NODE_EXTRA_CA_CERTS/ },
   ];
   for (const { name, trusted, why } of cases) {
-    const outcome = await outcomeOf(
-      senderFor(t, { lookup: resolves('127.0.0.1'), ...trusted }),
-      callback(`https://${name}:${port}/`),
+    const outcome = await sendAndWait(
+      createTestSender(t, { lookup: resolveTo('127.0.0.1'), ...trusted }),
+      createCallbackRequest(`https://${name}:${port}/`),
     );
     assert.ok(outcome.kind === 'error', JSON.stringify(outcome));
     assert.equal(outcome.error, 'tls_failed');
@@ -176,10 +193,10 @@ test('https, with the name in SNI', async (t) => {
   assert.equal(bodies.length, 3);
 });
 
-test('https to a server that speaks no TLS, or says nothing', async (t) => {
-  const plain = await httpTarget(t);
-  const sender = senderFor(t, { lookup: resolves('127.0.0.1') });
-  const failed = await outcomeOf(sender, callback(`https://hook.example:${plain.port}/`));
+test('HTTPS to a plain HTTP server fails with tls_failed, and to a silent one with connect_timeout', async (t) => {
+  const plain = await startHttpTarget(t);
+  const sender = createTestSender(t, { lookup: resolveTo('127.0.0.1') });
+  const failed = await sendAndWait(sender, createCallbackRequest(`https://hook.example:${plain.port}/`));
   assert.ok(failed.kind === 'error');
   assert.deepEqual(
     [failed.error, /does not speak TLS.*http:/.test(failed.detail)],
@@ -187,98 +204,100 @@ test('https to a server that speaks no TLS, or says nothing', async (t) => {
     failed.detail,
   );
   let closed = false;
-  const silent = await rawTarget(t, (socket) => {
+  const silent = await startRawTarget(t, (socket) => {
     socket.on('close', () => {
       closed = true;
     });
   });
-  const outcome = await outcomeOf(sender, callback(`https://hook.example:${silent.port}/`, { timeoutMs: 100 }));
+  const outcome = await sendAndWait(
+    sender,
+    createCallbackRequest(`https://hook.example:${silent.port}/`, { timeoutMs: 100 }),
+  );
   assert.ok(outcome.kind === 'error');
   assert.equal(outcome.error, 'connect_timeout');
   assert.equal(outcome.sent, false);
   while (!closed) await new Promise((resolve) => setImmediate(resolve));
 });
 
-/** Sockets that connect or fail when the test tells them to. */
-function attempts(...addresses: string[]) {
+/** Races connections with fake sockets, which the test connects or fails. */
+function startRace(...addresses: string[]) {
   const clock = steppedClock(Date.now());
-  const begun: { readonly address: string; readonly socket: Socket; destroyed: boolean }[] = [];
-  const ends: { readonly socket: Socket | null; readonly errors: readonly string[] }[] = [];
-  const begin = (address: string): Socket => {
+  const started: { readonly address: string; readonly socket: Socket; destroyed: boolean }[] = [];
+  const results: { readonly socket: Socket | null; readonly errors: readonly string[] }[] = [];
+  const openSocket = (address: string): Socket => {
     const one = { address, socket: new EventEmitter() as Socket, destroyed: false };
     one.socket.destroy = () => {
       one.destroyed = true;
       return one.socket;
     };
-    begun.push(one);
+    started.push(one);
     return one.socket;
   };
-  const stop = firstToConnect(addresses, begin, clock, (socket, errors) =>
-    ends.push({ socket, errors: errors.map(({ message }) => message) }),
+  const stop = raceConnections(addresses, openSocket, clock, (socket, errors) =>
+    results.push({ socket, errors: errors.map(({ message }) => message) }),
   );
   return {
     clock,
-    ends,
+    results,
     stop,
-    tried: () => begun.map(({ address, destroyed }) => (destroyed ? `(${address})` : address)).join(' '),
-    connects: (at: number) => begun[at]?.socket.emit('connect'),
-    fails: (at: number) => begun[at]?.socket.emit('error', new Error(`no ${begun[at]?.address}`)),
-    socket: (at: number) => begun[at]?.socket,
+    tried: () => started.map(({ address, destroyed }) => (destroyed ? `(${address})` : address)).join(' '),
+    emitConnect: (at: number) => started[at]?.socket.emit('connect'),
+    emitError: (at: number) => started[at]?.socket.emit('error', new Error(`no ${started[at]?.address}`)),
+    socket: (at: number) => started[at]?.socket,
   };
 }
 
-test('an address that takes its time is not given up for the next', () => {
-  const { clock, ends, tried, connects, socket } = attempts('a', 'b', 'c');
-  clock.pass(NEXT_ADDRESS_MS - 1);
+test('a slow connection attempt continues while the next addresses are tried, and can still win', () => {
+  const { clock, results, tried, emitConnect, socket } = startRace('a', 'b', 'c');
+  clock.pass(CONNECTION_ATTEMPT_DELAY_MS - 1);
   assert.equal(tried(), 'a');
   clock.pass(1);
   assert.equal(tried(), 'a b');
-  clock.pass(NEXT_ADDRESS_MS);
+  clock.pass(CONNECTION_ATTEMPT_DELAY_MS);
   clock.pass(4_000);
   assert.equal(tried(), 'a b c');
-  connects(0);
+  emitConnect(0);
   assert.equal(tried(), 'a (b) (c)');
-  connects(1);
-  assert.deepEqual(ends, [{ socket: socket(0), errors: [] }]);
+  emitConnect(1);
+  assert.deepEqual(results, [{ socket: socket(0), errors: [] }]);
 });
 
-test('one that fails makes room for the next at once, and the last of them for the answer', () => {
-  const { clock, ends, tried, fails } = attempts('a', 'b', 'c');
-  fails(0);
+test('a failed address starts the next one immediately, and the last failure reports all errors', () => {
+  const { clock, results, tried, emitError } = startRace('a', 'b', 'c');
+  emitError(0);
   assert.equal(tried(), 'a b');
-  clock.pass(NEXT_ADDRESS_MS);
+  clock.pass(CONNECTION_ATTEMPT_DELAY_MS);
   assert.equal(tried(), 'a b c');
-  fails(2);
-  assert.equal(ends.length, 0);
-  fails(1);
-  assert.deepEqual(ends, [{ socket: null, errors: ['no a', 'no c', 'no b'] }]);
+  emitError(2);
+  assert.equal(results.length, 0);
+  emitError(1);
+  assert.deepEqual(results, [{ socket: null, errors: ['no a', 'no c', 'no b'] }]);
 });
 
-test('ended from outside, nothing goes on', () => {
-  const { clock, ends, tried, stop, connects, fails } = attempts('a', 'b', 'c');
-  clock.pass(NEXT_ADDRESS_MS);
+test('aborting a connection race destroys its sockets and starts no further attempt', () => {
+  const { clock, results, tried, stop, emitConnect, emitError } = startRace('a', 'b', 'c');
+  clock.pass(CONNECTION_ATTEMPT_DELAY_MS);
   stop();
   assert.equal(tried(), '(a) (b)');
-  fails(0);
-  connects(1);
-  clock.pass(NEXT_ADDRESS_MS);
+  emitError(0);
+  emitConnect(1);
+  clock.pass(CONNECTION_ATTEMPT_DELAY_MS);
   assert.equal(tried(), '(a) (b)');
-  assert.deepEqual(ends, []);
+  assert.deepEqual(results, []);
 });
 
 /**
- * A server that accepts no more connections until it runs again. Its system does not answer a SYN, as if the packet had
- * been lost.
+ * Starts a server that accepts no connections until it is resumed. Its kernel ignores a SYN, as if the packet was lost.
  */
-async function stalledTarget(t: TestContext) {
+async function startStalledTarget(t: TestContext) {
   const serve = `require('node:http').createServer((_, answer) => answer.end())
     .listen({ port: 0, host: '127.0.0.1', backlog: 1 }, function () { console.log(this.address().port) })`;
   const child = spawn(process.execPath, ['-e', serve], { stdio: ['ignore', 'pipe', 'inherit'] });
   t.after(() => child.kill('SIGKILL'));
   const [port] = (await once(child.stdout, 'data')).map(Number);
   child.kill('SIGSTOP');
-  await until('it stands still', () => /^\d+ \(.*\) T/.test(readFileSync(`/proc/${child.pid}/stat`, 'utf8')));
-  // Fills the queue of connections that wait to be accepted. It holds one more than the backlog (listen(2)).
+  await until('the server is stopped', () => /^\d+ \(.*\) T/.test(readFileSync(`/proc/${child.pid}/stat`, 'utf8')));
+  // Fill the accept queue, which holds one more than the backlog (listen(2)).
   for (let waiting = 0; waiting < 2; waiting += 1) {
     const socket = connect(port ?? 0, '127.0.0.1');
     socket.on('error', () => {});
@@ -288,15 +307,18 @@ async function stalledTarget(t: TestContext) {
   return { port, resume: () => child.kill('SIGCONT') };
 }
 
-test('a lost packet on the way to the first of two addresses costs a moment, and not the callback', async (t) => {
-  const target = await stalledTarget(t);
+test('a lost SYN to the first of two addresses delays the callback, but does not fail it', async (t) => {
+  const target = await startStalledTarget(t);
   const clock = steppedClock(Date.now());
-  // Nobody listens at the second address.
+  // No server listens at the second address.
   const addresses = ['127.0.0.1', '127.0.0.2'].map((address) => ({ address, family: 4 }));
-  const sender = senderFor(t, { clock, lookup: (_name, _options, found) => setImmediate(found, null, addresses) });
-  const outcome = outcomeOf(sender, callback(`http://two.example:${target.port}/`));
-  await new Promise((turned) => setImmediate(() => setImmediate(turned)));
-  clock.pass(NEXT_ADDRESS_MS);
+  const sender = createTestSender(t, {
+    clock,
+    lookup: (_name, _options, found) => setImmediate(found, null, addresses),
+  });
+  const outcome = sendAndWait(sender, createCallbackRequest(`http://two.example:${target.port}/`));
+  await new Promise((resolve) => setImmediate(() => setImmediate(resolve)));
+  clock.pass(CONNECTION_ATTEMPT_DELAY_MS);
   target.resume();
   assert.equal((await outcome).kind, 'response', JSON.stringify(await outcome));
 });

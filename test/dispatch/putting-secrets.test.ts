@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseCallbackUrl } from '../../src/dispatch/callback-url.ts';
-import { withoutSecrets } from '../../src/dispatch/hiding-secrets.ts';
-import { needsSecrets, withSecrets } from '../../src/dispatch/putting-secrets.ts';
+import { redactSecrets } from '../../src/dispatch/hiding-secrets.ts';
+import { interpolateAndSign, needsSecrets } from '../../src/dispatch/putting-secrets.ts';
 import type { Secrets } from '../../src/dispatch/secrets.ts';
 import { ok, refused } from '../../src/result.ts';
 
-const KEPT: Readonly<Record<string, string>> = {
+const SECRET_VALUES: Readonly<Record<string, string>> = {
   slack: 'T0/B0/xyz',
   bot: '123456:AAE-x_y',
   odd: 'a b%&c=d?e#f/g:h',
@@ -15,12 +15,14 @@ const KEPT: Readonly<Record<string, string>> = {
 };
 const SECRETS: Secrets = {
   read: (name) =>
-    KEPT[name] === undefined ? refused(`there is no secret "${name}"`) : ok([KEPT[name], 'second line']),
+    SECRET_VALUES[name] === undefined
+      ? refused(`there is no secret "${name}"`)
+      : ok([SECRET_VALUES[name], 'second line']),
 };
-const named = (text: string): string => text.replaceAll('<', '$' + '{secret:').replaceAll('>', '}');
+const expandReferences = (text: string): string => text.replaceAll('<', '$' + '{secret:').replaceAll('>', '}');
 
-function sentTo(typed: string) {
-  const url = named(typed);
+function prepareRequest(template: string) {
+  const url = expandReferences(template);
   const parsed = parseCallbackUrl(url);
   assert.ok(parsed.ok, url);
   const request = {
@@ -28,15 +30,15 @@ function sentTo(typed: string) {
     ...{ url, headers: {}, body: null, atMostOnce: false, timeoutMs: 1 },
   } as const;
   assert.equal(needsSecrets(request), url.includes('{'));
-  return withSecrets(request, parsed.value.path, 0, 'test', SECRETS);
+  return interpolateAndSign(request, parsed.value.path, 0, 'test', SECRETS);
 }
 
-const pathOf = (typed: string): string => {
-  const sent = sentTo(typed);
-  return sent.ok ? sent.value.path : sent.error;
+const pathOf = (template: string): string => {
+  const prepared = prepareRequest(template);
+  return prepared.ok ? prepared.value.path : prepared.error;
 };
 
-test('a secret in a URL is percent-encoded, and its parts stay apart in a path', () => {
+test('a secret in a URL is percent-encoded, except for slashes and colons in the path', () => {
   assert.equal(pathOf('https://chat.example/services/<slack>'), '/services/T0/B0/xyz');
   assert.equal(pathOf('https://bots.example/bot<bot>/send?chat=1'), '/bot123456:AAE-x_y/send?chat=1');
   assert.equal(pathOf('https://chat.example/?key=<slack>&token=<bot>'), '/?key=T0%2FB0%2Fxyz&token=123456%3AAAE-x_y');
@@ -48,21 +50,25 @@ test('a secret in a URL is percent-encoded, and its parts stay apart in a path',
   assert.equal(pathOf('https://a.example/plain?secret:x'), '/plain?secret:x');
 });
 
-test('a secret that was copied out of a URL keeps its escapes', () => {
+test('a secret that is already percent-encoded is not encoded again', () => {
   assert.equal(pathOf('https://chat.example/?token=<copied>'), '/?token=abc-d_e%3D%2f');
 });
 
-test('a secret that is missing, or too long for a URL, is named', () => {
+test('the error for a missing secret, or one that makes the URL too long, names the secret', () => {
   assert.equal(pathOf('https://a.example/<slack>/<gone>'), 'there is no secret "gone"');
   assert.equal(pathOf('https://a.example/<long>'), 'with long in its place: the URL is too long');
 });
 
-test('what the target says about its URL has the name', () => {
+test('a URL secret that the target echoes is replaced with its reference', () => {
   for (const name of ['slack', 'bot', 'odd', 'copied']) {
-    const sent = sentTo(`https://a.example/x?token=<${name}>`);
-    assert.ok(sent.ok);
-    const { path, revealed } = sent.value;
-    for (const told of [path, decodeURIComponent(path), JSON.stringify(path), encodeURIComponent(path)])
-      assert.equal(withoutSecrets(told, revealed).match(/\$\{secret:\w+\}/)?.[0], named(`<${name}>`), told);
+    const prepared = prepareRequest(`https://a.example/x?token=<${name}>`);
+    assert.ok(prepared.ok);
+    const { path, exposed } = prepared.value;
+    for (const echoed of [path, decodeURIComponent(path), JSON.stringify(path), encodeURIComponent(path)])
+      assert.equal(
+        redactSecrets(echoed, exposed).match(/\$\{secret:\w+\}/)?.[0],
+        expandReferences(`<${name}>`),
+        echoed,
+      );
   }
 });

@@ -4,44 +4,44 @@ import { PassThrough } from 'node:stream';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import {
+  createExcerptReader,
   EXCERPT_BYTES_MAX,
-  excerptReader,
-  plainHead,
+  installHeadNormalizer,
+  normalizeHead,
+  parseRetryAfterMs,
   RETRY_AFTER_MS_MAX,
-  readPlainHeads,
-  retryAfterMs,
 } from '../../src/dispatch/response.ts';
-import { callback, outcomeOf, senderFor } from './sending.ts';
-import { rawTarget } from './targets.ts';
+import { createCallbackRequest, createTestSender, sendAndWait } from './sending.ts';
+import { startRawTarget } from './targets.ts';
 
-function excerpt(body: Uint8Array, complete = true, chunkBytes = 7): string | null {
-  const reader = excerptReader();
-  for (let at = 0; at < body.length; at += chunkBytes) reader.take(body.subarray(at, at + chunkBytes));
+function readExcerpt(body: Uint8Array, complete = true, chunkBytes = 7): string | null {
+  const reader = createExcerptReader();
+  for (let at = 0; at < body.length; at += chunkBytes) reader.append(body.subarray(at, at + chunkBytes));
   return reader.text(complete);
 }
 
-test('no body, no excerpt; a short one whole', () => {
-  assert.equal(excerpt(Buffer.from('')), null);
-  assert.equal(excerpt(Buffer.from('{"error":"né"}\u0000\u001b')), '{"error":"né"}\u0000\u001b');
+test('the excerpt is null for an empty body, and complete for a short one', () => {
+  assert.equal(readExcerpt(Buffer.from('')), null);
+  assert.equal(readExcerpt(Buffer.from('{"error":"né"}\u0000\u001b')), '{"error":"né"}\u0000\u001b');
 });
 
-test('a character across the bound is dropped whole', () => {
+test('the excerpt drops a multi-byte character that crosses the size limit', () => {
   const body = Buffer.from(`${'x'.repeat(EXCERPT_BYTES_MAX - 1)}é and more`);
-  assert.equal(excerpt(body), 'x'.repeat(EXCERPT_BYTES_MAX - 1));
-  assert.equal(excerpt(Buffer.from('abc😀').subarray(0, 5), false), 'abc');
+  assert.equal(readExcerpt(body), 'x'.repeat(EXCERPT_BYTES_MAX - 1));
+  assert.equal(readExcerpt(Buffer.from('abc😀').subarray(0, 5), false), 'abc');
 });
 
-test('invalid bytes are replaced, and the result stays within the bound', () => {
-  assert.equal(excerpt(Buffer.from([0x61, 0xff, 0x62])), 'a\ufffdb');
-  assert.equal(excerpt(Buffer.from('abcé').subarray(0, 4)), 'abc\ufffd');
-  const text = excerpt(Buffer.alloc(5_000, 0xff)) ?? '';
+test('the excerpt replaces invalid UTF-8 bytes and stays within the size limit', () => {
+  assert.equal(readExcerpt(Buffer.from([0x61, 0xff, 0x62])), 'a\ufffdb');
+  assert.equal(readExcerpt(Buffer.from('abcé').subarray(0, 4)), 'abc\ufffd');
+  const text = readExcerpt(Buffer.alloc(5_000, 0xff)) ?? '';
   assert.ok(Buffer.byteLength(text) <= EXCERPT_BYTES_MAX);
 });
 
-test('any bytes in any chunks: bounded, a prefix of the whole, and writable as JSON', () => {
+test('for any bytes and chunking, the excerpt is a bounded, JSON-safe prefix of the body', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 3_000 }), fc.integer({ min: 1, max: 1_500 }), (body, chunkBytes) => {
-      const text = excerpt(body, true, chunkBytes) ?? '';
+      const text = readExcerpt(body, true, chunkBytes) ?? '';
       assert.ok(Buffer.byteLength(text) <= EXCERPT_BYTES_MAX);
       const whole = new TextDecoder('utf-8', { ignoreBOM: true }).decode(body);
       assert.ok(whole.startsWith(text), 'a prefix');
@@ -50,41 +50,41 @@ test('any bytes in any chunks: bounded, a prefix of the whole, and writable as J
   );
 });
 
-test('chunks are copied: undici uses their memory again', () => {
-  const reader = excerptReader();
+test('the excerpt reader copies chunks, because undici reuses their memory', () => {
+  const reader = createExcerptReader();
   const chunk = Buffer.from('first');
-  reader.take(chunk);
+  reader.append(chunk);
   chunk.fill(0x7a);
   assert.equal(reader.text(true), 'first');
 });
 
 const NOW = Date.UTC(2026, 10, 22, 9, 0, 0);
 
-test('retry-after: seconds', () => {
-  assert.equal(retryAfterMs('120', NOW), 120_000);
-  assert.equal(retryAfterMs('0', NOW), 0);
-  assert.equal(retryAfterMs(' 7 ', NOW), 7_000);
-  assert.equal(retryAfterMs(['5', '9'], NOW), 5_000);
-  assert.equal(retryAfterMs('86401', NOW), RETRY_AFTER_MS_MAX);
-  assert.equal(retryAfterMs('9'.repeat(400), NOW), RETRY_AFTER_MS_MAX);
+test('Retry-After in seconds is parsed and capped at the maximum', () => {
+  assert.equal(parseRetryAfterMs('120', NOW), 120_000);
+  assert.equal(parseRetryAfterMs('0', NOW), 0);
+  assert.equal(parseRetryAfterMs(' 7 ', NOW), 7_000);
+  assert.equal(parseRetryAfterMs(['5', '9'], NOW), 5_000);
+  assert.equal(parseRetryAfterMs('86401', NOW), RETRY_AFTER_MS_MAX);
+  assert.equal(parseRetryAfterMs('9'.repeat(400), NOW), RETRY_AFTER_MS_MAX);
 });
 
-test('retry-after: the three forms of an HTTP-date', () => {
-  assert.equal(retryAfterMs('Sun, 22 Nov 2026 09:01:30 GMT', NOW), 90_000);
-  assert.equal(retryAfterMs('Sunday, 22-Nov-26 09:01:30 GMT', NOW), 90_000);
-  assert.equal(retryAfterMs('Sun Nov 22 09:01:30 2026', NOW), 90_000);
+test('Retry-After is parsed in all three HTTP-date formats', () => {
+  assert.equal(parseRetryAfterMs('Sun, 22 Nov 2026 09:01:30 GMT', NOW), 90_000);
+  assert.equal(parseRetryAfterMs('Sunday, 22-Nov-26 09:01:30 GMT', NOW), 90_000);
+  assert.equal(parseRetryAfterMs('Sun Nov 22 09:01:30 2026', NOW), 90_000);
   const thisMonth = Date.UTC(2026, 10, 5);
-  assert.equal(retryAfterMs('Thu Nov  5 00:00:10 2026', thisMonth), 10_000);
-  assert.equal(retryAfterMs('Mon, 22 Nov 2027 09:00:00 GMT', NOW), RETRY_AFTER_MS_MAX);
+  assert.equal(parseRetryAfterMs('Thu Nov  5 00:00:10 2026', thisMonth), 10_000);
+  assert.equal(parseRetryAfterMs('Mon, 22 Nov 2027 09:00:00 GMT', NOW), RETRY_AFTER_MS_MAX);
 });
 
-test('retry-after: an instant already past says nothing', () => {
-  assert.equal(retryAfterMs('Sun, 22 Nov 2026 08:59:59 GMT', NOW), null);
-  // RFC 9110 §5.6.7: a year of two digits that seems to be more than 50 years ahead belongs to the past century.
-  assert.equal(retryAfterMs('Sunday, 06-Nov-94 08:49:37 GMT', NOW), null);
+test('a Retry-After date in the past is ignored', () => {
+  assert.equal(parseRetryAfterMs('Sun, 22 Nov 2026 08:59:59 GMT', NOW), null);
+  // RFC 9110 §5.6.7: a two-digit year that would be more than 50 years ahead belongs to the previous century.
+  assert.equal(parseRetryAfterMs('Sunday, 06-Nov-94 08:49:37 GMT', NOW), null);
 });
 
-test('garbage says nothing', () => {
+test('a missing or malformed Retry-After header is ignored', () => {
   const garbage = [
     '',
     ' ',
@@ -99,12 +99,12 @@ test('garbage says nothing', () => {
     '2027-01-01T00:00:00Z',
   ];
   garbage.push('Sun, 22 Nov 2026 24:00:00 GMT', 'Sun, 22 Nov 2026 10:00:00 CET', 'Sun, 22 Foo 2026 10:00:00 GMT', '١٢');
-  for (const text of garbage) assert.equal(retryAfterMs(text, NOW), null, text);
-  assert.equal(retryAfterMs(undefined, NOW), null);
-  assert.equal(retryAfterMs([], NOW), null);
+  for (const text of garbage) assert.equal(parseRetryAfterMs(text, NOW), null, text);
+  assert.equal(parseRetryAfterMs(undefined, NOW), null);
+  assert.equal(parseRetryAfterMs([], NOW), null);
 });
 
-test('whatever a target says, the wait is within the bound', () => {
+test('any Retry-After value yields null or a delay within the maximum', () => {
   fc.assert(
     fc.property(
       fc.oneof(
@@ -113,7 +113,7 @@ test('whatever a target says, the wait is within the bound', () => {
         fc.date({ noInvalidDate: true }).map((d) => d.toUTCString()),
       ),
       (text) => {
-        const ms = retryAfterMs(text, NOW);
+        const ms = parseRetryAfterMs(text, NOW);
         assert.ok(ms === null || (ms >= 0 && ms <= RETRY_AFTER_MS_MAX));
       },
     ),
@@ -124,16 +124,16 @@ const OK = 'HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n';
 const CONTINUE = 'HTTP/1.1 100 Continue\r\n\r\n';
 const HINTS = 'HTTP/1.1 103 Early Hints\r\nlink: </a>; rel=preload\r\nconnection: close\r\n\r\n';
 
-/** Heads that HTTP allows (RFC 9110, RFC 9112), each followed by a body of two bytes. */
-const ALLOWED: Readonly<Record<string, string>> = {
+/** Valid response heads (RFC 9110, RFC 9112), each followed by a body of two bytes. */
+const VALID_HEADS: Readonly<Record<string, string>> = {
   plain: OK,
   '100 Continue': CONTINUE + OK,
-  'again and again': CONTINUE.repeat(5_000) + OK,
+  '5,000 interim responses': CONTINUE.repeat(5_000) + OK,
   '103 Early Hints': HINTS + OK,
   'both, with headers': `${HINTS}HTTP/1.1 100 Continue\r\ndate: x\r\n\r\n${OK}`,
   '102 Processing': `HTTP/1.1 102 Processing\r\n\r\n${OK}`,
   'a value on two lines': 'HTTP/1.1 200 OK\r\nx-long: a\r\n  b\r\n\tc\r\ncontent-length: 2\r\n\r\n',
-  'blanks around a length': 'HTTP/1.1 200 OK\r\ncontent-length: \t 2 \t\r\n\r\n',
+  'whitespace around a length': 'HTTP/1.1 200 OK\r\ncontent-length: \t 2 \t\r\n\r\n',
   'the same length twice': 'HTTP/1.1 200 OK\r\nContent-Length: 2\r\nx: y\r\ncontent-length: 2\r\n\r\n',
   'the same length in a list': 'HTTP/1.1 200 OK\r\ncontent-length: 2, 2\r\n\r\n',
   'lines that end in LF': 'HTTP/1.1 200 OK\ncontent-length: 2\n\n',
@@ -145,14 +145,14 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'a long head': `HTTP/1.1 200 OK\r\n${`set-cookie: a=${'b'.repeat(4_000)}\r\n`.repeat(15)}content-length: 2\r\n\r\n`,
 };
 
-for (const [name, head] of Object.entries(ALLOWED)) {
-  test(`an answer is understood: ${name}`, async (t) => {
-    const target = await rawTarget(t, (socket) => {
+for (const [name, head] of Object.entries(VALID_HEADS)) {
+  test(`the sender parses a valid response and reuses the connection: ${name}`, async (t) => {
+    const target = await startRawTarget(t, (socket) => {
       socket.on('data', () => socket.write(`${head}ok`, 'latin1'));
     });
-    const sender = senderFor(t);
+    const sender = createTestSender(t);
     for (let n = 0; n < 2; n += 1) {
-      const outcome = await outcomeOf(sender, callback(target.url));
+      const outcome = await sendAndWait(sender, createCallbackRequest(target.url));
       assert.ok(outcome.kind === 'response' && outcome.status === 200, JSON.stringify(outcome));
     }
     // If bytes had been left over, the connection would have been closed.
@@ -160,20 +160,20 @@ for (const [name, head] of Object.entries(ALLOWED)) {
   });
 }
 
-/** Heads that HTTP does not allow, but curl and Python read a 200. The body has two bytes, or is in chunks. */
-const FAULTY: Readonly<Record<string, readonly string[]>> = {
-  'a blank before a colon': [
+/** Invalid response heads that curl and Python still read as a 200. The body has two bytes, or is chunked. */
+const INVALID_HEADS: Readonly<Record<string, readonly string[]>> = {
+  'whitespace before a colon': [
     'X-Powered-By : PHP/5.6\r\ncontent-length: 2',
     'content-length: 2\r\nServer\t: x',
     'Content-Length  : 2',
   ],
-  'a name that is none': [
+  'an invalid header name': [
     'X Powered By: PHP\r\ncontent-length: 2',
     'content-length: 2\r\nx(a): b',
     'J\u00f6rg: x\r\ncontent-length: 2',
     ': x\r\ncontent-length: 2',
   ],
-  'a line that is no header': [
+  'a line that is not a header': [
     'Warning: x in y.php\r\non line 3\r\ncontent-length: 2',
     'content-length: 2\r\n<br />',
     'HTTP/1.1 200 OK\r\ncontent-length: 2',
@@ -183,74 +183,74 @@ const FAULTY: Readonly<Record<string, readonly string[]>> = {
     'content-length: 2\r\nx: a\u0000b',
     'x: a\rb\r\ncontent-length: 2',
   ],
-  'a length beside identity': [
+  'a length with identity encoding': [
     'content-length: 2\r\ntransfer-encoding: identity',
     'Transfer-Encoding: Identity\r\nContent-Length: 2',
     'content-length: 2\r\nx: y\r\ntransfer-encoding : identity',
   ],
-  'a length beside chunks': [
+  'a length with chunked encoding': [
     'content-length: 2\r\ntransfer-encoding: chunked',
     'Transfer-Encoding: Chunked\r\nContent-Length: 12',
     'content-length: 3\r\ncontent-length: 4\r\ntransfer-encoding : chunked\r\nconnection: keep-alive',
   ],
 };
 
-for (const [name, heads] of Object.entries(FAULTY)) {
-  test(`a complete answer counts by its status: ${name}`, async (t) => {
+for (const [name, heads] of Object.entries(INVALID_HEADS)) {
+  test(`a complete response with a malformed head counts by its status: ${name}`, async (t) => {
     for (const head of heads) {
       const body = /chunked/i.test(head) ? '2\r\nok\r\n0\r\n\r\n' : 'ok';
       for (const status of ['200 OK', ' 200 OK', '500 No']) {
-        const target = await rawTarget(t, (socket) => {
+        const target = await startRawTarget(t, (socket) => {
           socket.on('data', () => socket.write(`HTTP/1.1 ${status}\r\n${head}\r\n\r\n${body}`, 'latin1'));
         });
-        const outcome = await outcomeOf(senderFor(t), callback(target.url));
+        const outcome = await sendAndWait(createTestSender(t), createCallbackRequest(target.url));
         assert.ok(outcome.kind === 'response', `${head}: ${JSON.stringify(outcome)}`);
         assert.deepEqual([outcome.status, outcome.excerpt], [Number.parseInt(status, 10), 'ok'], head);
       }
     }
   });
 
-  test(`an answer that breaks off is none: ${name}`, async (t) => {
+  test(`a truncated response with a malformed head is an error: ${name}`, async (t) => {
     for (const head of heads) {
       const body = /chunked/i.test(head) ? '2\r\nok\r\n' : 'o';
       for (const end of ['end', 'resetAndDestroy'] as const) {
-        const target = await rawTarget(t, (socket) => {
+        const target = await startRawTarget(t, (socket) => {
           socket.on('data', () =>
             socket.write(`HTTP/1.1 200 OK\r\n${head}\r\n\r\n${body}`, 'latin1', () => socket[end]()),
           );
         });
-        const outcome = await outcomeOf(senderFor(t), callback(target.url));
+        const outcome = await sendAndWait(createTestSender(t), createCallbackRequest(target.url));
         assert.equal(outcome.kind, 'error', `${head}: ${JSON.stringify(outcome)}`);
       }
     }
   });
 }
 
-test('an answer that breaks off is none, though its head does not say clearly where it ends', async (t) => {
+test('a truncated response with ambiguous framing headers is an error', async (t) => {
   const heads = ['transfer-encoding: chun\0ked', 'transfer-encoding: chunked, identity', 'transfer-encoding: chunked,'];
   for (const head of [...heads, ' content-length: 100']) {
-    const target = await rawTarget(t, (socket) => {
-      const answer = `HTTP/1.1 200 OK\r\n${head}\r\n\r\n2\r\nok\r\n`;
-      socket.on('data', () => socket.write(answer, 'latin1', () => socket.end()));
+    const target = await startRawTarget(t, (socket) => {
+      const response = `HTTP/1.1 200 OK\r\n${head}\r\n\r\n2\r\nok\r\n`;
+      socket.on('data', () => socket.write(response, 'latin1', () => socket.end()));
     });
-    assert.equal((await outcomeOf(senderFor(t), callback(target.url))).kind, 'error', head);
+    assert.equal((await sendAndWait(createTestSender(t), createCallbackRequest(target.url))).kind, 'error', head);
   }
 });
 
-test('a connection is not used again after an answer with both a length and chunks', async (t) => {
-  const target = await rawTarget(t, (socket) => {
+test('a connection is not reused after a response with both Content-Length and chunked encoding', async (t) => {
+  const target = await startRawTarget(t, (socket) => {
     socket.on('data', () =>
       socket.write('HTTP/1.1 200 OK\r\ncontent-length: 5\r\ntransfer-encoding: chunked\r\n\r\n0\r\n\r\n'),
     );
   });
-  const sender = senderFor(t);
+  const sender = createTestSender(t);
   for (let n = 1; n <= 3; n += 1) {
-    assert.equal((await outcomeOf(sender, callback(target.url))).kind, 'response');
+    assert.equal((await sendAndWait(sender, createCallbackRequest(target.url))).kind, 'response');
     assert.equal(target.connections(), n);
   }
 });
 
-test('a head that leaves open where the body ends stays as it is, for undici to refuse', () => {
+test('normalizeHead leaves a head with ambiguous framing unchanged, so that undici rejects it', () => {
   for (const head of [
     'HTTP/1.1 101 Switching Protocols\r\nupgrade: x\r\n\r\n',
     'HTTP/1.1 200 OK\r\ncontent-length: 2\r\ncontent-length: 3\r\n\r\n',
@@ -258,47 +258,47 @@ test('a head that leaves open where the body ends stays as it is, for undici to 
     'HTTP/1.1 200 OK\r\ncontent-length: 2\r\ntransfer-encoding: gzip\r\n\r\n',
     'HTTP/1.1 200 OK\r\ncontent length: 2\r\n\r\n',
   ]) {
-    assert.equal(plainHead(head), head);
+    assert.equal(normalizeHead(head), head);
   }
 });
 
-test('a head of any form is read in a time that grows with its length', () => {
+test('any response head is normalized in linear time', () => {
   const lines = ['a:b\r\n', 'content-length:1\r\n', 'transfer-encoding:chunked\r\n', ' c\r\n', 'a', ' ', ',', '\u0001'];
   for (const line of lines) {
     const head = `HTTP/1.1 200 OK\r\ncontent-length:${line.repeat(60_000 / line.length)}\r\nbad\r\n\r\n`;
     const fromMs = performance.now();
-    readOf([head], 64 * 1_024);
-    // It takes some milliseconds. With the square of the length it would take minutes.
+    readNormalized([head], 64 * 1_024);
+    // This takes a few milliseconds. A quadratic algorithm would take minutes.
     assert.ok(performance.now() - fromMs < 5_000, JSON.stringify(line));
   }
 });
 
-/** How undici reads a response that arrives in these pieces. */
-function readOf(pieces: readonly string[], headBytesMax = 1_000): string {
+/** Returns the bytes that undici reads when a response arrives in these chunks. */
+function readNormalized(chunks: readonly string[], headBytesMax = 1_000): string {
   const socket = new PassThrough();
-  readPlainHeads(socket as unknown as Socket, headBytesMax).expectHead();
+  installHeadNormalizer(socket as unknown as Socket, headBytesMax).expectHead();
   let text = '';
-  for (const piece of pieces) {
-    socket.write(piece, 'latin1');
+  for (const fragment of chunks) {
+    socket.write(fragment, 'latin1');
     for (let chunk = socket.read(); chunk !== null; chunk = socket.read()) text += chunk.toString('latin1');
   }
   return text;
 }
 
-test('in whatever pieces an answer comes, it is the same, and its body is not touched', () => {
+test('a response is normalized identically for any chunking, and its body is unchanged', () => {
   const body = `${CONTINUE}\n \n a \r\n\r\nHTTP/1.1 100 x\r\n\r\n`;
   const whole = `${HINTS}${CONTINUE}HTTP/1.1 200 OK\nx: a\r\n b\r\n\r\n${body}`;
   fc.assert(
     fc.property(fc.array(fc.nat(whole.length)), (cuts) => {
       const ends = [...cuts.toSorted((a, b) => a - b), whole.length];
-      const pieces = ends.map((end, at) => whole.slice(ends[at - 1] ?? 0, end));
-      assert.equal(readOf(pieces), `HTTP/1.1 200 OK\r\nx: a b\r\n\r\n${body}`);
+      const chunks = ends.map((end, at) => whole.slice(ends[at - 1] ?? 0, end));
+      assert.equal(readNormalized(chunks), `HTTP/1.1 200 OK\r\nx: a b\r\n\r\n${body}`);
     }),
   );
 });
 
-test('nothing is held back that is no head, or a longer one than is taken', () => {
-  assert.equal(readOf(['SSH-2.0-OpenSSH_9.2\r\n']), 'SSH-2.0-OpenSSH_9.2\r\n');
+test('the head normalizer does not buffer non-HTTP data or a head over the size limit', () => {
+  assert.equal(readNormalized(['SSH-2.0-OpenSSH_9.2\r\n']), 'SSH-2.0-OpenSSH_9.2\r\n');
   const long = ['HTTP/1.1 200 OK\r\nx: ', ...Array.from({ length: 11 }, () => 'y'.repeat(100))];
-  assert.equal(readOf(long), long.join(''));
+  assert.equal(readNormalized(long), long.join(''));
 });

@@ -7,63 +7,65 @@ import { Webhook } from 'standardwebhooks';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { createSecrets, type Secrets } from '../../src/dispatch/secrets.ts';
 import { verifyCallback } from '../../src/webhook/webhook.ts';
-import { callback, outcomeOf, senderFor } from './sending.ts';
-import { httpTarget } from './targets.ts';
+import { createCallbackRequest, createTestSender, sendAndWait } from './sending.ts';
+import { startHttpTarget } from './targets.ts';
 
 const reference = (name: string): string => `$\{secret:${name}}`;
 const KEY = Buffer.alloc(32, 7).toString('base64');
 const NEXT_KEY = `whsec_${Buffer.alloc(24, 9).toString('base64')}`;
 
-interface Kept {
+interface SecretsFixture {
   readonly secrets: Secrets;
   readonly directory: string;
   write(name: string, text: string | Uint8Array): void;
-  /** What was said about secrets that may not be meant so. */
-  readonly doubts: readonly string[];
-  /** Lets enough time pass that secrets are read from their files again. */
-  later(): void;
+  /** The warnings about secrets that are probably malformed. */
+  readonly warnings: readonly string[];
+  /** Advances the clock until cached secrets are read from their files again. */
+  expireCache(): void;
 }
 
-function secretsIn(t: TestContext, environment: Readonly<Record<string, string>> = {}): Kept {
+function createSecretsFixture(t: TestContext, environment: Readonly<Record<string, string>> = {}): SecretsFixture {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-secrets-'));
   t.after(() => removeOwn(directory));
   let nowMs = 0;
-  const doubts: string[] = [];
-  const doubted = (_: string, doubt: string): unknown => doubts.push(doubt);
+  const warnings: string[] = [];
+  const onWarning = (_: string, warning: string): unknown => warnings.push(warning);
   return {
-    secrets: createSecrets({ clock: { monotonicMs: () => nowMs }, directory, environment, doubted }),
-    doubts,
+    secrets: createSecrets({ clock: { monotonicMs: () => nowMs }, directory, environment, onWarning }),
+    warnings,
     directory,
     write: (name, text) => writeFileSync(join(directory, name), text),
-    later: () => {
+    expireCache: () => {
       nowMs += 1_000;
     },
   };
 }
 
-describe('a secret', () => {
-  test('is a file of that name, a line for each value, and is read again', (t) => {
-    const { secrets, directory, write, later } = secretsIn(t);
+describe('reading secrets', () => {
+  test('a secret is read from its file, one value per line, and re-read after it changes', (t) => {
+    const { secrets, directory, write, expireCache } = createSecretsFixture(t);
     write('billing', '\uFEFFone\r\n\n  two \n');
     assert.deepEqual(secrets.read('billing'), { ok: true, value: ['one', 'two'] });
     write('billing', 'three\n');
-    later();
+    expireCache();
     assert.deepEqual(secrets.read('billing'), { ok: true, value: ['three'] });
     rmSync(join(directory, 'billing'));
-    later();
+    expireCache();
     assert.match(errorOf(secrets, 'billing'), /no secret "billing".*no such file.*XCRON_SECRET_BILLING is not set/);
   });
 
-  test('is a variable where there is no file', (t) => {
-    const { secrets, write, later } = secretsIn(t, { XCRON_SECRET_BILLING_KEY: 'from the environment' });
+  test('a secret falls back to its environment variable when there is no file', (t) => {
+    const { secrets, write, expireCache } = createSecretsFixture(t, {
+      XCRON_SECRET_BILLING_KEY: 'from the environment',
+    });
     assert.deepEqual(secrets.read('billing-key'), { ok: true, value: ['from the environment'] });
     write('billing-key', 'from a file');
-    later();
+    expireCache();
     assert.deepEqual(secrets.read('billing-key'), { ok: true, value: ['from a file'] });
   });
 
-  test('that cannot be used is told from one that is not there', (t) => {
-    const { secrets, directory, write } = secretsIn(t);
+  test('an empty, oversized or badly named secret gets a specific error message', (t) => {
+    const { secrets, directory, write } = createSecretsFixture(t);
     write('empty', '\n\n');
     write('large', 'x'.repeat(16_385));
     write('long', 'x\n'.repeat(9));
@@ -76,8 +78,8 @@ describe('a secret', () => {
       assert.match(errorOf(secrets, name), /name has up to 100 letters/);
   });
 
-  test('is what was meant, however it was saved or copied', (t) => {
-    const { secrets, write, doubts } = secretsIn(t);
+  test('a secret is normalized across encodings, line endings and copy-and-paste artifacts', (t) => {
+    const { secrets, write, warnings } = createSecretsFixture(t);
     const wide = (text: string): Buffer => Buffer.from(text, 'utf16le');
     const saved = {
       powershell: wide('\uFEFFsesame\r\n'),
@@ -98,11 +100,11 @@ describe('a secret', () => {
     }
     write('rotated', wide('\uFEFFnew\r\nold\r\n'));
     assert.deepEqual(secrets.read('rotated'), { ok: true, value: ['new', 'old'] });
-    assert.deepEqual(doubts, []);
+    assert.deepEqual(warnings, []);
   });
 
-  test('with a character that nothing can be sent with is refused, and the cause named without a word of it', (t) => {
-    const { secrets, write } = secretsIn(t);
+  test('a secret with an invalid character is rejected with the cause, without revealing its value', (t) => {
+    const { secrets, write } = createSecretsFixture(t);
     for (const [name, text, cause] of [
       ['space', 'ses\u200bame', /invisible character inside \(U\+200B\): remove it/],
       ['soft-hyphen', 'ses\u00adame', /invisible character inside \(U\+00AD\)/],
@@ -118,21 +120,24 @@ describe('a secret', () => {
       assert.match(errorOf(secrets, name), cause);
       assert.doesNotMatch(errorOf(secrets, name), /ses|ame/);
     }
-    // Headers have only the first line, so these work.
+    // Headers use only the first line, so later lines may contain any character.
     write('noted', Buffer.from('sesame\nf\u00fcr Z\u00fcrich', 'latin1'));
     assert.equal(secrets.read('noted').ok, true);
   });
 
-  test('in plain quotation marks stays as it is, because they may belong to it, and that is said', (t) => {
-    const { secrets, write, doubts } = secretsIn(t, { XCRON_SECRET_VARIABLE: '"sesame"' });
+  test('a secret in ASCII quotation marks keeps them, and causes a warning', (t) => {
+    const { secrets, write, warnings } = createSecretsFixture(t, { XCRON_SECRET_VARIABLE: '"sesame"' });
     const written = { double: '"sesame"\n', single: "'sesame'", grave: '`sesame`\r\n' };
     for (const [name, text] of Object.entries(written)) {
       write(name, text);
       assert.deepEqual(secrets.read(name), { ok: true, value: [text.trim()] });
-      assert.match(doubts.at(-1) ?? '', new RegExp(`quotation marks around the secret "${name}" count as part of it`));
+      assert.match(
+        warnings.at(-1) ?? '',
+        new RegExp(`quotation marks around the secret "${name}" count as part of it`),
+      );
     }
     secrets.read('variable');
-    assert.match(doubts.at(-1) ?? '', /"variable"/);
+    assert.match(warnings.at(-1) ?? '', /"variable"/);
     for (const [name, text] of [
       ['etag', 'W/"1"'],
       ['pair', '"a" or b'],
@@ -141,45 +146,45 @@ describe('a secret', () => {
       write(name, text);
       assert.deepEqual(secrets.read(name), { ok: true, value: [text] });
     }
-    assert.equal(doubts.length, 4);
+    assert.equal(warnings.length, 4);
   });
 });
 
-describe('a signed callback', () => {
-  test('is taken by the reference library and by ours, with each line of the secret', async (t) => {
-    const { secrets, write, later } = secretsIn(t);
-    const target = await httpTarget(t);
-    const sender = senderFor(t, { secrets });
+describe('signing callbacks', () => {
+  test('a signed callback verifies with the reference library and with xcron’s, for each key of the secret', async (t) => {
+    const { secrets, write, expireCache } = createSecretsFixture(t);
+    const target = await startHttpTarget(t);
+    const sender = createTestSender(t, { secrets });
     const body = '{"price": 1.0, "who": "Zoë"}';
     write('billing', KEY);
-    await outcomeOf(sender, callback(target.url, { signature: 'billing', body }));
+    await sendAndWait(sender, createCallbackRequest(target.url, { signature: 'billing', body }));
     write('billing', `${NEXT_KEY}\n${KEY}`);
-    later();
-    await outcomeOf(sender, callback(target.url, { signature: 'billing', body, attempt: 2 }));
-    await outcomeOf(sender, callback(target.url, { signature: 'billing', method: 'GET', body: null }));
+    expireCache();
+    await sendAndWait(sender, createCallbackRequest(target.url, { signature: 'billing', body, attempt: 2 }));
+    await sendAndWait(sender, createCallbackRequest(target.url, { signature: 'billing', method: 'GET', body: null }));
     const [first, second, bare] = target.received;
     assert.ok(first !== undefined && second !== undefined && bare !== undefined);
-    const taken = (request: typeof first, secret: string): unknown =>
+    const verify = (request: typeof first, secret: string): unknown =>
       new Webhook(secret).verify(request.body.toString(), request.headers as Record<string, string>);
-    assert.deepEqual(taken(first, KEY), JSON.parse(body));
-    assert.throws(() => taken(first, NEXT_KEY), /signature/i);
+    assert.deepEqual(verify(first, KEY), JSON.parse(body));
+    assert.throws(() => verify(first, NEXT_KEY), /signature/i);
     for (const secret of [KEY, NEXT_KEY]) {
-      assert.deepEqual(taken(second, secret), JSON.parse(body));
+      assert.deepEqual(verify(second, secret), JSON.parse(body));
       assert.deepEqual(verifyCallback({ ...second, secret }).json, JSON.parse(body));
       assert.equal(verifyCallback({ ...bare, secret }).text, '');
     }
   });
 
-  test('is taken with a key that was wrapped into lines, and with each of several keys that look like one', async (t) => {
-    const { secrets, write, doubts } = secretsIn(t);
-    const target = await httpTarget(t);
-    const sender = senderFor(t, { secrets });
+  test('a signed callback verifies with a line-wrapped key, and with each of several keys that look wrapped', async (t) => {
+    const { secrets, write, warnings } = createSecretsFixture(t);
+    const target = await startHttpTarget(t);
+    const sender = createTestSender(t, { secrets });
     const key = (bytes: number, seed: number): string =>
       Buffer.from(Array.from({ length: bytes }, (_, at) => (at * 31 + seed * 97) % 251)).toString('base64');
     const wrapped = (text: string, width = 64): string => text.replace(new RegExp(`.{${width}}(?=.)`, 'g'), '$&\n');
     const hex = (seed: number): string => Buffer.from(key(24, seed)).toString('hex').slice(0, 64);
     const cases: readonly (readonly [text: string, keys: readonly string[], signatures: number])[] = [
-      // openssl rand -base64 96, 64, 80 and 128; then base64, as Linux has it.
+      // The output of `openssl rand -base64` for 96, 64, 80 and 128 bytes, then of the Linux `base64` command.
       [wrapped(key(96, 1)), [key(96, 1)], 3],
       [wrapped(key(64, 1)), [key(64, 1)], 1],
       [wrapped(key(80, 1)), [key(80, 1)], 3],
@@ -196,22 +201,22 @@ describe('a signed callback', () => {
     ];
     for (const [at, [text, keys, signatures]] of cases.entries()) {
       write(`key-${at}`, `${text}\n`);
-      await outcomeOf(sender, callback(target.url, { signature: `key-${at}` }));
+      await sendAndWait(sender, createCallbackRequest(target.url, { signature: `key-${at}` }));
       const request = target.received.at(-1) ?? assert.fail();
       for (const secret of keys) assert.deepEqual(verifyCallback({ ...request, secret }).json, {}, text);
       assert.equal(String(request.headers['webhook-signature']).split(' ').length, signatures, text);
     }
     assert.match(
-      doubts[0] ?? '',
+      warnings[0] ?? '',
       /lines of the secret "key-0" may be one text that was wrapped; .* write it on one line/,
     );
-    assert.equal(doubts.length, 10);
+    assert.equal(warnings.length, 10);
   });
 
-  test('cannot be made with what is no key: the attempt fails, and nothing is sent', async (t) => {
-    const { secrets, write } = secretsIn(t);
-    const target = await httpTarget(t);
-    const sender = senderFor(t, { secrets });
+  test('an invalid signing key fails the attempt with secret_missing, and nothing is sent', async (t) => {
+    const { secrets, write } = createSecretsFixture(t);
+    const target = await startHttpTarget(t);
+    const sender = createTestSender(t, { secrets });
     write('password', 'password');
     write('half', `${KEY}\nhunter2`);
     write('long-half', `${Buffer.alloc(48, 7).toString('base64')}\nhunter2`);
@@ -222,7 +227,7 @@ describe('a signed callback', () => {
       strange: /invisible character inside \(U\+200B\)/,
     };
     for (const signature of ['password', 'half', 'long-half', 'quoted', 'strange', 'absent']) {
-      const outcome = await outcomeOf(sender, callback(target.url, { signature }));
+      const outcome = await sendAndWait(sender, createCallbackRequest(target.url, { signature }));
       assert.ok(outcome.kind === 'error');
       assert.deepEqual([outcome.error, outcome.sent], ['secret_missing', false]);
       assert.match(outcome.detail, new RegExp(`secret "${signature}"`));
@@ -230,83 +235,86 @@ describe('a signed callback', () => {
       assert.doesNotMatch(outcome.detail, /hunter2|BwcH/);
     }
     assert.equal(target.received.length, 0);
-    // Each failed attempt must free its place at the target.
+    // Each failed attempt must free its slot.
     assert.deepEqual(sender.counts, { sending: 0, waiting: 0, targets: 0, connections: 0, idleConnections: 0 });
   });
 });
 
-describe('a secret in a header', () => {
-  test('is put in when the request leaves; the first line counts', async (t) => {
-    const { secrets, write } = secretsIn(t);
-    const target = await httpTarget(t);
+describe('secrets in headers', () => {
+  test('a secret reference in a header is replaced with the first line of the secret when sent', async (t) => {
+    const { secrets, write } = createSecretsFixture(t);
+    const target = await startHttpTarget(t);
     write('token', 'one$&\ntwo');
     write('user', 'xcron');
     const headers = {
       authorization: `Bearer ${reference('token')}`,
       'x-both': `${reference('user')}:${reference('token')}`,
     };
-    await outcomeOf(senderFor(t, { secrets }), callback(target.url, { headers }));
+    await sendAndWait(createTestSender(t, { secrets }), createCallbackRequest(target.url, { headers }));
     assert.equal(target.received[0]?.headers.authorization, 'Bearer one$&');
     assert.equal(target.received[0]?.headers['x-both'], 'xcron:one$&');
   });
 
-  test('is hidden in what the target says about it, however it is written and wherever it is cut off', async (t) => {
-    const { secrets, write } = secretsIn(t);
+  test('a header secret is redacted from the response in any encoding, even when truncated', async (t) => {
+    const { secrets, write } = createSecretsFixture(t);
     const secret = 'top "secret" value';
     write('token', secret);
-    const answers = [
+    const responses = [
       secret,
       JSON.stringify({ was: secret }),
       encodeURIComponent(secret),
       `${'x'.repeat(1_010)}${secret}`,
     ];
-    const target = await httpTarget(t, (request, response) => {
+    const target = await startHttpTarget(t, (request, response) => {
       response.statusCode = 401;
-      response.end(answers[Number(request.headers['xcron-attempt']) - 1]);
+      response.end(responses[Number(request.headers['xcron-attempt']) - 1]);
     });
-    const sender = senderFor(t, { secrets });
-    for (const [at] of answers.entries()) {
-      const request = callback(target.url, { headers: { authorization: reference('token') }, attempt: at + 1 });
-      const outcome = await outcomeOf(sender, request);
+    const sender = createTestSender(t, { secrets });
+    for (const [at] of responses.entries()) {
+      const request = createCallbackRequest(target.url, {
+        headers: { authorization: reference('token') },
+        attempt: at + 1,
+      });
+      const outcome = await sendAndWait(sender, request);
       assert.ok(outcome.kind === 'response' && outcome.excerpt !== null);
       assert.doesNotMatch(outcome.excerpt, /top/);
       assert.match(outcome.excerpt, at === 3 ? /^x+$/ : /secret:token/);
     }
   });
 
-  test('is hidden before a successful answer is cut', async (t) => {
-    const { secrets, write } = secretsIn(t);
+  test('a header secret is redacted before the excerpt of a successful response is truncated', async (t) => {
+    const { secrets, write } = createSecretsFixture(t);
     write('token', 'top-secret-token');
-    const target = await httpTarget(t, (_, response) => response.end(`${'x'.repeat(190)}top-secret-token`));
-    const request = callback(target.url, { headers: { authorization: reference('token') } });
-    const outcome = await outcomeOf(senderFor(t, { secrets }), request);
+    const target = await startHttpTarget(t, (_, response) => response.end(`${'x'.repeat(190)}top-secret-token`));
+    const request = createCallbackRequest(target.url, { headers: { authorization: reference('token') } });
+    const outcome = await sendAndWait(createTestSender(t, { secrets }), request);
     assert.ok(outcome.kind === 'response');
     assert.equal(outcome.excerpt, `${'x'.repeat(190)}${reference('token').slice(0, 10)}`);
   });
 
-  test('is hidden in what the target has decoded: user and password, or the password alone', async (t) => {
-    const { secrets, write } = secretsIn(t);
-    const target = await httpTarget(t, (_, response) => {
+  test('decoded Basic credentials are redacted from the response, as a pair or as the password alone', async (t) => {
+    const { secrets, write } = createSecretsFixture(t);
+    const target = await startHttpTarget(t, (_, response) => {
       response.statusCode = 401;
       response.end(`no user xcron:open/sesame, and no <b>open&#x2F;sesame</b>; billing is known`);
     });
     write('pair', Buffer.from('xcron:open/sesame').toString('base64'));
     const headers = { authorization: `Basic ${reference('pair')}` };
-    const outcome = await outcomeOf(senderFor(t, { secrets }), callback(target.url, { headers }));
+    const outcome = await sendAndWait(createTestSender(t, { secrets }), createCallbackRequest(target.url, { headers }));
     assert.ok(outcome.kind === 'response');
     const name = reference('pair');
     assert.equal(outcome.excerpt, `no user ${name}, and no <b>${name}</b>; billing is known`);
   });
 
-  test('that no header can have is refused without a word of it', async (t) => {
-    const { secrets, write } = secretsIn(t);
-    const target = await httpTarget(t);
+  test('a secret that is invalid in a header fails the attempt without revealing its value', async (t) => {
+    const { secrets, write } = createSecretsFixture(t);
+    const target = await startHttpTarget(t);
     write('umlaut', 'schlüssel');
     write('long', 'x'.repeat(5_000));
     for (const name of ['umlaut', 'long']) {
-      const outcome = await outcomeOf(
-        senderFor(t, { secrets }),
-        callback(target.url, { headers: { a: reference(name) } }),
+      const outcome = await sendAndWait(
+        createTestSender(t, { secrets }),
+        createCallbackRequest(target.url, { headers: { a: reference(name) } }),
       );
       assert.ok(outcome.kind === 'error');
       assert.equal(outcome.error, 'secret_missing');

@@ -1,43 +1,43 @@
 import { generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
 
-export interface Certified {
+export interface KeyAndCertificate {
   readonly key: string;
   readonly cert: string;
 }
 
-interface Authority extends Certified {
+interface CertificateAuthority extends KeyAndCertificate {
   /** Issues a certificate for a DNS name, signed by this authority. */
-  certify(dnsName: string): Certified;
+  issue(dnsName: string): KeyAndCertificate;
 }
 
 /**
- * Makes certificates for one test run: X.509 v3 (RFC 5280 §4.1) with EC P-256. The DER is written by hand, because Node
- * can read certificates but not make them, and no key should be in a repository.
+ * Creates a self-signed certificate for one test run: X.509 v3 (RFC 5280 §4.1) with EC P-256. The DER is encoded
+ * manually, because Node can parse certificates but not create them, and private keys do not belong in a repository.
  */
-export function selfSigned(dnsName: string): Certified {
-  const keys = newKeys();
-  return certificate(dnsName, keys, { name: dnsName, key: keys.privateKey }, forName(dnsName));
+export function createSelfSigned(dnsName: string): KeyAndCertificate {
+  const keys = generateKeys();
+  return createCertificate(dnsName, keys, { name: dnsName, key: keys.privateKey }, subjectAltName(dnsName));
 }
 
-export function authority(name: string): Authority {
-  const keys = newKeys();
+export function createAuthority(name: string): CertificateAuthority {
+  const keys = generateKeys();
   const issuer = { name, key: keys.privateKey };
-  // basicConstraints, critical: this is an authority.
+  // basicConstraints, critical: this is a CA.
   const isAuthority = extension(0x13, sequence(der(0x01, Buffer.from([0xff]))), der(0x01, Buffer.from([0xff])));
   return {
-    ...certificate(name, keys, issuer, isAuthority),
-    certify: (dnsName) => certificate(dnsName, newKeys(), issuer, forName(dnsName)),
+    ...createCertificate(name, keys, issuer, isAuthority),
+    issue: (dnsName) => createCertificate(dnsName, generateKeys(), issuer, subjectAltName(dnsName)),
   };
 }
 
-const newKeys = () => generateKeyPairSync('ec', { namedCurve: 'P-256' });
+const generateKeys = () => generateKeyPairSync('ec', { namedCurve: 'P-256' });
 
-function certificate(
+function createCertificate(
   subject: string,
-  { privateKey, publicKey }: ReturnType<typeof newKeys>,
+  { privateKey, publicKey }: ReturnType<typeof generateKeys>,
   issuer: { readonly name: string; readonly key: KeyObject },
-  holds: Buffer,
-): Certified {
+  extensions: Buffer,
+): KeyAndCertificate {
   const ecdsaWithSha256 = sequence(oid([0x2a, 0x86, 0x48, 0xce, 0x3d, 0x04, 0x03, 0x02]));
   const commonName = (text: string): Buffer =>
     sequence(der(0x31, sequence(oid([0x55, 0x04, 0x03]), der(0x0c, Buffer.from(text)))));
@@ -53,7 +53,7 @@ function certificate(
     sequence(day(-1), day(1)),
     commonName(subject),
     publicKey.export({ type: 'spki', format: 'der' }),
-    der(0xa3, sequence(holds)),
+    der(0xa3, sequence(extensions)),
   );
   const signature = sign('sha256', body, issuer.key);
   const cert = sequence(body, ecdsaWithSha256, der(0x03, Buffer.from([0]), signature));
@@ -64,8 +64,7 @@ function certificate(
   };
 }
 
-/** subjectAltName */
-const forName = (dnsName: string): Buffer => extension(0x11, sequence(der(0x82, Buffer.from(dnsName))));
+const subjectAltName = (dnsName: string): Buffer => extension(0x11, sequence(der(0x82, Buffer.from(dnsName))));
 
 function extension(id: number, value: Buffer, ...critical: Buffer[]): Buffer {
   return sequence(oid([0x55, 0x1d, id]), ...critical, der(0x04, value));

@@ -1,14 +1,17 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { InvariantBroken } from '../../src/invariant.ts';
-import { callback, outcomeOf, senderFor, until } from './sending.ts';
-import { httpTarget, rawTarget } from './targets.ts';
+import { createCallbackRequest, createTestSender, sendAndWait, until } from './sending.ts';
+import { startHttpTarget, startRawTarget } from './targets.ts';
 
-test('the body goes out byte for byte, with the callback headers', async (t) => {
-  const target = await httpTarget(t);
-  const sender = senderFor(t);
+test('the sender transmits the body byte for byte, with the callback headers', async (t) => {
+  const target = await startHttpTarget(t);
+  const sender = createTestSender(t);
   const body = '{ "2":1, "1":2, "k":3, "k":4, "id":289057701458138645, "s":"\\u00e9", "t":"é😀", "a":1.0 }\n';
-  const outcome = await outcomeOf(sender, callback(target.url, { body, headers: { 'X-Mine': 'yes' }, attempt: 3 }));
+  const outcome = await sendAndWait(
+    sender,
+    createCallbackRequest(target.url, { body, headers: { 'X-Mine': 'yes' }, attempt: 3 }),
+  );
   assert.equal(outcome.kind, 'response');
   assert.equal(outcome.kind === 'response' && outcome.status, 200);
   const [got] = target.received;
@@ -28,14 +31,14 @@ test('the body goes out byte for byte, with the callback headers', async (t) => 
   assert.equal(headers['xcron-term'], '7');
 });
 
-test('a large body, no body, and every method', async (t) => {
-  const target = await httpTarget(t);
-  const sender = senderFor(t);
+test('the sender transmits a large body, and an empty request with every method', async (t) => {
+  const target = await startHttpTarget(t);
+  const sender = createTestSender(t);
   const large = 'é'.repeat(500_000);
-  await outcomeOf(sender, callback(target.url, { body: large }));
+  await sendAndWait(sender, createCallbackRequest(target.url, { body: large }));
   assert.equal(target.received[0]?.body.toString('utf8'), large);
   for (const method of ['POST', 'PUT', 'PATCH', 'GET', 'DELETE'] as const) {
-    const outcome = await outcomeOf(sender, callback(target.url, { method, body: null }));
+    const outcome = await sendAndWait(sender, createCallbackRequest(target.url, { method, body: null }));
     assert.equal(outcome.kind, 'response', JSON.stringify(outcome));
     const got = target.received.at(-1);
     assert.equal(got?.method, method);
@@ -44,50 +47,53 @@ test('a large body, no body, and every method', async (t) => {
   }
 });
 
-test('what may not be sent any more leaves no byte', async (t) => {
+test('the sender writes no bytes when mayStillSend returns false', async (t) => {
   let closed = false;
-  const target = await rawTarget(t, (socket) => {
+  const target = await startRawTarget(t, (socket) => {
     socket.on('close', () => {
       closed = true;
     });
   });
-  const sender = senderFor(t);
-  const outcome = await outcomeOf(sender, callback(target.url), () => false);
+  const sender = createTestSender(t);
+  const outcome = await sendAndWait(sender, createCallbackRequest(target.url), () => false);
   assert.deepEqual(outcome, { kind: 'withheld', reason: 'may_not_send' });
-  await until('the connection is closed, and with it all that could come', () => closed);
+  await until('the connection is closed', () => closed);
   assert.equal(target.bytes(), '');
   assert.equal(sender.inFlight, 0);
 });
 
-test('on a kept connection too', async (t) => {
-  const target = await rawTarget(t, (socket) => {
+test('the sender writes no bytes to a reused connection when mayStillSend returns false', async (t) => {
+  const target = await startRawTarget(t, (socket) => {
     socket.on('data', () => socket.write('HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n'));
   });
-  const sender = senderFor(t);
-  await outcomeOf(sender, callback(target.url, { body: 'one' }));
+  const sender = createTestSender(t);
+  await sendAndWait(sender, createCallbackRequest(target.url, { body: 'one' }));
   assert.equal(sender.counts.idleConnections, 1);
-  assert.equal((await outcomeOf(sender, callback(target.url, { body: 'two' }), () => false)).kind, 'withheld');
-  await outcomeOf(sender, callback(target.url, { body: 'three' }));
+  assert.equal(
+    (await sendAndWait(sender, createCallbackRequest(target.url, { body: 'two' }), () => false)).kind,
+    'withheld',
+  );
+  await sendAndWait(sender, createCallbackRequest(target.url, { body: 'three' }));
   assert.equal(target.bytes().match(/POST/g)?.length, 2);
   assert.ok(!target.bytes().includes('two'));
 });
 
-test('the test is made when the connection is there, not when the attempt is given', async (t) => {
-  const target = await httpTarget(t);
-  const sender = senderFor(t);
+test('mayStillSend is checked when the connection is ready, not when the attempt is submitted', async (t) => {
+  const target = await startHttpTarget(t);
+  const sender = createTestSender(t);
   let allowed = true;
-  const outcome = outcomeOf(sender, callback(target.url), () => allowed);
+  const outcome = sendAndWait(sender, createCallbackRequest(target.url), () => allowed);
   allowed = false;
   assert.equal((await outcome).kind, 'withheld');
   assert.equal(target.received.length, 0);
 });
 
-test('a redirect is an answer and is not followed', async (t) => {
-  const elsewhere = await httpTarget(t);
-  const target = await httpTarget(t, (_request, response) => {
+test('a redirect is reported as a response and is not followed', async (t) => {
+  const elsewhere = await startHttpTarget(t);
+  const target = await startHttpTarget(t, (_request, response) => {
     response.writeHead(307, { location: `${elsewhere.url}/sso?token=x#y`, 'retry-after': '7' }).end('over there');
   });
-  const outcome = await outcomeOf(senderFor(t), callback(target.url));
+  const outcome = await sendAndWait(createTestSender(t), createCallbackRequest(target.url));
   assert.equal(outcome.kind, 'response');
   assert.ok(outcome.kind === 'response');
   assert.equal(outcome.status, 307);
@@ -96,23 +102,23 @@ test('a redirect is an answer and is not followed', async (t) => {
   assert.equal(elsewhere.received.length, 0);
 });
 
-test('the beginning of a successful answer is kept, and nothing of an empty one', async (t) => {
+test('a successful response keeps a short excerpt of its body, or null if the body is empty', async (t) => {
   const bodies = ['', 'done', 'é'.repeat(150)];
-  const target = await httpTarget(t, (_, response) => response.end(bodies[target.received.length - 1]));
-  const sender = senderFor(t);
+  const target = await startHttpTarget(t, (_, response) => response.end(bodies[target.received.length - 1]));
+  const sender = createTestSender(t);
   for (const kept of [null, 'done', 'é'.repeat(100)]) {
-    const outcome = await outcomeOf(sender, callback(target.url));
+    const outcome = await sendAndWait(sender, createCallbackRequest(target.url));
     assert.equal(outcome.kind === 'response' && outcome.excerpt, kept);
   }
 });
 
-test('connections are kept, and one attempt has one key', async (t) => {
-  const target = await httpTarget(t);
-  const sender = senderFor(t);
-  for (let n = 0; n < 5; n += 1) await outcomeOf(sender, callback(target.url));
+test('the sender reuses connections, and throws for a duplicate attempt key', async (t) => {
+  const target = await startHttpTarget(t);
+  const sender = createTestSender(t);
+  for (let n = 0; n < 5; n += 1) await sendAndWait(sender, createCallbackRequest(target.url));
   assert.equal(target.sockets(), 1);
-  const request = callback(target.url);
-  const first = outcomeOf(sender, request);
+  const request = createCallbackRequest(target.url);
+  const first = sendAndWait(sender, request);
   assert.throws(
     () =>
       sender.send(

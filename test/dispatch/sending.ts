@@ -2,23 +2,29 @@ import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { systemClock } from '../../src/clock.ts';
-import { type CidrList, createAddressGuard, type OwnAddress, parseCidrs } from '../../src/dispatch/address-guard.ts';
+import { type CidrList, createSsrfGuard, type OwnAddress, parseCidrs } from '../../src/dispatch/address-guard.ts';
 import type { CallbackOutcome, CallbackRequest } from '../../src/dispatch/callback.ts';
 import { createSender, type Sender, type SenderOptions } from '../../src/dispatch/sender.ts';
 
-export function cidrs(...texts: string[]): CidrList {
+export function parseCidrList(...texts: string[]): CidrList {
   const parsed = parseCidrs(texts);
   assert.ok(parsed.ok);
   return parsed.value;
 }
 
-/** It only ever has to refuse loopback addresses, so a test that fails cannot call anybody else. */
-export const loopbackGuard = (allowLoopback = true, own: readonly OwnAddress[] = [], deny: CidrList = cidrs()) =>
-  createAddressGuard({ clock: systemClock, allowLoopback, allow: cidrs(), deny, ownAddresses: () => own });
+/**
+ * Creates an SSRF guard for tests. They only need it to deny loopback addresses, so a failing test cannot reach another
+ * host.
+ */
+export const createLoopbackGuard = (
+  allowLoopback = true,
+  own: readonly OwnAddress[] = [],
+  deny: CidrList = parseCidrList(),
+) => createSsrfGuard({ clock: systemClock, allowLoopback, allow: parseCidrList(), deny, ownAddresses: () => own });
 
 let keys = 0;
 
-export function callback(url: string, change: Partial<CallbackRequest> = {}): CallbackRequest {
+export function createCallbackRequest(url: string, overrides: Partial<CallbackRequest> = {}): CallbackRequest {
   keys += 1;
   return {
     key: `key-${keys}`,
@@ -33,18 +39,23 @@ export function callback(url: string, change: Partial<CallbackRequest> = {}): Ca
     body: '{}',
     atMostOnce: false,
     timeoutMs: 20_000,
-    ...change,
+    ...overrides,
   };
 }
 
-export function senderFor(t: TestContext, options: Partial<SenderOptions> = {}): Sender {
-  const sender = createSender({ clock: systemClock, guard: loopbackGuard(), userAgent: 'xcron/test', ...options });
+export function createTestSender(t: TestContext, options: Partial<SenderOptions> = {}): Sender {
+  const sender = createSender({
+    clock: systemClock,
+    guard: createLoopbackGuard(),
+    userAgent: 'xcron/test',
+    ...options,
+  });
   t.after(() => sender.close(0));
   return sender;
 }
 
-/** The outcome of a callback. The test fails if there is a second one. */
-export function outcomeOf(
+/** Sends a callback and resolves to its outcome. The test fails if there is a second outcome. */
+export function sendAndWait(
   sender: Sender,
   request: CallbackRequest,
   mayStillSend = () => true,
@@ -59,7 +70,7 @@ export function outcomeOf(
   });
 }
 
-/** The result of a connection probe. The test fails if it is reported synchronously, or twice. */
+/** Runs a connection probe. The test fails if the result is reported synchronously, or twice. */
 export function probe(sender: Sender, url: string): Promise<boolean> {
   const { promise, resolve } = Promise.withResolvers<boolean>();
   let isPending = false;
@@ -72,11 +83,11 @@ export function probe(sender: Sender, url: string): Promise<boolean> {
   return promise;
 }
 
-/** Waits for a condition. The time limit only ends a test that would otherwise hang. */
-export async function until(what: string, holds: () => boolean): Promise<void> {
-  const giveUpAtMs = performance.now() + 10_000;
-  while (!holds()) {
-    assert.ok(performance.now() < giveUpAtMs, `never came true: ${what}`);
+/** Waits for a condition. The timeout only ends a test that would otherwise hang. */
+export async function until(what: string, condition: () => boolean): Promise<void> {
+  const deadlineMs = performance.now() + 10_000;
+  while (!condition()) {
+    assert.ok(performance.now() < deadlineMs, `never came true: ${what}`);
     await delay(2);
   }
 }

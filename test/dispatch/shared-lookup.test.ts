@@ -3,44 +3,44 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type TestContext, test } from 'node:test';
 import { type Clock, systemClock } from '../../src/clock.ts';
-import { createNameServers, type Lookup, sharedLookup } from '../../src/dispatch/shared-lookup.ts';
+import { createNameServerProbe, createSharedLookup, type Lookup } from '../../src/dispatch/shared-lookup.ts';
 import { until } from './sending.ts';
 
 /**
- * Lookups hang until the test ends them, except those of names with "fine". The servers of names with "dead" stay
- * silent until they are back.
+ * Creates a shared lookup over a fake resolver. Lookups hang until the test ends them, except for names that start with
+ * "fine". The name servers of names that start with "dead" do not respond until the name is added to `recovered`.
  */
-function resolving(t: TestContext, atOnceMax: number, clock: Clock = systemClock) {
-  const back = new Set<string>();
-  let isOver = false;
+function createLookupFixture(t: TestContext, concurrency: number, clock: Clock = systemClock) {
+  const recovered = new Set<string>();
+  let isTestDone = false;
   t.after(() => {
-    isOver = true;
+    isTestDone = true;
   });
   const hanging = new Map<string, () => void>();
-  const begun: string[] = [];
-  const questions: string[] = [];
+  const started: string[] = [];
+  const probed: string[] = [];
   const lookup: Lookup = (hostname, _options, found) => {
-    begun.push(hostname);
-    const answer = () => found(null, [{ address: '127.0.0.1', family: 4 }]);
-    if (hostname.startsWith('fine') || back.has(hostname)) setImmediate(answer);
-    else hanging.set(hostname, answer);
+    started.push(hostname);
+    const respond = () => found(null, [{ address: '127.0.0.1', family: 4 }]);
+    if (hostname.startsWith('fine') || recovered.has(hostname)) setImmediate(respond);
+    else hanging.set(hostname, respond);
   };
-  const nameServers = async (hostname: string) => {
-    questions.push(hostname);
-    return !hostname.startsWith('dead') || back.has(hostname);
+  const probeNameServers = async (hostname: string) => {
+    probed.push(hostname);
+    return !hostname.startsWith('dead') || recovered.has(hostname);
   };
-  const look = sharedLookup({ lookup, nameServers, clock, atOnceMax });
-  const answered: string[] = [];
+  const resolveName = createSharedLookup({ lookup, probeNameServers, clock, concurrency });
+  const resolved: string[] = [];
   return {
-    begun,
-    questions,
-    answered,
-    back,
-    ask: (hostname: string, isAwaited = () => true) =>
-      look(
+    started,
+    probed,
+    resolved,
+    recovered,
+    request: (hostname: string, isAwaited = () => true) =>
+      resolveName(
         hostname,
-        () => !isOver && isAwaited(),
-        () => answered.push(hostname),
+        () => !isTestDone && isAwaited(),
+        () => resolved.push(hostname),
       ),
     end(hostname: string) {
       hanging.get(hostname)?.();
@@ -49,28 +49,28 @@ function resolving(t: TestContext, atOnceMax: number, clock: Clock = systemClock
   };
 }
 
-const named = (name: string, count: number) => Array.from({ length: count }, (_, n) => `${name}${n}`);
+const numberedNames = (name: string, count: number) => Array.from({ length: count }, (_, n) => `${name}${n}`);
 
-test('names that hang keep no other from being looked up, however many they are', async (t) => {
-  const { ask, begun, answered } = resolving(t, 4);
-  for (const name of [...named('dead', 100), ...named('fine', 20)]) ask(name);
-  await until('all that answer are looked up', () => answered.length === 20);
+test('any number of hanging DNS lookups do not block lookups of healthy names', async (t) => {
+  const { request, started, resolved } = createLookupFixture(t, 4);
+  for (const name of [...numberedNames('dead', 100), ...numberedNames('fine', 20)]) request(name);
+  await until('all healthy names are resolved', () => resolved.length === 20);
   assert.deepEqual(
-    begun.filter((name) => name.startsWith('dead')),
+    started.filter((name) => name.startsWith('dead')),
     ['dead0', 'dead1'],
   );
 });
 
-test('a name that waits is looked up as soon as its servers are back', async (t) => {
-  const { ask, answered, questions, back } = resolving(t, 2);
-  ask('dead0');
-  ask('dead1');
-  await until('its servers were asked', () => questions.includes('dead1'));
-  back.add('dead1');
-  await until('it is looked up', () => answered.includes('dead1'));
+test('a waiting name is resolved as soon as its name servers recover', async (t) => {
+  const { request, resolved, probed, recovered } = createLookupFixture(t, 2);
+  request('dead0');
+  request('dead1');
+  await until('its name servers were probed', () => probed.includes('dead1'));
+  recovered.add('dead1');
+  await until('the name is resolved', () => resolved.includes('dead1'));
 });
 
-test('where lookups are answered, no name server is asked', async (t) => {
+test('no name server is probed while lookups complete normally', async (t) => {
   const timers: (() => void)[] = [];
   const clock: Clock = {
     ...systemClock,
@@ -79,67 +79,67 @@ test('where lookups are answered, no name server is asked', async (t) => {
       return { cancel() {} };
     },
   };
-  const { ask, answered, questions } = resolving(t, 2, clock);
-  for (const name of named('fine', 50)) ask(name);
-  await until('all are looked up', () => answered.length === 50);
+  const { request, resolved, probed } = createLookupFixture(t, 2, clock);
+  for (const name of numberedNames('fine', 50)) request(name);
+  await until('all are looked up', () => resolved.length === 50);
   for (const run of timers) run();
-  assert.deepEqual([timers.length, questions], [49, []]);
+  assert.deepEqual([timers.length, probed], [49, []]);
 });
 
-test('a name that waits is looked up when one that hung has ended, unless nobody awaits it any more', async (t) => {
-  const { ask, end, begun } = resolving(t, 2);
+test('a waiting name is resolved when a hanging lookup ends, unless no caller still needs it', async (t) => {
+  const { request, end, started } = createLookupFixture(t, 2);
   let isAwaited = true;
-  ask('dead0');
-  ask('dead1', () => isAwaited);
-  ask('dead2', () => isAwaited);
-  ask('dead2');
+  request('dead0');
+  request('dead1', () => isAwaited);
+  request('dead2', () => isAwaited);
+  request('dead2');
   isAwaited = false;
-  assert.deepEqual(begun, ['dead0']);
+  assert.deepEqual(started, ['dead0']);
   end('dead0');
-  assert.deepEqual(begun, ['dead0', 'dead2']);
-  ask('dead1');
+  assert.deepEqual(started, ['dead0', 'dead2']);
+  request('dead1');
   end('dead2');
-  assert.deepEqual(begun, ['dead0', 'dead2', 'dead1']);
+  assert.deepEqual(started, ['dead0', 'dead2', 'dead1']);
 });
 
-test('names that hang though their servers answer take most of the kept places once, and few of them again', async (t) => {
+test('names that hang despite responsive servers use most reserved slots once, and only a few afterwards', async (t) => {
   let nowMs = 0;
   const clock: Clock = {
     ...systemClock,
     monotonicMs: () => nowMs,
     setTimer: (_delayMs, run) => systemClock.setTimer(0, run),
   };
-  const { ask, end, begun, answered } = resolving(t, 16, clock);
-  const hanging = (): readonly string[] => begun.filter((name) => name.startsWith('mdns'));
-  for (const name of [...named('dead', 8), ...named('mdns', 6)]) ask(name);
-  await until('their servers have answered', () => hanging().length === 6);
+  const { request, end, started, resolved } = createLookupFixture(t, 16, clock);
+  const hanging = (): readonly string[] => started.filter((name) => name.startsWith('mdns'));
+  for (const name of [...numberedNames('dead', 8), ...numberedNames('mdns', 6)]) request(name);
+  await until('their name servers have responded', () => hanging().length === 6);
   nowMs += 5_000;
-  for (const name of named('mdns', 6)) end(name);
-  for (const name of named('mdns', 6)) ask(name);
-  await until('some are let in again', () => hanging().length === 8);
-  for (const name of named('fine', 20)) ask(name);
-  await until('all others are looked up', () => answered.length === 26);
+  for (const name of numberedNames('mdns', 6)) end(name);
+  for (const name of numberedNames('mdns', 6)) request(name);
+  await until('some slow names get a slot again', () => hanging().length === 8);
+  for (const name of numberedNames('fine', 20)) request(name);
+  await until('all others are looked up', () => resolved.length === 26);
   assert.equal(hanging().length, 8);
 });
 
 const HEADER_BYTES = 12;
 const IPV6 = 28;
 
-/** A name server that knows no names and answers NXDOMAIN. It does not answer at all if `isSilent` returns true. */
-async function nameServer(t: TestContext, isSilent: (name: string, type: number) => boolean): Promise<string> {
+/** Starts a name server that responds to every query with NXDOMAIN, or not at all if `isSilent` returns true. */
+async function startNameServer(t: TestContext, isSilent: (name: string, type: number) => boolean): Promise<string> {
   const socket = createSocket('udp4');
-  socket.on('message', (question, from) => {
+  socket.on('message', (query, from) => {
     const labels: string[] = [];
     let at = HEADER_BYTES;
-    for (let length = question.readUInt8(at); length > 0; length = question.readUInt8(at)) {
-      labels.push(question.toString('latin1', at + 1, at + 1 + length));
+    for (let length = query.readUInt8(at); length > 0; length = query.readUInt8(at)) {
+      labels.push(query.toString('latin1', at + 1, at + 1 + length));
       at += 1 + length;
     }
-    if (isSilent(labels.join('.').toLowerCase(), question.readUInt16BE(at + 1))) return;
-    const answer = Buffer.from(question.subarray(0, at + 5));
-    answer.writeUInt16BE(0x8183, 2);
-    answer.fill(0, 6, HEADER_BYTES);
-    socket.send(answer, from.port, from.address);
+    if (isSilent(labels.join('.').toLowerCase(), query.readUInt16BE(at + 1))) return;
+    const response = Buffer.from(query.subarray(0, at + 5));
+    response.writeUInt16BE(0x8183, 2);
+    response.fill(0, 6, HEADER_BYTES);
+    socket.send(response, from.port, from.address);
   });
   socket.bind(0, '127.0.0.1');
   t.after(() => socket.close());
@@ -147,17 +147,17 @@ async function nameServer(t: TestContext, isSilent: (name: string, type: number)
   return `127.0.0.1:${socket.address().port}`;
 }
 
-test('of name servers it counts whether they answer, for both kinds of address', async (t) => {
-  const server = await nameServer(
+test('the name server probe succeeds only if both the A and the AAAA query get a response', async (t) => {
+  const server = await startNameServer(
     t,
     (name, type) => name === 'dead.example' || (name === 'half.example' && type === IPV6),
   );
-  const nameServers = createNameServers([server]);
-  const answers = ['dead.example', 'half.example', 'unknown.example'].map((name) => nameServers(name));
-  assert.deepEqual(await Promise.all(answers), [false, false, true]);
+  const probeNameServers = createNameServerProbe([server]);
+  const results = ['dead.example', 'half.example', 'unknown.example'].map((name) => probeNameServers(name));
+  assert.deepEqual(await Promise.all(results), [false, false, true]);
 });
 
-test("a name of the system's own hosts file needs no server", async (t) => {
-  const server = await nameServer(t, () => true);
-  assert.equal(await createNameServers([server])('localhost'), true);
+test('the name server probe succeeds without a query for a name in the hosts file', async (t) => {
+  const server = await startNameServer(t, () => true);
+  assert.equal(await createNameServerProbe([server])('localhost'), true);
 });

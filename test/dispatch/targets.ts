@@ -8,7 +8,7 @@ import type { TestContext } from 'node:test';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 
 /** A real server on loopback. It is closed when the test ends. */
-export interface Target {
+export interface TestServer {
   readonly url: string;
   readonly port: number;
 }
@@ -20,7 +20,7 @@ export interface ReceivedRequest {
   readonly body: Buffer;
 }
 
-export async function listen(t: TestContext, server: Server, host = '127.0.0.1', onPort = 0): Promise<Target> {
+export async function listen(t: TestContext, server: Server, host = '127.0.0.1', onPort = 0): Promise<TestServer> {
   const sockets = new Set<Socket>();
   server.on('connection', (socket) => {
     sockets.add(socket);
@@ -37,12 +37,12 @@ export async function listen(t: TestContext, server: Server, host = '127.0.0.1',
   return { port, url: `http://${host}:${port}/hook` };
 }
 
-/** An HTTP server that records what it gets. */
-export async function httpTarget(
+/** Starts an HTTP server that records its requests. */
+export async function startHttpTarget(
   t: TestContext,
-  answer: (request: IncomingMessage, response: ServerResponse, body: Buffer) => void = (_request, response) =>
+  handler: (request: IncomingMessage, response: ServerResponse, body: Buffer) => void = (_request, response) =>
     response.end(),
-): Promise<Target & { readonly received: ReceivedRequest[]; readonly sockets: () => number }> {
+): Promise<TestServer & { readonly received: ReceivedRequest[]; readonly sockets: () => number }> {
   const received: ReceivedRequest[] = [];
   let sockets = 0;
   const server = createServer((request, response) => {
@@ -51,7 +51,7 @@ export async function httpTarget(
     request.on('end', () => {
       const body = Buffer.concat(chunks);
       received.push({ method: request.method ?? '', path: request.url ?? '', headers: request.headers, body });
-      answer(request, response, body);
+      handler(request, response, body);
     });
     request.on('error', () => {});
   });
@@ -62,13 +62,13 @@ export async function httpTarget(
 }
 
 /**
- * A server that sends raw bytes, for targets that break the rules of HTTP. `connections` counts all that were ever
- * accepted.
+ * Starts a TCP server that sends raw bytes, to simulate targets that violate HTTP. `connections` counts all accepted
+ * connections.
  */
-export async function rawTarget(
+export async function startRawTarget(
   t: TestContext,
   onConnection: (socket: Socket, nth: number) => void,
-): Promise<Target & { readonly bytes: () => string; readonly connections: () => number }> {
+): Promise<TestServer & { readonly bytes: () => string; readonly connections: () => number }> {
   let bytes = '';
   let connections = 0;
   const server = createRawServer((socket) => {
@@ -81,8 +81,8 @@ export async function rawTarget(
   return { ...(await listen(t, server)), bytes: () => bytes, connections: () => connections };
 }
 
-/** Writes certificates to a file of the kind that SSL_CERT_FILE names, alone in its folder. */
-export function certificateFile(t: TestContext, ...certificates: string[]): string {
+/** Writes certificates to a PEM bundle for SSL_CERT_FILE, in its own temporary directory. */
+export function writeCertificateFile(t: TestContext, ...certificates: string[]): string {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-authorities-'));
   t.after(() => removeOwn(folder));
   const path = join(folder, 'authorities.pem');
@@ -90,8 +90,8 @@ export function certificateFile(t: TestContext, ...certificates: string[]): stri
   return path;
 }
 
-/** A port on loopback that was free a moment ago, and refuses connections. */
-export async function closedPort(): Promise<number> {
+/** Returns a loopback port that was just free, and so refuses connections. */
+export async function findClosedPort(): Promise<number> {
   const server = createRawServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;

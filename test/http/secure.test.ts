@@ -10,7 +10,7 @@ import { Agent, fetch } from 'undici';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { systemClock } from '../../src/clock.ts';
 import { readCertificate } from '../../src/http/connections/certificates.ts';
-import { authority, type Certified, selfSigned } from '../dispatch/self-signed.ts';
+import { createAuthority, createSelfSigned, type KeyAndCertificate } from '../dispatch/self-signed.ts';
 import { until } from '../whole/serving.ts';
 import { serving } from './serving.ts';
 
@@ -21,11 +21,11 @@ const TASK = JSON.stringify({ schedule: '@daily', callback: { url: 'https://exam
 async function secured(t: TestContext) {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-tls-'));
   const files = { cert: join(directory, 'cert.pem'), key: join(directory, 'key.pem') };
-  const write = ({ cert, key }: Certified): void => {
+  const write = ({ cert, key }: KeyAndCertificate): void => {
     writeFileSync(files.cert, cert);
     writeFileSync(files.key, key);
   };
-  const first = selfSigned('localhost');
+  const first = createSelfSigned('localhost');
   write(first);
   const read = readCertificate(files);
   assert.ok(read.ok);
@@ -71,8 +71,8 @@ test('a node speaks HTTPS on its own port, and its certificate is checked', asyn
 test('of two files that do not fit, the message names the one that is wrong, and why', (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-tls-'));
   t.after(() => removeOwn(directory));
-  const above = authority('Some CA');
-  const own = above.certify('localhost');
+  const above = createAuthority('Some CA');
+  const own = above.issue('localhost');
   const refusal = (cert: string | Buffer, key: string): string => {
     const files = { cert: join(directory, 'cert.pem'), key: join(directory, 'key.pem') };
     writeFileSync(files.cert, cert);
@@ -129,12 +129,12 @@ test('a renewed certificate is used without a restart, and no connection is cut;
       () => log.join(''),
     );
 
-  writeFileSync(files.cert, selfSigned('localhost').cert);
+  writeFileSync(files.cert, createSelfSigned('localhost').cert);
   await said(/cannot be used.*|the key of another certificate/);
   assert.equal(await shown(), before);
   assert.match(log.join(''), /key of another certificate/);
 
-  write(selfSigned('localhost'));
+  write(createSelfSigned('localhost'));
   await said(/certificate was renewed/);
   assert.notEqual(await shown(), before);
   assert.match(await create(old), /^HTTP\/1.1 201 /);

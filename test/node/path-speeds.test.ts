@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
-import { PATHS_MAX, PathSpeeds, SLOW_REQUEST_MS } from '../../src/dispatch/target-places.ts';
+import { PathSpeeds, SLOW_REQUEST_MS, TRACKED_PATHS_MAX } from '../../src/dispatch/target-places.ts';
 import { TARGET_CLAIMS_MAX, TARGET_LINE_MAX } from '../../src/node/limits.ts';
 import { until } from '../whole/serving.ts';
 import { create, withNode } from './running-node.ts';
@@ -10,16 +10,16 @@ import { create, withNode } from './running-node.ts';
 test('a path is slow until it answers in time, and quick for a while after that, whatever its query', () => {
   const speeds = new PathSpeeds();
   const linesOf = (nowMs: number) =>
-    ['/report', '/report?of=2', '/'].map((path) => speeds.lineOf('http://a', `http://a${path}`, nowMs));
+    ['/report', '/report?of=2', '/'].map((path) => speeds.laneOf('http://a', `http://a${path}`, nowMs));
   assert.deepEqual(linesOf(0), [undefined, undefined, undefined]);
-  speeds.note('http://a', 'http://a/report?of=1', SLOW_REQUEST_MS, 0);
+  speeds.record('http://a', 'http://a/report?of=1', SLOW_REQUEST_MS, 0);
   assert.deepEqual(linesOf(0), ['slow paths', 'slow paths', undefined]);
-  speeds.note('http://a', 'http://a/report?of=3', SLOW_REQUEST_MS - 1, 1_000);
+  speeds.record('http://a', 'http://a/report?of=3', SLOW_REQUEST_MS - 1, 1_000);
   assert.deepEqual(linesOf(1_000), [undefined, undefined, 'other paths']);
-  assert.equal(speeds.lineOf('http://b', 'http://b/', 1_000), undefined, 'no other path needs its places');
-  speeds.note('http://a', 'http://a/', 0, 11_000);
+  assert.equal(speeds.laneOf('http://b', 'http://b/', 1_000), undefined, 'no other path needs its places');
+  speeds.record('http://a', 'http://a/', 0, 11_000);
   assert.deepEqual(linesOf(13_000), [undefined, undefined, undefined], 'beside slow paths, it stays quick for longer');
-  speeds.note('http://a', 'http://a/', 0, 61_000);
+  speeds.record('http://a', 'http://a/', 0, 61_000);
   assert.deepEqual(linesOf(61_000), ['other paths', 'other paths', undefined], 'it may hang by now');
 });
 
@@ -29,13 +29,13 @@ test('the paths that were called last are remembered, however many there were be
     [SLOW_REQUEST_MS, 'slow paths'],
   ] as const) {
     const speeds = new PathSpeeds();
-    const note = (path: string, nowMs: number): void => speeds.note('http://a', `http://a${path}`, tookMs, nowMs);
+    const note = (path: string, nowMs: number): void => speeds.record('http://a', `http://a${path}`, tookMs, nowMs);
     for (const path of ['/again', '/first']) note(path, 0);
-    for (let at = 2; at < PATHS_MAX; at += 1) note(`/once/${at}`, 0);
+    for (let at = 2; at < TRACKED_PATHS_MAX; at += 1) note(`/once/${at}`, 0);
     for (const path of ['/again', '/new']) note(path, 1_000);
-    speeds.note('http://a', 'http://a/quick', 0, 1_000);
+    speeds.record('http://a', 'http://a/quick', 0, 1_000);
     assert.deepEqual(
-      ['/first', '/again', '/new'].map((path) => speeds.lineOf('http://a', `http://a${path}`, 1_000)),
+      ['/first', '/again', '/new'].map((path) => speeds.laneOf('http://a', `http://a${path}`, 1_000)),
       ['other paths', known, known],
     );
   }

@@ -12,7 +12,7 @@ import { EXIT } from '../../src/cli/action.ts';
 import { nodeFlags } from '../../src/cli/launch/runtime.mjs';
 import { SETTING_NAMES, SETTINGS, variableOf } from '../../src/cli/serve/settings.ts';
 import { LAST_OUTCOMES_MS, STOP_TIMEOUT_MS } from '../../src/node/limits.ts';
-import { selfSigned } from '../dispatch/self-signed.ts';
+import { createSelfSigned } from '../dispatch/self-signed.ts';
 import { ROOT, readProjectFile } from '../house/project-files.ts';
 import { judged } from './judged-settings.ts';
 
@@ -96,7 +96,8 @@ describe('the image', () => {
         paths.push(request.url);
         response.writeHead(status).end();
       };
-      const server = scheme === 'http' ? createServer(answer) : createSecureServer(selfSigned('localhost'), answer);
+      const server =
+        scheme === 'http' ? createServer(answer) : createSecureServer(createSelfSigned('localhost'), answer);
       server.listen(0, '127.0.0.1');
       t.after(() => server.close());
       await once(server, 'listening');

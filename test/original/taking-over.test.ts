@@ -9,7 +9,7 @@ import { type TakenOver, takeOver } from '../../src/original/taking-over.ts';
 import { ok, refused } from '../../src/result.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
 import { temporaryDirectory } from '../cli/running.ts';
-import { httpTarget } from '../dispatch/targets.ts';
+import { startHttpTarget } from '../dispatch/targets.ts';
 import { withNode } from '../node/running-node.ts';
 import { draft } from '../tasks/scenario.ts';
 import { until } from '../whole/serving.ts';
@@ -68,7 +68,7 @@ function copies(t: TestContext, tasks: Parameters<typeof writeOriginal>[1]): rea
 }
 
 test('three copies of one log give each task once, and what is late is called once', async (t) => {
-  const target = await httpTarget(t);
+  const target = await startHttpTarget(t);
   const now = Date.now();
   const tasks = [
     { id: '11', dueAt: now + HOUR },
@@ -166,7 +166,7 @@ test('a node without a leader is asked until it has one', async (t) => {
 
 test('a task that was called here is not among those that were left, when the log is read again', async (t) => {
   const directory = temporaryDirectory(t);
-  const target = await httpTarget(t);
+  const target = await startHttpTarget(t);
   const dueAt = Date.now() - HOUR;
   left(directory, [{ id: '51', dueAt, url: target.url }]);
   await withNode(async (node) => {

@@ -8,7 +8,7 @@ import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import type { MemberId } from '../../src/raft/types.ts';
 import type { NatsAccess, NatsCredential } from '../../src/transport/nats-access.ts';
 import { batchOf, recordTransport } from '../contract/transport.ts';
-import { selfSigned } from '../dispatch/self-signed.ts';
+import { createSelfSigned } from '../dispatch/self-signed.ts';
 import { until } from '../whole/serving.ts';
 import { createOperatorModeConfig, createUserSeed } from './nats-credentials.ts';
 import { openNatsNetwork } from './nats-network.ts';
@@ -109,7 +109,7 @@ describe('NATS authentication', () => {
   });
 
   test('with TLS, the node verifies the server’s CA and the server verifies the client certificate', async () => {
-    const [server, node] = [selfSigned('localhost'), selfSigned('n1')];
+    const [server, node] = [createSelfSigned('localhost'), createSelfSigned('n1')];
     const tls = { ca: server.cert, cert: node.cert, key: node.key };
     const flags = ['--tls', '--tlscert', file(server.cert), '--tlskey', file(server.key)];
     await assertAuthentication(
@@ -117,6 +117,10 @@ describe('NATS authentication', () => {
       { tls },
       { tls: { ca: server.cert } },
     );
-    await assertAuthentication(flags, { tls: { ca: server.cert } }, { tls: { ca: selfSigned('localhost').cert } });
+    await assertAuthentication(
+      flags,
+      { tls: { ca: server.cert } },
+      { tls: { ca: createSelfSigned('localhost').cert } },
+    );
   });
 });

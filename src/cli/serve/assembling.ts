@@ -94,7 +94,7 @@ async function open(options: AssemblingOptions, parts: OpenedParts): Promise<Res
     clock: systemClock,
     directory: values.secretsDir === null ? null : resolve(values.secretsDir),
     environment,
-    doubted: (name, doubt) => oncePerDoubt(doubt, () => log.warn({ secret: name }, doubt)),
+    onWarning: (name, doubt) => oncePerDoubt(doubt, () => log.warn({ secret: name }, doubt)),
   });
   const { guard, rules } = createCallbackGuard({
     allowLoopback: isLoopbackHost(values.httpHost),

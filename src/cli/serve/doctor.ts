@@ -16,7 +16,7 @@ import { systemClock } from '../../clock.ts';
 import { type CertificateFiles, readCertificate } from '../../http/connections/certificates.ts';
 import type { NodeHealth } from '../../node/api.ts';
 import { detectSqliteVersion } from '../../node/maintenance.ts';
-import { createSecrets, SECRET_NAME, signingKeys } from '../../node/sending/callback-guard.ts';
+import { createSecrets, parseSigningKeys, SECRET_NAME } from '../../node/sending/callback-guard.ts';
 import { findSystemZones, isNewerThanNodes } from '../../node/time/system-zones.ts';
 import { type Asked, EXIT, type ExitCode } from '../action.ts';
 import { printable } from '../terminal.ts';
@@ -123,13 +123,13 @@ function checkSecrets({ secretsDir, signature }: SettingValues, environment: Ask
   const directory = secretsDir === null ? null : resolve(secretsDir);
   const where = directory ?? 'the environment';
   const wrong = new Set<string>();
-  const doubted = (_: string, doubt: string): unknown => wrong.add(doubt);
-  const secrets = createSecrets({ clock: systemClock, directory, environment, doubted });
+  const onWarning = (_: string, doubt: string): unknown => wrong.add(doubt);
+  const secrets = createSecrets({ clock: systemClock, directory, environment, onWarning });
   try {
     const names = directory === null ? [] : readdirSync(directory).filter((name) => SECRET_NAME.test(name));
     if (signature !== null) {
       const found = secrets.read(signature);
-      const keys = found.ok ? signingKeys(signature, found.value) : found;
+      const keys = found.ok ? parseSigningKeys(signature, found.value) : found;
       if (!keys.ok) wrong.add(`no callback can be signed, so all fail: ${keys.error}`);
     }
     for (const name of names.sort()) {

@@ -16,7 +16,7 @@ export interface ReceiverConnections {
    */
   join(receiver: string, socket: Duplex, isAllowed: () => boolean): () => void;
   /** Whether this node can take one more. */
-  hasRoomFor(receiver: string): boolean;
+  hasCapacityFor(receiver: string): boolean;
 }
 
 /** The protocol that such a program asks for. It is HTTP/1.1 with the roles exchanged. */
@@ -63,7 +63,7 @@ export function takeReceivers({
       endWith(socket, admitted);
       return;
     }
-    const error = refuseReceiver(admitted, name, namespace) ?? (receivers.hasRoomFor(receiver) ? null : FULL);
+    const error = refuseReceiver(admitted, name, namespace) ?? (receivers.hasCapacityFor(receiver) ? null : FULL);
     if (error !== null) {
       endWith(socket, error);
       return;

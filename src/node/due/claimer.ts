@@ -129,7 +129,7 @@ export class Claimer {
     if (task === undefined || tookMs === null) return;
     const { callback } = task.definition;
     const target = targetOf({ callback });
-    speeds.note(target, callback.url, tookMs, clock.monotonicMs());
+    speeds.record(target, callback.url, tookMs, clock.monotonicMs());
     if (tookMs >= SLOW_REQUEST_MS && limiter.openClaims > 0 && !isReceiverUrl(target)) this.#slowTargets.add(target);
   }
 

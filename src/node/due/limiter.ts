@@ -1,4 +1,4 @@
-import { placesOfEach, roomAtTarget } from '../../dispatch/target-places.ts';
+import { freeTargetSlots, slotsPerNode } from '../../dispatch/target-places.ts';
 import type { RunRef } from '../../store/state/projection.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import type { ClaimHolder } from '../../tasks/event.ts';
@@ -451,8 +451,8 @@ export class Limiter {
     const worker = receiverNameOf(target);
     if (worker !== null) return this.#options.workers.of(worker);
     const { nodes, members, targets } = this.#capacity;
-    const places = nodes * placesOfEach(targets?.[target]?.concurrency ?? TARGET_CLAIMS_MAX, members);
-    return roomAtTarget({ places, open: 0, inLine: (limit ?? lane) === null ? null : 0 });
+    const places = nodes * slotsPerNode(targets?.[target]?.concurrency ?? TARGET_CLAIMS_MAX, members);
+    return freeTargetSlots({ slots: places, inFlight: 0, inLane: (limit ?? lane) === null ? null : 0 });
   }
 
   #count({ state, key, pool, holder }: NodeClaim, change: 1 | -1): void {

@@ -96,7 +96,7 @@ export class QueueRouter {
     const { namespace = null, limit = null, callback, delivery, completion } = routing;
     const target = targetOf(routing);
     const hasLanes = limit === null && !isReceiverUrl(target);
-    const lane = hasLanes ? (this.#speeds.lineOf(target, callback.url, this.#monotonicMs()) ?? null) : null;
+    const lane = hasLanes ? (this.#speeds.laneOf(target, callback.url, this.#monotonicMs()) ?? null) : null;
     const needsFreeSlot = delivery !== 'at_least_once' || completion !== undefined;
     return { namespace, target, limit, lane, kind, gate: null, needsFreeSlot, taskId: null };
   }

@@ -1,4 +1,4 @@
-import type { ConnectedPrograms, ProgramsHere } from '../../dispatch/receivers.ts';
+import type { ConnectedWorkers, LocalWorkers } from '../../dispatch/receivers.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
 import type { MemberId } from '../../raft/types.ts';
 import { RECEIVERS_LEVEL } from '../../tasks/entry-version.ts';
@@ -7,14 +7,14 @@ import { type MeasuredNote, measured } from '../log/peer-notes.ts';
 import type { SharedParts } from '../shared-parts.ts';
 
 interface ReceivingPlacesOptions extends Pick<SharedParts, 'core' | 'identity' | 'leadership' | 'meta' | 'replica'> {
-  readonly receivers?: ProgramsHere | undefined;
+  readonly receivers?: LocalWorkers | undefined;
   /** Without `isNews`, the note can wait for the next message. */
   readonly send: (to: MemberId, note: MeasuredNote, isNews: boolean) => void;
 }
 
 /** Connections end with the process, so this holds for one start of a node. */
 interface Told {
-  readonly programs: ConnectedPrograms;
+  readonly programs: ConnectedWorkers;
   readonly incarnation: number;
 }
 
@@ -50,10 +50,10 @@ export class ReceivingPlaces {
     const isNews = this.#tellAtMs === 0 || elsewhere !== this.#toldTo;
     this.#tellAtMs = core.monotonicMs + SIGHTINGS_EVERY_MS;
     this.#toldTo = elsewhere;
-    const { programs } = receivers;
+    const { workers } = receivers;
     if (elsewhere === null) this.changed();
     else if (featureLevelOf(core.configuration) >= RECEIVERS_LEVEL)
-      send(elsewhere, measured({ kind: 'receiving', programs, incarnation: identity.incarnation }), isNews);
+      send(elsewhere, measured({ kind: 'receiving', programs: workers, incarnation: identity.incarnation }), isNews);
   }
 
   /** Even if the programs are the same, their node may get claims only since a moment ago. */
@@ -62,16 +62,16 @@ export class ReceivingPlaces {
     this.changed();
   }
 
-  #at(nodeId: string): ConnectedPrograms {
+  #at(nodeId: string): ConnectedWorkers {
     const { core, receivers, meta } = this.#options;
-    if (nodeId === nodeIdOf(core.self)) return receivers?.programs ?? {};
+    if (nodeId === nodeIdOf(core.self)) return receivers?.workers ?? {};
     const told = this.#told.get(nodeId);
     return told?.incarnation === meta().nodes[nodeId]?.incarnation ? (told?.programs ?? {}) : {};
   }
 
   /** The programs that are connected to any of these nodes. */
-  programsAt(nodeIds: readonly string[]): ConnectedPrograms {
-    const all: Record<string, ConnectedPrograms[string]> = {};
+  programsAt(nodeIds: readonly string[]): ConnectedWorkers {
+    const all: Record<string, ConnectedWorkers[string]> = {};
     for (const nodeId of nodeIds)
       for (const [receiver, { places, sinceMs }] of Object.entries(this.#at(nodeId))) {
         const known = all[receiver] ?? { places: 0, sinceMs };
@@ -84,7 +84,7 @@ export class ReceivingPlaces {
   at(nodeId: string, receiver: string): number {
     const { core, receivers } = this.#options;
     return nodeId === nodeIdOf(core.self)
-      ? (receivers?.placesOf(receiver) ?? 0)
+      ? (receivers?.slotsOf(receiver) ?? 0)
       : (this.#at(nodeId)[receiver]?.places ?? 0);
   }
 }

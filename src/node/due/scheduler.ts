@@ -1,5 +1,5 @@
 import type { Clock } from '../../clock.ts';
-import type { ConnectedPrograms } from '../../dispatch/receivers.ts';
+import type { ConnectedWorkers } from '../../dispatch/receivers.ts';
 import type { Sender } from '../../dispatch/sender.ts';
 import { PathSpeeds } from '../../dispatch/target-places.ts';
 import { invariant } from '../../invariant.ts';
@@ -287,7 +287,7 @@ export class Scheduler {
   }
 
   /** The workers that get callbacks now. */
-  get programs(): ConnectedPrograms {
+  get programs(): ConnectedWorkers {
     return this.#places.programsAt(this.#senders.nodeIds);
   }
 

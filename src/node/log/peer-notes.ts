@@ -1,4 +1,4 @@
-import type { ConnectedPrograms } from '../../dispatch/receivers.ts';
+import type { ConnectedWorkers } from '../../dispatch/receivers.ts';
 import { invariant } from '../../invariant.ts';
 import { APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, READS_WAITING_MAX, SNAPSHOT_CHUNK_BYTES } from '../../raft/limits.ts';
 import { isConfiguration } from '../../raft/membership.ts';
@@ -82,7 +82,7 @@ export type PeerNote =
   | { readonly kind: 'ask'; readonly askId: CommandId; readonly ask: Ask; readonly term: Term }
   | { readonly kind: 'answer'; readonly askId: CommandId; readonly answer: Answer; readonly term: Term }
   /** "These programs are connected to me, since this start of mine." */
-  | { readonly kind: 'receiving'; readonly programs: ConnectedPrograms; readonly incarnation: number }
+  | { readonly kind: 'receiving'; readonly programs: ConnectedWorkers; readonly incarnation: number }
   /** "This start of mine is about to end." */
   | { readonly kind: 'retiring'; readonly incarnation: number }
   /** The answer to that. The log has no claim for the ending node after this entry. */

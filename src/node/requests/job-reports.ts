@@ -1,7 +1,7 @@
 import type { Clock } from '../../clock.ts';
-import { REPORT_TOKEN } from '../../dispatch/callback-headers.ts';
-import { withoutSecrets } from '../../dispatch/hiding-secrets.ts';
-import { revealedBy } from '../../dispatch/putting-secrets.ts';
+import { REPORT_TOKEN_HEADER } from '../../dispatch/callback-headers.ts';
+import { redactSecrets } from '../../dispatch/hiding-secrets.ts';
+import { exposedSecretsOf } from '../../dispatch/putting-secrets.ts';
 import { NO_SECRETS, type Secrets } from '../../dispatch/secrets.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
@@ -82,8 +82,11 @@ export class JobReports {
     const { projection, secrets = NO_SECRETS, signature } = this.#options;
     const definition = (await projection.readTask(taskId))?.definition;
     const { url = '', headers = {} } = definition?.callback ?? {};
-    const revealed = revealedBy({ url, headers, signature: definition?.signature ?? signature ?? undefined }, secrets);
-    const hidden = withoutSecrets(message, revealed.set(REPORT_TOKEN, [token]));
+    const revealed = exposedSecretsOf(
+      { url, headers, signature: definition?.signature ?? signature ?? undefined },
+      secrets,
+    );
+    const hidden = redactSecrets(message, revealed.set(REPORT_TOKEN_HEADER, [token]));
     // The name of a secret can be longer than the secret. A cut may go through a pair of surrogates.
     return hidden === message ? message : hidden.slice(0, JOB_MESSAGE_CHARS_MAX).toWellFormed();
   }

@@ -1,4 +1,4 @@
-import type { ConnectedPrograms } from '../../dispatch/receivers.ts';
+import type { ConnectedWorkers } from '../../dispatch/receivers.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
 import { ok } from '../../result.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
@@ -63,7 +63,7 @@ const unavailable = (reason: UnavailableReason) =>
 export function seenTargets(
   tripped: readonly TrackedTarget[],
   { targets: settings = {} }: StateMeta,
-  programs: ConnectedPrograms = {},
+  programs: ConnectedWorkers = {},
   queues: readonly QueueStats[] = [],
 ): SeenTargets {
   const trippedNames = new Set(tripped.map(({ name }) => name));

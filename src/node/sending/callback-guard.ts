@@ -1,14 +1,14 @@
 import { type Clock, systemClock } from '../../clock.ts';
-import { type AddressGuard, createAddressGuard, type OwnAddress, parseCidrs } from '../../dispatch/address-guard.ts';
+import { createSsrfGuard, type OwnAddress, parseCidrs, type SsrfGuard } from '../../dispatch/address-guard.ts';
 import { checkCallbackHeaders } from '../../dispatch/callback-headers.ts';
 import { checkCallbackUrl, parseCallbackUrl } from '../../dispatch/callback-url.ts';
-import { referenceRefusal } from '../../dispatch/putting-secrets.ts';
+import { validateSecretReferences } from '../../dispatch/putting-secrets.ts';
 import { NO_SECRETS, type Secrets } from '../../dispatch/secrets.ts';
-import { signingKeys } from '../../dispatch/signatures.ts';
+import { parseSigningKeys } from '../../dispatch/signatures.ts';
 
 export { isLoopback, parseCidrs } from '../../dispatch/address-guard.ts';
-export { createSecrets, SECRET_NAME, secretVariable } from '../../dispatch/secrets.ts';
-export { signingKeys } from '../../dispatch/signatures.ts';
+export { createSecrets, SECRET_NAME, secretEnvVarOf } from '../../dispatch/secrets.ts';
+export { parseSigningKeys } from '../../dispatch/signatures.ts';
 
 /** Checks callbacks when a task is created. */
 export interface CallbackRules {
@@ -47,10 +47,10 @@ export function createCallbackGuard({
   ownAddresses,
   secrets = NO_SECRETS,
 }: CallbackGuardOptions): {
-  readonly guard: AddressGuard;
+  readonly guard: SsrfGuard;
   readonly rules: CallbackRules;
 } {
-  const guard = createAddressGuard({
+  const guard = createSsrfGuard({
     clock: systemClock,
     allowLoopback,
     allow: listOf(allow),
@@ -64,17 +64,17 @@ export function createCallbackGuard({
       refuseUrl(url) {
         if (allowed.has(url)) return null;
         const checked = checkCallbackUrl(url, guard.rules());
-        const refusal = checked.ok ? referenceRefusal(url, secrets) : checked.error.message;
+        const refusal = checked.ok ? validateSecretReferences(url, secrets) : checked.error.message;
         if (refusal === null) allowed.add(url);
         return refusal;
       },
       refuseHeaders(headers) {
-        const checked = checkCallbackHeaders(headers, (value) => referenceRefusal(value, secrets));
+        const checked = checkCallbackHeaders(headers, (value) => validateSecretReferences(value, secrets));
         return checked.ok ? [] : checked.error;
       },
       refuseSignature(name) {
         const found = secrets.read(name);
-        const keys = found.ok ? signingKeys(name, found.value) : found;
+        const keys = found.ok ? parseSigningKeys(name, found.value) : found;
         return keys.ok ? null : keys.error;
       },
     },

@@ -6,7 +6,7 @@ import { createApiClient } from '../../../src/cli/client/api-client.ts';
 import { addClusterCommands } from '../../../src/cli/cluster/cluster-commands.ts';
 import { FollowedServers } from '../../../src/cli/cluster/events.ts';
 import { VERBS } from '../../../src/control/verbs.ts';
-import { selfSigned } from '../../dispatch/self-signed.ts';
+import { createSelfSigned } from '../../dispatch/self-signed.ts';
 import { type FakeAnswer, fakeNode, problem, runHere } from '../running.ts';
 
 const ok = (json: object): FakeAnswer => ({ status: 200, body: JSON.stringify(json) });
@@ -83,7 +83,7 @@ test('a verb about another node goes to that node', async (t) => {
 });
 
 test('what was asked through https goes to no other node in the open, and neither does the token', async (t) => {
-  const tls = selfSigned('localhost');
+  const tls = createSelfSigned('localhost');
   const before = getGlobalDispatcher();
   const trusting = new Agent({ connect: { ca: tls.cert } });
   setGlobalDispatcher(trusting);

@@ -4,7 +4,7 @@ import type { ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { verifyCallback } from '../../../src/webhook/webhook.ts';
-import { httpTarget } from '../../dispatch/targets.ts';
+import { startHttpTarget } from '../../dispatch/targets.ts';
 import { until } from '../../whole/serving.ts';
 import { serveHere } from '../../whole/serving-here.ts';
 import { runHere, start, temporaryDirectory } from '../running.ts';
@@ -15,12 +15,12 @@ const KEY = Buffer.alloc(32, 3).toString('base64');
 test('who is to be told is told, signed, and once until the task succeeds', async (t) => {
   const directory = temporaryDirectory(t);
   let isWell = false;
-  const target = await httpTarget(t, (_, response) => {
+  const target = await startHttpTarget(t, (_, response) => {
     response.statusCode = isWell ? 200 : 400;
     response.end('no such invoice');
   });
-  const told = await httpTarget(t);
-  const common = await httpTarget(t);
+  const told = await startHttpTarget(t);
+  const common = await startHttpTarget(t);
   const flags = ['serve', '--http-port', '0', '--data-dir', 'd', '--on-failure-url', common.url];
   const serving = async () => {
     const node = start(t, flags, { directory, environment: { XCRON_SECRET_BILLING: KEY } });
@@ -88,9 +88,9 @@ test('who is to be told is told, signed, and once until the task succeeds', asyn
 
 test('a notice is seen by those who see its task, and nothing that is done to a tag is done to it', async (t) => {
   const directory = temporaryDirectory(t);
-  const target = await httpTarget(t, (_, response) => response.writeHead(400).end());
+  const target = await startHttpTarget(t, (_, response) => response.writeHead(400).end());
   // The notice is tried again for as long as the test takes.
-  const told = await httpTarget(t, (_, response) => response.writeHead(503, { 'retry-after': '3600' }).end());
+  const told = await startHttpTarget(t, (_, response) => response.writeHead(503, { 'retry-after': '3600' }).end());
   const node = await serveHere(join(directory, 'd'), {});
   t.after(() => node.kill('SIGTERM'));
   const file = join(directory, 'tasks.yaml');
@@ -126,11 +126,11 @@ test('a notice is seen by those who see its task, and nothing that is done to a 
 test('of two runs that succeed together after a failure, one is told as the recovery, with a secret in its header', async (t) => {
   const directory = temporaryDirectory(t);
   const held: ServerResponse[] = [];
-  const target = await httpTarget(t, (_, response) => {
+  const target = await startHttpTarget(t, (_, response) => {
     if (target.received.length === 1) response.writeHead(400).end();
     else if (held.push(response) === 2) for (const one of held) one.end();
   });
-  const told = await httpTarget(t);
+  const told = await startHttpTarget(t);
   const node = await serveHere(join(directory, 'd'), {});
   t.after(() => node.kill('SIGTERM'));
   const headers = { authorization: 'Bearer $' + '{secret:test}' };

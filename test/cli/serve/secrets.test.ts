@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { globSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { httpTarget } from '../../dispatch/targets.ts';
+import { startHttpTarget } from '../../dispatch/targets.ts';
 import { until } from '../../whole/serving.ts';
 import { run, runHere, start, temporaryDirectory } from '../running.ts';
 
@@ -20,7 +20,7 @@ test('a secret is in the request, and nowhere else: not in log, state, backup, a
   mkdirSync(join(directory, 'secrets'));
   const file = join(directory, 'secrets', 'token');
   writeFileSync(file, `${SECRET}\n`);
-  const target = await httpTarget(t, (request, response) => {
+  const target = await startHttpTarget(t, (request, response) => {
     response.statusCode = request.url?.startsWith('/hook') === true ? 200 : 302;
     if (response.statusCode === 302) response.setHeader('location', `/moved${request.url}`);
     response.end(JSON.stringify(request.headers));

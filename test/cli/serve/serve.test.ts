@@ -10,7 +10,7 @@ import { describe, type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { Agent, request } from 'undici';
 import { storageTrouble } from '../../../src/cli/serve/storage-failure.ts';
-import { selfSigned } from '../../dispatch/self-signed.ts';
+import { createSelfSigned } from '../../dispatch/self-signed.ts';
 import { nodeOn } from '../../node/running-node.ts';
 import { serveHere } from '../../whole/serving-here.ts';
 import { MAIN, run, runHere, start, takenPort, temporaryDirectory } from '../running.ts';
@@ -91,7 +91,7 @@ describe('xcron serve', () => {
     const directory = temporaryDirectory(t);
     const pipe = join(directory, 'pipe');
     execFileSync('mkfifo', [pipe]);
-    const { key, cert } = selfSigned('localhost');
+    const { key, cert } = createSelfSigned('localhost');
     writeFileSync(join(directory, 'n.key'), key);
     const node = serve(t, directory, '--tls-cert', 'pipe', '--tls-key', 'n.key');
     await writeFile(pipe, cert);

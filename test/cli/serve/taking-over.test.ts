@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { httpTarget } from '../../dispatch/targets.ts';
+import { startHttpTarget } from '../../dispatch/targets.ts';
 import { writeOriginal } from '../../original/original-log.ts';
 import { until } from '../../whole/serving.ts';
 import { runHere, start, temporaryDirectory } from '../running.ts';
@@ -23,7 +23,7 @@ peer_hosts = [] # host for cluster mode machines
 
 test('a node in the place of the original waits for its end, calls what waits, and knows the old ids', async (t) => {
   const directory = temporaryDirectory(t);
-  const target = await httpTarget(t);
+  const target = await startHttpTarget(t);
   writeFileSync(join(directory, 'xcron.toml'), ORIGINAL);
   const hour = 3_600_000;
   const log = writeOriginal(join(directory, 'data'), [

@@ -1,6 +1,6 @@
 import { SENDER_LIMITS } from '../../../src/dispatch/limits.ts';
 import { PathSpeeds } from '../../../src/dispatch/target-places.ts';
-import { createWaitingLines } from '../../../src/dispatch/waiting-line.ts';
+import { createFairQueue } from '../../../src/dispatch/waiting-line.ts';
 import type { EventQueue } from '../../../src/sim/event-queue.ts';
 import type { TaskDefinition } from '../../../src/tasks/task.ts';
 
@@ -29,7 +29,7 @@ export class LocalQueues {
   constructor(time: EventQueue, inFlightMax: number, concurrencyOf: (origin: string) => number | undefined) {
     this.#time = time;
     const { perTargetMax } = SENDER_LIMITS;
-    this.#queues = createWaitingLines<Entry>({ inFlightMax, perTargetMax, ownMax: concurrencyOf });
+    this.#queues = createFairQueue<Entry>({ inFlightMax, perTargetMax, concurrencyOf });
   }
 
   add(attempt: QueuedAttempt): void {
@@ -43,13 +43,13 @@ export class LocalQueues {
     this.#queues.add(origin, key, entry, entry.lane);
     this.#startNext();
     const isShort = definition.delivery === 'at_most_once' || definition.completion === 'report';
-    this.#time.after(isShort ? SENDER_LIMITS.onceWaitMsMax : SENDER_LIMITS.waitMsMax, () => {
+    this.#time.after(isShort ? SENDER_LIMITS.atMostOnceWaitMsMax : SENDER_LIMITS.waitMsMax, () => {
       if (this.#queues.remove(origin, key, entry.lane) !== null) withhold(false);
     });
   }
 
   #laneOf(origin: string, { limit, callback }: TaskDefinition): string | undefined {
-    return limit ?? this.#speeds.lineOf(origin, callback.url, this.#time.nowMs);
+    return limit ?? this.#speeds.laneOf(origin, callback.url, this.#time.nowMs);
   }
 
   #startNext(): void {
@@ -75,7 +75,7 @@ export class LocalQueues {
     start(() => {
       const { nowMs } = this.#time;
       this.#queues.release(origin, lane);
-      this.#speeds.note(origin, definition.callback.url, Math.round(nowMs - startedAtMs), nowMs);
+      this.#speeds.record(origin, definition.callback.url, Math.round(nowMs - startedAtMs), nowMs);
       this.#startNext();
     });
   }

@@ -1,5 +1,5 @@
 import type { Clock } from '../../../src/clock.ts';
-import type { ProgramsHere } from '../../../src/dispatch/receivers.ts';
+import type { LocalWorkers } from '../../../src/dispatch/receivers.ts';
 import type { Sender } from '../../../src/dispatch/sender.ts';
 import { schedulePlanner } from '../../../src/node/due/schedule-planner.ts';
 import { BASE_IN_FLIGHT, QUEUE_LIMITS, type QueueLimits } from '../../../src/node/limits.ts';
@@ -44,7 +44,7 @@ export interface NodeProcessDeps {
   readonly featureLevel: number;
   readonly send: Pick<Transport, 'send' | 'probe' | 'broadcast'>;
   readonly sender: Sender;
-  readonly receivers: ProgramsHere;
+  readonly receivers: LocalWorkers;
   readonly applied: (index: LogIndex, entry: Entry, process: NodeProcess) => void;
   readonly events: NodeEvents;
   readonly onWrite: (entries: readonly Entry[]) => void;

@@ -1,5 +1,5 @@
 import type { CallbackOutcome, CallbackRequest } from '../../../src/dispatch/callback.ts';
-import type { ProgramsHere } from '../../../src/dispatch/receivers.ts';
+import type { LocalWorkers } from '../../../src/dispatch/receivers.ts';
 import type { Sender } from '../../../src/dispatch/sender.ts';
 import type { Random } from '../../../src/sim/random.ts';
 import { receiverNameOf } from '../../../src/tasks/receiver.ts';
@@ -31,7 +31,7 @@ export class SimulatedTarget {
     of: { readonly nodeId: string; readonly incarnation: number },
     later: (delayMs: number, run: () => void) => void,
     nowMs: () => number,
-    workers: ProgramsHere,
+    workers: LocalWorkers,
   ): Sender {
     const counts = { sending: 0, waiting: 0, targets: 0, connections: 0, idleConnections: 0 };
     let inFlight = 0;
@@ -67,7 +67,7 @@ export class SimulatedTarget {
         later(this.#random.next() * waitMs, () => {
           if (!waiting.delete(request.key)) return;
           const receiver = receiverNameOf(request.url);
-          if (receiver !== null && workers.placesOf(receiver) === 0) {
+          if (receiver !== null && workers.slotsOf(receiver) === 0) {
             end({ kind: 'withheld', reason: 'waited_too_long' });
             return;
           }
@@ -88,7 +88,7 @@ export class SimulatedTarget {
         probes.add(finish);
         later(isClosed ? 0 : this.#random.next() * CONNECT_MS_MAX, () => {
           const receiver = receiverNameOf(url);
-          if (isClosed || (receiver !== null && workers.placesOf(receiver) === 0)) finish(false);
+          if (isClosed || (receiver !== null && workers.slotsOf(receiver) === 0)) finish(false);
           // The target refuses a probe with the same probability as a request.
           else finish(this.#drawResponse().reached !== null);
         });
