@@ -1,9 +1,9 @@
-import { type Cost, type Costs, costsOf } from '../../test/node/counted-cluster.ts';
+import { type ClusterCosts, measureClusterCosts, type OperationCost } from '../../test/node/counted-cluster.ts';
 
 /** What a creation and a run cost, as numbers that every machine counts alike. The check `counts` has their bounds. */
 export async function benchCounts(): Promise<void> {
-  const [alone, cluster] = [await costsOf(1), await costsOf(3)];
-  const rows: readonly (readonly [what: string, of: Costs, work: keyof Costs])[] = [
+  const [alone, cluster] = [await measureClusterCosts(1), await measureClusterCosts(3)];
+  const rows: readonly (readonly [what: string, of: ClusterCosts, work: keyof ClusterCosts])[] = [
     ['creation, one node', alone, 'creations'],
     ['creation, three nodes', cluster, 'creations'],
     ['one of 64 at once, one node', alone, 'sharedCreations'],
@@ -14,12 +14,12 @@ export async function benchCounts(): Promise<void> {
   console.log(`| | ${Object.values(COLUMNS).join(' | ')} |`);
   console.log(`|---|${'---|'.repeat(Object.keys(COLUMNS).length)}`);
   for (const [what, of, work] of rows) {
-    const counts = Object.keys(COLUMNS).map((name) => inWords(of[work][name as keyof Cost]));
+    const counts = Object.keys(COLUMNS).map((name) => inWords(of[work][name as keyof OperationCost]));
     console.log(`| ${what} | ${counts.join(' | ')} |`);
   }
 }
 
-const COLUMNS: Readonly<Record<keyof Cost, string>> = {
+const COLUMNS: Readonly<Record<keyof OperationCost, string>> = {
   messages: 'messages',
   messageBytes: 'their bytes',
   leaderTurns: 'turns of the leader',

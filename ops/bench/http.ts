@@ -107,12 +107,12 @@ function serveOurs() {
   return createHttpServer({
     node,
     callbackRules: {
-      refuseUrl(url) {
+      validateUrl(url) {
         const checked = checkCallbackUrl(url, rules);
         return checked.ok ? null : checked.error.message;
       },
-      refuseHeaders: () => [],
-      refuseSignature: () => null,
+      validateHeaders: () => [],
+      validateSignature: () => null,
     },
     token: null,
     logger: pino({ level: 'silent' }),

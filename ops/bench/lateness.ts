@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import { BACKUPS_KEPT_MAX } from '../../src/node/limits.ts';
+import { BACKUP_FILES_MAX } from '../../src/node/limits.ts';
 import { ensureSystemTools, NATS_SERVER, thisMachine } from '../scripts/system-tools.ts';
 import { type Target, targetUntil } from './calls.ts';
 import { createMany, dueSoon, YEAR_MS } from './falling-due.ts';
@@ -29,7 +29,7 @@ async function importTasks(nodes: readonly Running[], target: Target, over: Abor
 async function backUp([node]: readonly Running[], _target: Target, over: AbortSignal): Promise<string> {
   const port = node?.port ?? 0;
   const tasks = await metric(port, 'xcron_tasks\\{state="scheduled"\\}');
-  for (let made = 0; made < BACKUPS_KEPT_MAX && !over.aborted; made += 1) {
+  for (let made = 0; made < BACKUP_FILES_MAX && !over.aborted; made += 1) {
     const answer = await fetch(`http://127.0.0.1:${port}/v1/cluster/backup`, { method: 'POST' });
     const text = await answer.text();
     if (!answer.ok) throw new Error(`no backup was made: ${text}`);

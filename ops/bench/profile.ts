@@ -36,11 +36,11 @@ const { by, leaderOf } = (await load(
 const { startMemoryCluster } = (await load(
   'test/node/memory-cluster.ts',
 )) as typeof import('../../test/node/memory-cluster.ts');
-const { steppedClock } = (await load(
+const { createSteppedClock } = (await load(
   'test/node/stepped-clock.ts',
 )) as typeof import('../../test/node/stepped-clock.ts');
 
-const clock = steppedClock(Date.UTC(2027, 0, 1));
+const clock = createSteppedClock(Date.UTC(2027, 0, 1));
 const cluster = startMemoryCluster(['n1', 'n2', 'n3'], clock);
 const session = new Session();
 session.connect();

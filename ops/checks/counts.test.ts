@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Cost, type Costs, costsOf } from '../../test/node/counted-cluster.ts';
+import { type ClusterCosts, measureClusterCosts, type OperationCost } from '../../test/node/counted-cluster.ts';
 
 /**
  * What one creation and one run may cost at most. These are counts and no times, so they are the same on every machine.
  * If a change makes something cheaper, lower its bound; `npm run bench -- counts` prints the present counts.
  */
-type Bounds = Readonly<Record<keyof Costs, Cost>>;
+type Bounds = Readonly<Record<keyof ClusterCosts, OperationCost>>;
 
 const ALONE: Bounds = {
   creations: bound(0, 0, 1.02, 1.02, 1, 292, 0.22),
@@ -27,7 +27,7 @@ function bound(
   fsyncs: number,
   logBytes: number,
   statements: number,
-): Cost {
+): OperationCost {
   return { messages, messageBytes, leaderTurns, turns, fsyncs, logBytes, statements };
 }
 
@@ -36,10 +36,10 @@ for (const [nodes, bounds] of [
   [3, THREE],
 ] as const) {
   test(`a creation and a run on ${nodes} ${nodes === 1 ? 'node' : 'nodes'} cost no more than they did`, async () => {
-    const costs = await costsOf(nodes);
+    const costs = await measureClusterCosts(nodes);
     const dearer: string[] = [];
-    for (const [work, cost] of Object.entries(bounds) as [keyof Costs, Cost][]) {
-      for (const [what, most] of Object.entries(cost) as [keyof Cost, number][]) {
+    for (const [work, cost] of Object.entries(bounds) as [keyof ClusterCosts, OperationCost][]) {
+      for (const [what, most] of Object.entries(cost) as [keyof OperationCost, number][]) {
         if (costs[work][what] > most) dearer.push(`${work}: ${costs[work][what]} ${what}, at most ${most}`);
       }
     }

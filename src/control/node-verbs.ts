@@ -66,7 +66,7 @@ function nodeVerb({ name, summary, input = {}, output = {}, errors = [], operati
       }
       return once(context, async () => {
         const { node, asked: by, requestId } = context;
-        const { audited, result } = await node.operateHere(operation(nodeId, asked), by, requestId, async () => {
+        const { audited, result } = await node.operateLocally(operation(nodeId, asked), by, requestId, async () => {
           const result = await carryOut(asked, context);
           return { result, end: endOf(result) };
         });
@@ -152,7 +152,7 @@ export const nodeVerbs: readonly Verb[] = [
     output: { on: Type.Boolean({ description: 'Whether the node records from now on.' }) },
     operation: (nodeId, { on }) => ({ type: 'set-trace', nodeId, on: on === true }),
     async carryOut({ on }, { node }) {
-      node.tracing.keep(on === true);
+      node.tracer.setEnabled(on === true);
       return done({ on });
     },
   }),

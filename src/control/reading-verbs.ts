@@ -224,10 +224,10 @@ const readTrace: Verb = {
   ),
   errors: [],
   async run({ after, limit, watch_ms: watchMs }, { node }) {
-    const { tracing } = node;
-    if (watchMs !== undefined) tracing.watch(Number(watchMs));
-    const { lines, dropped, newest } = tracing.after(Number(after ?? 0), Number(limit ?? TRACE_PAGE_MAX));
-    return done({ on: tracing.isOn, dropped, newest, header: traceHeader(node, [tracing.node]), items: lines });
+    const { tracer } = node;
+    if (watchMs !== undefined) tracer.watch(Number(watchMs));
+    const { lines, dropped, newest } = tracer.readAfter(Number(after ?? 0), Number(limit ?? TRACE_PAGE_MAX));
+    return done({ on: tracer.isOn, dropped, newest, header: traceHeader(node, [tracer.node]), items: lines });
   },
 };
 

@@ -1,5 +1,5 @@
 import { type Static, Type } from 'typebox';
-import type { Backlog, SeenTarget, SeenTargets } from '../node/api.ts';
+import type { QueueBacklog, TargetStatus, TargetStatusList } from '../node/api.ts';
 import { QUEUE_KINDS, type QueueKind, WAIT_REASONS, type WaitReason } from '../node/due/queue-kinds.ts';
 import { done, unavailable, type Verb } from './verb.ts';
 
@@ -38,7 +38,7 @@ const targetSchema = Type.Object(
     target: Type.String({
       description: 'An origin, or an origin and path, such as `https://api.example/billing/*`. `*` stands for an id.',
     }),
-    state: Type.Unsafe<SeenTarget['state']>({
+    state: Type.Unsafe<TargetStatus['state']>({
       type: 'string',
       enum: ['up', 'down', 'returning'],
       description:
@@ -112,7 +112,7 @@ const listSchema = Type.Object(
 
 const instant = (atMs: number | null): string | null => (atMs === null ? null : new Date(atMs).toISOString());
 
-const backlogJson = ({ queued, queues }: Backlog) => ({
+const backlogJson = ({ queued, queues }: QueueBacklog) => ({
   queued,
   queues: queues.map(({ namespace, limit, kind, isSlowPath, depth, oldestDueAtMs, blockedBy }) => ({
     namespace,
@@ -125,7 +125,7 @@ const backlogJson = ({ queued, queues }: Backlog) => ({
   })),
 });
 
-const listJson = ({ targets, overflow, isCut }: SeenTargets): Static<typeof listSchema> => ({
+const listJson = ({ targets, overflow, isCut }: TargetStatusList): Static<typeof listSchema> => ({
   items: targets.map(({ target, state, sinceMs, reason, waiting, oldestDueAtMs, concurrency, connected, backlog }) => ({
     target,
     state,

@@ -1,5 +1,5 @@
 import type { TObject, TSchema } from 'typebox';
-import type { Asked, OperationRefusalCode, SchedulerNode, UnavailableReason } from '../node/api.ts';
+import type { OperationRefusalCode, RequestContext, SchedulerNode, UnavailableReason } from '../node/api.ts';
 import type { CallbackRules } from '../node/sending/callback-guard.ts';
 import type { CommandId, RefusalCode } from '../tasks/command.ts';
 import type { Role } from '../tasks/grant.ts';
@@ -38,12 +38,12 @@ export type VerbInput = Readonly<Record<string, unknown>>;
 
 export interface ControlContext {
   readonly node: SchedulerNode;
-  readonly asked: Asked;
+  readonly asked: RequestContext;
   /** Two requests with the same id are one operation. Null if the request will never be repeated. */
   readonly requestId: CommandId | null;
   readonly host: HostControls;
   /** The SSRF guard, for URLs that xcron will request. */
-  readonly rules: Pick<CallbackRules, 'refuseUrl'>;
+  readonly rules: Pick<CallbackRules, 'validateUrl'>;
 }
 
 /** Settings of the process around the node. */

@@ -10,7 +10,7 @@ export interface Moved {
    * Resolves when everything that is due now was sent and answered. Returns when something is due next, or null if that
    * is after `untilMs`.
    */
-  settle(untilMs: number): Promise<number | null>;
+  waitUntilIdle(untilMs: number): Promise<number | null>;
 }
 
 interface Inside {
@@ -44,7 +44,7 @@ export function createMovableClock(start: string | Date = new Date()): MovableCl
 
   async function advanceTo(untilMs: number): Promise<void> {
     for (;;) {
-      const next = await Promise.all([...nodes].map((node) => node.settle(untilMs)));
+      const next = await Promise.all([...nodes].map((node) => node.waitUntilIdle(untilMs)));
       const nextAtMs = Math.min(untilMs, ...next.filter((ms) => ms !== null));
       if (nextAtMs <= nowMs) return;
       moveTo(nextAtMs);

@@ -1,7 +1,7 @@
 import { hash, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 import { isIPv4, isIPv6 } from 'node:net';
-import type { ClusterToken, TokenChecks, TokenVerdict } from '../node/token-checks.ts';
+import type { ClusterToken, TokenCheckResult, TokenVerifier } from '../node/token-checks.ts';
 import type { Role } from '../tasks/grant.ts';
 import { type ApiError, apiError, unavailableError } from './answers/api-error.ts';
 import { HEADERS_MAX, TOKEN_RETRY_AFTER_MS, URL_CHARS_MAX } from './limits.ts';
@@ -31,7 +31,7 @@ export interface AdmissionOptions {
   /** Additional names that the Host header may have if no token is set. */
   readonly hostNames: readonly string[];
   /** Checks the tokens of the cluster. A node that has just found its cluster has others than before. */
-  readonly tokens: () => TokenChecks;
+  readonly tokens: () => TokenVerifier;
 }
 
 export interface ArrivedRequest {
@@ -68,7 +68,7 @@ export function createAdmission({ token, hostNames, tokens }: AdmissionOptions):
 
   const callers = new WeakMap<ClusterToken, Caller>();
 
-  function judged(verdict: TokenVerdict): Admitted {
+  function judged(verdict: TokenCheckResult): Admitted {
     if (verdict.kind === 'unsure') return unavailableError(verdict.why, TOKEN_RETRY_AFTER_MS);
     if (verdict.kind !== 'good') return unauthorized(TOKEN_PROBLEMS[verdict.kind]);
     const caller = callers.get(verdict.token) ?? callerOf(verdict.token, tokens);
@@ -211,7 +211,7 @@ const WITH_NODE_TOKEN = admin('token');
 
 function callerOf(
   { name, hash, role, tags, namespace, cursorKey, receivers, expiresAtMs }: ClusterToken,
-  tokens: () => TokenChecks,
+  tokens: () => TokenVerifier,
 ): Caller {
   return {
     by: `token:${name}`,
@@ -222,11 +222,11 @@ function callerOf(
     receivers: receivers ?? null,
     expiresAtMs: expiresAtMs ?? null,
     isRevocable: true,
-    isStill: () => tokens().isGood(hash),
+    isStill: () => tokens().isValid(hash),
   };
 }
 
-const TOKEN_PROBLEMS: Readonly<Record<Exclude<TokenVerdict['kind'], 'good' | 'unsure'>, string>> = {
+const TOKEN_PROBLEMS: Readonly<Record<Exclude<TokenCheckResult['kind'], 'good' | 'unsure'>, string>> = {
   unknown: 'the token is wrong, or it was revoked',
   expired: 'the token has expired',
 };

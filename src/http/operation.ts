@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 import type { TSchema } from 'typebox';
 import type { Clock } from '../clock.ts';
 import type { HostControls } from '../control/verb.ts';
-import type { Asked, SchedulerNode } from '../node/api.ts';
+import type { RequestContext, SchedulerNode } from '../node/api.ts';
 import type { CallbackRules } from '../node/sending/callback-guard.ts';
 import type { Role } from '../tasks/grant.ts';
 import type { Caller } from './admission.ts';
@@ -82,7 +82,7 @@ export interface ApiContext {
   readonly rules: CallbackRules;
   readonly defaults: TaskDefaults;
   readonly caller: Caller;
-  readonly asked: Asked;
+  readonly asked: RequestContext;
   readonly host: HostControls;
   readonly heldAnswers: HeldAnswers;
   /** The prefix of every path in our answers. */

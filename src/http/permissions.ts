@@ -1,4 +1,4 @@
-import { outside, restrictedNode } from '../node/restricted-node.ts';
+import { createScopedNode, namespaceRefusal } from '../node/restricted-node.ts';
 import { hasRole, type Role } from '../tasks/grant.ts';
 import type { Caller } from './admission.ts';
 import type { Answering } from './answers/answering.ts';
@@ -20,7 +20,7 @@ export function createAnswering(
     const only = named ?? namespace;
     const reach = { ...(tags === null ? {} : { within: tags }), ...(only === null ? {} : { namespace: only }) };
     const isFree = tags === null && only === null;
-    const node = isFree ? shared.node : restrictedNode(shared.node, reach, named);
+    const node = isFree ? shared.node : createScopedNode(shared.node, reach, named);
     return { ...others, context: { ...shared, node, caller, asked: { by: caller.by } } };
   };
   return (caller, namespace) => {
@@ -47,7 +47,7 @@ export function refuseCaller(
     return fieldError('validation_failed', '/namespace', NAMESPACE_IN_WORDS);
   // The query was not checked yet, and may have a list in place of a text.
   const isByKey = String(params.task_id ?? query.task_id).startsWith('key:') || query.key !== undefined;
-  if (isByKey && named === undefined && namespace !== null) return refusalError(outside(namespace));
+  if (isByKey && named === undefined && namespace !== null) return refusalError(namespaceRefusal(namespace));
   const isOther = named !== undefined && namespace !== null && namespace !== named;
   if (!isOther && (operation.ofAllTasks !== true || (tags === null && namespace === null))) return null;
   const only = [

@@ -27,24 +27,29 @@ import type { TaskName } from '../tasks/task-name.ts';
 import type { TransportCounts } from '../transport/counts.ts';
 import type { QueueStats } from './due/queue-stats.ts';
 import type { EventFeed, FeedCounters } from './events/event-feed.ts';
-import type { TracePage, TracePlace, TraceSpan, Tracing } from './log/tracing.ts';
-import type { BackupMade } from './state/online-backup.ts';
-import type { TokenChecks } from './token-checks.ts';
-import type { StatisticsSeen, StatisticsWindow } from './watching/statistics.ts';
+import type { TraceCursor, TracePage, Tracer, TraceSpan } from './log/tracing.ts';
+import type { BackupInfo } from './state/online-backup.ts';
+import type { TokenVerifier } from './token-checks.ts';
+import type { StatisticsReport, StatisticsWindow } from './watching/statistics.ts';
 
 export type { DeadLetter, DuePosition, FailingTask, MissedCursor, ProjectionPage, RunFailure, TaskFilter };
 
-/** One node, as HTTP, the command line and operations of the cluster see it. It does not matter whether it leads. */
+/** The interface of a node for the HTTP API, the CLI and admin operations. It works on leaders and followers alike. */
 export interface SchedulerNode {
-  /** Resolves when the result is known. If that takes longer than SUBMIT_DEADLINE_MS, the result is `unknown`. */
-  submit(command: Command, asked: Asked): Promise<SubmitOutcome>;
-  /** The same for many tasks. Each has its own result, in the same order. */
-  submitMany(commands: readonly WriteCommand[], asked: Asked): Promise<readonly OneOfMany[]>;
-  /** Takes the report of a target about a run that it has accepted. `token` is the one that came with the callback. */
+  /** Submits a write. Resolves to its outcome, or to `unknown` if that is not known within SUBMIT_DEADLINE_MS. */
+  submit(command: Command, context: RequestContext): Promise<SubmitOutcome>;
+  /** Submits a batch of task writes. Returns one outcome per command, in the same order. */
+  submitMany(commands: readonly WriteCommand[], context: RequestContext): Promise<readonly BulkItemOutcome[]>;
+  /**
+   * Records a target's report on a run that it accepted earlier. `token` is the report token sent with the callback.
+   */
   report(executionId: string, token: string, report: Omit<JobReport, 'kind'>): Promise<ReportOutcome>;
-  /** Returns what each of these writes would do now. Nothing is written. */
-  rehearse(commands: readonly (CreateTask | PutTask)[], asked: Asked): Promise<ReadOutcome<readonly Rehearsed[]>>;
-  /** Reads are linearizable unless `consistency` says something else. */
+  /** Returns the result that each write would have now, without writing anything. */
+  dryRun(
+    commands: readonly (CreateTask | PutTask)[],
+    context: RequestContext,
+  ): Promise<ReadOutcome<readonly DryRunResult[]>>;
+  /** Reads one task. All reads are linearizable unless `consistency` is `stale`. */
   readTask(name: TaskName, consistency?: Consistency): Promise<ReadOutcome<Task | undefined>>;
   listTasks(
     filter: TaskFilter,
@@ -52,79 +57,83 @@ export interface SchedulerNode {
     limit: number,
     consistency?: Consistency,
   ): Promise<ReadOutcome<readonly Task[]>>;
-  /**
-   * Returns undefined if there is no such task. The newest execution comes first, and all are older than `beforeRun`.
-   */
+  /** Lists the executions of a task before `beforeRun`, newest first. Returns undefined if the task does not exist. */
   listExecutions(
     taskId: TaskId,
     beforeRun: number | null,
     limit: number,
     consistency?: Consistency,
   ): Promise<ReadOutcome<readonly Execution[] | undefined>>;
-  /** The same without those that were claimed ahead of their due time and have not begun. */
-  seenExecutions: SchedulerNode['listExecutions'];
+  /** Like `listExecutions`, but omits executions that were claimed ahead of their due time and are not due yet. */
+  listVisibleExecutions: SchedulerNode['listExecutions'];
   readExecution(taskId: TaskId, run: number, consistency?: Consistency): Promise<ReadOutcome<Execution | undefined>>;
-  /** Returns these tasks as clients see them, in the same order, each with up to `runs` of its newest runs. */
-  seenTasks(tasks: readonly Task[], runs: number, consistency?: Consistency): Promise<ReadOutcome<readonly SeenTask[]>>;
+  /** Returns the client-facing view of each task, in the same order, with up to `runs` of its newest runs. */
+  readTaskViews(
+    tasks: readonly Task[],
+    runs: number,
+    consistency?: Consistency,
+  ): Promise<ReadOutcome<readonly TaskView[]>>;
   /**
-   * Returns executions that failed for good, the last one first. `below` says where the list goes on. If most of them
-   * are out of reach, there may be fewer than `limit` before the end. The same holds for the next list.
+   * Lists permanently failed executions, newest first, starting after `cursor`. If most are outside the caller's scope,
+   * a page may be shorter than `limit` although it is not the last. The same applies to `listMissed`.
    */
   listDeadLetters(
-    below: DeadLetter | null,
+    cursor: DeadLetter | null,
     limit: number,
     consistency?: Consistency,
-  ): Promise<ReadOutcome<ProjectionPage<RunOfTask, DeadLetter>>>;
-  /** Returns due times that were passed over, the last ones first. `below` says where the list goes on. */
+  ): Promise<ReadOutcome<ProjectionPage<ExecutionWithTask, DeadLetter>>>;
+  /** Lists missed due times, newest first, starting after `cursor`. */
   listMissed(
-    below: MissedCursor | null,
+    cursor: MissedCursor | null,
     limit: number,
     consistency?: Consistency,
-  ): Promise<ReadOutcome<ProjectionPage<MissedOfTask, MissedCursor>>>;
-  /** Answers questions about all tasks at once. */
+  ): Promise<ReadOutcome<ProjectionPage<MissedTimesWithTask, MissedCursor>>>;
+  /** Aggregate queries across all tasks. */
   readonly overview: Overview;
-  /** A request with the same `requestId` is carried out only once. Null means that it gets an id here. */
-  operate(operation: ClusterOperation, asked: Asked, requestId: CommandId | null): Promise<OperationOutcome>;
+  /** Executes an admin operation at most once per `requestId`. If `requestId` is null, the node generates one. */
+  operate(operation: ClusterOperation, context: RequestContext, requestId: CommandId | null): Promise<OperationOutcome>;
   /**
-   * Does something that concerns only this node. If there is a leader, it is written to the audit. It is done in any
-   * case.
+   * Executes an admin operation that affects only this node. The operation is recorded in the audit log if there is a
+   * leader, and runs even if there is none.
    */
-  operateHere<T>(
+  operateLocally<T>(
     operation: ClusterOperation,
-    asked: Asked,
+    context: RequestContext,
     requestId: CommandId | null,
-    work: () => Promise<DoneHere<T>>,
-  ): Promise<OperatedHere<T>>;
+    work: () => Promise<LocalOperationResult<T>>,
+  ): Promise<LocalOperationOutcome<T>>;
   /** Returns the targets that are down, have a backlog, or have their own concurrency. The leader provides the list. */
-  targets(): Promise<ReadOutcome<SeenTargets>>;
-  /** Has the targets tried now that this URL stands for. Returns those that were away. */
-  retryTarget(url: string): Promise<ReadOutcome<SeenTargets>>;
-  /** Makes the log of this node shorter. Resolves to null, or to the reason why that was not possible. */
+  targets(): Promise<ReadOutcome<TargetStatusList>>;
+  /** Retries the targets that match this URL immediately. Returns the targets that were down. */
+  retryTarget(url: string): Promise<ReadOutcome<TargetStatusList>>;
+  /** Compacts this node's log. Resolves to null on success, or to the reason for the failure. */
   compactLog(): Promise<string | null>;
-  /** Makes a backup file in the data directory of this node, or tells why that was not possible. */
-  backUp(): Promise<Result<BackupMade, string>>;
-  /** Records what consensus does, while it is switched on. */
-  readonly tracing: Tracing;
-  /** The events that this node has applied, for readers. */
+  /** Writes a backup file to this node's data directory, or returns the reason for the failure. */
+  backUp(): Promise<Result<BackupInfo, string>>;
+  /** Records Raft steps while tracing is enabled. */
+  readonly tracer: Tracer;
+  /** The feed of events that this node has applied. */
   readonly feed: EventFeed;
-  /** Returns what the whole cluster has done lately, as far as this node has applied it. */
-  statistics(window: StatisticsWindow): StatisticsSeen;
+  /** Returns statistics of recent cluster-wide activity, based on the entries that this node has applied. */
+  statistics(window: StatisticsWindow): StatisticsReport;
   /**
-   * Returns what a member has traced since, or null if it does not answer. This also keeps its trace on, unless it is
-   * about a time in the past.
+   * Returns a member's trace records after `cursor`, or null if the member does not respond. The call also keeps that
+   * member's tracing enabled, unless `span` requests a past time range.
    */
-  traceOf(nodeId: string, place: TracePlace | null, span?: TraceSpan): Promise<TracePage | null>;
-  /** Returns the calendars that this node has applied, and those whose tasks may still be due by older days. */
-  calendars(): SeenCalendars;
+  readTrace(nodeId: string, cursor: TraceCursor | null, span?: TraceSpan): Promise<TracePage | null>;
+  /**
+   * Returns the applied calendars, and the names of those whose tasks may still be scheduled by an older definition.
+   */
+  calendars(): CalendarsView;
   /** Returns the health check URLs by URL prefix, as far as this node has applied them. */
   healthChecks(): Readonly<Record<string, string>>;
   /** Computes due times, with the calendars that this node has applied. */
   readonly planner: SchedulePlanner;
-  /** Checks tokens of the API. */
-  readonly tokens: TokenChecks;
-  /** Returns the operations in the audit, as far as this node has applied it. The newest one is last. */
+  /** Authenticates API tokens. */
+  readonly tokens: TokenVerifier;
+  /** Returns the audit log of admin operations that this node has applied, oldest first. */
   operations(): readonly OperationRecord[];
-  /** Returns who led the cluster, and which nodes were started. The newest record is last. */
+  /** Returns the cluster history (leader changes and node starts), oldest first. */
   history(): readonly ClusterRecord[];
   health(): NodeHealth;
   status(): ClusterStatus;
@@ -133,59 +142,60 @@ export interface SchedulerNode {
   /** Returns the largest and the oldest queues; none on a follower. Unlike `metrics`, this visits every queue. */
   queueMetrics(): readonly QueueMetrics[];
   /**
-   * For a clock that is moved by hand. Resolves when everything that is due now was sent and answered. Returns when
-   * something is due next, or null if that is after `untilMs`.
+   * For use with a manually advanced clock. Waits until every callback that is due now has been sent and has a
+   * response. Returns the next due time, or null if that is after `untilMs`.
    */
-  settle(untilMs: number): Promise<number | null>;
+  waitUntilIdle(untilMs: number): Promise<number | null>;
   /**
-   * Stops in order: the node gets no more claims, another one leads, callbacks in flight end, and the files are closed.
-   * It may be called twice.
+   * Shuts down gracefully: stops taking claims, transfers leadership, waits for callbacks in flight, and closes the
+   * files. Idempotent.
    */
   stop(): Promise<void>;
 }
 
 /**
- * `linearizable` sees every write that was acknowledged before, and needs a leader. `stale` sees what this node has
- * applied, even if it is cut off and behind.
+ * A `linearizable` read reflects every previously acknowledged write and requires a leader. A `stale` read reflects
+ * what this node has applied, even if the node is partitioned and behind.
  */
 export type Consistency = 'linearizable' | 'stale';
 
-/** A task as of now. What was claimed ahead of its due time has not begun. */
-export interface SeenTask {
+/** A task as clients see it: runs that were claimed ahead of their due time are hidden until they are due. */
+export interface TaskView {
   readonly task: Task;
-  /** Newest first, as far as they are kept. */
+  /** The retained runs, newest first. */
   readonly runs: readonly Execution[];
 }
 
-export interface RunOfTask {
+export interface ExecutionWithTask {
   readonly task: Task;
   readonly execution: Execution;
 }
 
 /**
- * How many runs are due in each minute of the next day. The schedules of the tasks that are due first are followed
- * through the day. If there are too many of them, only the next run of the others is counted, and the answer says so.
+ * The number of runs due in each minute of the next 24 hours. The schedules of the tasks that are due soonest are
+ * expanded over the whole day. If there are too many tasks, the rest count only with their next run, and `isComplete`
+ * is false.
  */
 export interface Forecast {
   readonly fromMs: number;
   /** The number of runs in each minute from `fromMs` on. */
   readonly minutes: readonly number[];
-  /** Whether all runs were counted, and not only the next one of some tasks. */
+  /** False if only the next run was counted for some tasks. */
   readonly isComplete: boolean;
 }
 
-/** A summary of all tasks for an operator. Every answer is limited, however many tasks there are. */
+/** Aggregate queries across all tasks, for operators. Every result is bounded, regardless of the number of tasks. */
 export interface Overview {
   /**
-   * Tasks that are failing. Those that began to fail last come first. In this list and the next
-   * one, `limit` tasks are looked at, and those that fit the filter are returned.
+   * Lists failing tasks, starting with the one that began to fail most recently. This query and `soonest` scan `limit`
+   * tasks and return the ones that match the filter.
    */
   failing(
     filter: TaskFilter,
-    below: FailingTask | null,
+    cursor: FailingTask | null,
     limit: number,
     consistency?: Consistency,
-  ): Promise<ReadOutcome<ProjectionPage<Failing, FailingTask>>>;
+  ): Promise<ReadOutcome<ProjectionPage<FailingTaskRow, FailingTask>>>;
   /** Scheduled tasks, in the order of their next due times. */
   soonest(
     filter: TaskFilter,
@@ -193,79 +203,82 @@ export interface Overview {
     limit: number,
     consistency?: Consistency,
   ): Promise<ReadOutcome<ProjectionPage<Task, DuePosition>>>;
-  /** Why runs failed for good, newest first. */
+  /** Lists the causes of permanently failed runs, newest first. */
   failures(
-    below: DeadLetter | null,
+    cursor: DeadLetter | null,
     limit: number,
     consistency?: Consistency,
   ): Promise<ReadOutcome<readonly RunFailure[]>>;
-  /** Runs with an open attempt. Those that have run for longest come first. */
-  running(limit: number, consistency?: Consistency): Promise<ReadOutcome<Running>>;
+  /** Lists runs with an open attempt, longest-running first. */
+  running(limit: number, consistency?: Consistency): Promise<ReadOutcome<RunningExecutions>>;
   forecast(consistency?: Consistency): Promise<ReadOutcome<Forecast>>;
 }
 
-export interface Failing extends FailingTask {
+export interface FailingTaskRow extends FailingTask {
   readonly task: Task;
 }
 
-export interface Running {
-  readonly runs: readonly RunOfTask[];
-  /** More are running than were looked at. */
-  readonly isCut: boolean;
+export interface RunningExecutions {
+  readonly runs: readonly ExecutionWithTask[];
+  /** True if more runs are in progress than were scanned or returned. */
+  readonly isTruncated: boolean;
 }
 
-export interface MissedOfTask {
+export interface MissedTimesWithTask {
   readonly task: Task;
   readonly missed: MissedDueTimes;
 }
 
 /** The runs that are due and queued for one target, or in all overflow queues. */
-export interface Backlog {
+export interface QueueBacklog {
   /** The total depth of all queues, including those that `queues` omits. */
   readonly queued: number;
   /** The largest queues, largest first. */
   readonly queues: readonly Omit<QueueStats, 'target'>[];
 }
 
-export interface SeenTarget {
-  /** As in `Outage`. */
+export interface TargetStatus {
+  /** The target's name, in the same form as in `Outage`. */
   readonly target: string;
   readonly state: TargetState;
-  /** Since when it has not answered, and its last answer or error. Null if it is up. */
+  /** When the target stopped responding, and its last response or error. Both are null while the target is up. */
   readonly sinceMs: number | null;
   readonly reason: string | null;
-  /** How many runs wait for it, and when the first of them was due. */
+  /** The number of runs queued for the target, and the due time of the oldest. */
   readonly waiting: number;
   readonly oldestDueAtMs: number | null;
-  /** How many requests it gets at a time. Null for the usual number. */
+  /** The target's concurrency limit, or null if it uses the default. */
   readonly concurrency: number | null;
-  /** For programs without an address: how many callbacks those that are connected take at a time, and since when. */
+  /**
+   * For connected receivers: the total number of callbacks that they accept concurrently, and since when they are
+   * connected.
+   */
   readonly connected?: { readonly places: number; readonly sinceMs: number };
   /** Absent in the response to a retry, and in the response of a leader that predates queues. */
-  readonly backlog?: Backlog;
+  readonly backlog?: QueueBacklog;
 }
 
-export interface SeenCalendars {
+export interface CalendarsView {
   readonly days: Calendars;
   readonly changing: readonly string[];
 }
 
-export interface SeenTargets {
-  /** Targets that are not up come first. Within each group, those with the most runs come first. */
-  readonly targets: readonly SeenTarget[];
+export interface TargetStatusList {
+  /** Targets that are not up come first. Each group is sorted by its number of runs, descending. */
+  readonly targets: readonly TargetStatus[];
   /** Absent if the overflow queues are empty. */
-  readonly overflow?: Backlog;
-  /** Whether there are more than these. */
+  readonly overflow?: QueueBacklog;
+  /** True if the list is truncated. */
   readonly isCut: boolean;
 }
 
-export interface Asked {
+export interface RequestContext {
   /**
-   * The caller, as the events of a task show it: `token`, or `anonymous` if no token is set. It is never the token
-   * itself (I11).
+   * The caller as recorded in task events: `token`, or `anonymous` if no token is configured. Never the token itself
+   * (I11).
    */
   readonly by: string;
-  /** A request with the same id is carried out only once. */
+  /** Idempotency key: requests with the same id are executed only once. */
   readonly requestId?: CommandId | null;
 }
 
@@ -274,45 +287,48 @@ export type UnavailableReason =
   | 'no_leader'
   | 'stopping'
   | 'storage_failed'
-  /** More than PROPOSALS_WAITING_MAX writes are waiting. */
+  /** More than PROPOSALS_PENDING_MAX writes are pending. */
   | 'overloaded';
 
 export interface PutResult {
   readonly result: 'created' | 'changed' | 'unchanged';
   /**
-   * The fields that were different before. There are none if the answer was lost and is repeated from what is
-   * remembered.
+   * The fields that the write changed. Empty if the first response was lost and this one is replayed from the stored
+   * result.
    */
   readonly changed: readonly TaskField[];
-  /** It was over long ago and is not kept any more, so nothing was created. */
+  /** The task finished long ago and has been purged, so nothing was created. */
   readonly isOver?: true;
 }
 
-export type Rehearsed = Result<PutResult, Refusal>;
+export type DryRunResult = Result<PutResult, Refusal>;
 
 export type SubmitOutcome =
   | {
       readonly outcome: 'committed';
-      readonly task: Task /** False if the task was created before, with the same Idempotency-Key. */;
+      readonly task: Task /** False if an earlier request with the same Idempotency-Key created the task. */;
       readonly created: boolean;
-      /** Only for a `PutTask`. */
+      /** Set only for a `PutTask`. */
       readonly put?: PutResult;
     }
   | { readonly outcome: 'refused'; readonly refusal: Refusal }
-  /** It was certainly not done. */
+  /** The write was definitely not applied. */
   | { readonly outcome: 'unavailable'; readonly reason: UnavailableReason; readonly retryAfterMs: number }
-  /** It may have been done. The answer did not come in time, or the disk has failed. */
+  /** The write may have been applied: the result did not arrive in time, or the disk failed. */
   | { readonly outcome: 'unknown'; readonly taskId: TaskId | null };
 
 export type WriteCommand = CreateTask | PutTask;
 
-/** The outcome for one of many tasks. It names the task, because a thousand whole ones would fit no message. */
-export type OneOfMany =
+/**
+ * The outcome for one task of a bulk write. It carries only the task id, because 1,000 full tasks would not fit in a
+ * message.
+ */
+export type BulkItemOutcome =
   | (Omit<Extract<SubmitOutcome, { outcome: 'committed' }>, 'task'> & { readonly taskId: TaskId })
   | Exclude<SubmitOutcome, { outcome: 'committed' }>;
 
 export type ReportOutcome =
-  /** Now or before. `execution` may still be as it was before the report. */
+  /** The report was accepted, now or earlier. `execution` may not reflect the report yet. */
   | { readonly outcome: 'taken'; readonly execution: Execution }
   | { readonly outcome: 'forged' }
   | { readonly outcome: 'late'; readonly message: string }
@@ -325,24 +341,26 @@ export type OperationRefusalCode =
   | 'would_leave_no_sender'
   | 'feature_level_too_low'
   | 'token_exists'
-  /** Consensus cannot do it now. The message says why. */
+  /** Raft cannot execute the operation now. The message gives the reason. */
   | 'operation_refused';
 
 export type OperationOutcome =
-  /** `changed` is false if nothing had to be changed. `warning` says what is wrong although it was done. */
+  /**
+   * `changed` is false if the operation was a no-op. `warning` describes a problem that did not prevent the operation.
+   */
   | { readonly outcome: 'done'; readonly changed: boolean; readonly warning?: string }
   | { readonly outcome: 'refused'; readonly code: OperationRefusalCode; readonly message: string }
-  /** It was certainly not done. */
+  /** The operation was definitely not executed. */
   | { readonly outcome: 'unavailable'; readonly reason: UnavailableReason; readonly retryAfterMs: number }
   | { readonly outcome: 'unknown' };
 
-/** The result of an operation that concerns only one node, and the outcome that is reported. */
-export interface DoneHere<T> {
+/** The result of a node-local admin operation, and the outcome to record in the audit log. */
+export interface LocalOperationResult<T> {
   readonly result: T;
   readonly end: AdminOperationOutcome;
 }
-export interface OperatedHere<T> {
-  /** Whether it is in the audit. */
+export interface LocalOperationOutcome<T> {
+  /** Whether the operation was recorded in the audit log. */
   readonly audited: boolean;
   readonly result: T;
 }
@@ -357,7 +375,7 @@ export interface NodeHealth {
   readonly ready: boolean;
   /** Why the node is not ready, or null if it is. */
   readonly reason: string | null;
-  /** Warnings for the operator of a node that works. Left out if there is nothing. */
+  /** Warnings for the operator that do not stop the node from working. Omitted if there are none. */
   readonly warnings?: readonly string[];
 }
 
@@ -371,12 +389,12 @@ export interface ClusterStatus {
   readonly appliedIndex: LogIndex;
   /** Whether an operator has paused all scheduling. */
   readonly schedulingPaused: boolean;
-  /** Absent if there are none. */
+  /** The named limits. Absent if none are defined. */
   readonly limits?: Readonly<Record<string, NamedLimit>>;
   readonly members: readonly {
     readonly nodeId: string;
     readonly instance: string;
-    /** Whether an operator has drained this node. It gets no claims and does not lead. */
+    /** Whether an operator has drained this node. A drained node gets no claims and does not lead. */
     readonly drained: boolean;
     readonly kind: 'voter' | 'learner' | 'worker';
     readonly role: RaftRole | null;
@@ -395,15 +413,15 @@ export interface NodeMetrics {
   readonly elections: number;
   readonly fires: number;
   readonly attempts: Readonly<Record<'succeeded' | 'failed' | 'error' | 'withheld' | 'lost', number>>;
-  /** The requests of this node to the targets that it called most lately. */
+  /** This node's request counts for its most recently called targets. */
   readonly targets: readonly TargetRequestStats[];
-  /** The targets that do not answer, and how many runs wait for each. Only the leader knows that. */
+  /** The unresponsive targets and the number of runs queued for each. Only the leader has this data. */
   readonly targetsDown: readonly { readonly target: string; readonly waiting: number }[];
-  /** Executions that failed for good, as far as this node has applied them since its start. */
+  /** The number of permanently failed executions that this node has applied since it started. */
   readonly deadLetters: number;
-  readonly claimsInHand: number;
-  /** How many of the claims of this node wait for their due time. */
-  readonly claimsHeldAhead: number;
+  readonly activeClaims: number;
+  /** The number of this node's claims that are not due yet. */
+  readonly preclaims: number;
   readonly requestsInFlight: number;
   readonly parked: number;
   readonly dueInMemory: number;
@@ -413,13 +431,13 @@ export interface NodeMetrics {
   readonly appliedIndex: LogIndex;
   readonly durableIndex: LogIndex;
   readonly counts: ProjectionCounts;
-  /** Id and name of tasks that were damaged in every copy and are not in the state any more. */
+  /** The ids and names of tasks that were corrupt in every copy and are missing from the state. */
   readonly lostTasks: readonly string[];
-  /** In seconds, with cumulative buckets as Prometheus wants them. */
+  /** The duration of fsyncs, in seconds, with cumulative Prometheus buckets. */
   readonly fsyncSeconds: Histogram;
-  /** How long after their due time attempts left, in seconds. */
+  /** The delay between the due time and the sending of an attempt, in seconds. */
   readonly latenessSeconds: Histogram;
-  /** How late the event loop was, in seconds. */
+  /** Event loop lag, in seconds. */
   readonly loopLagSeconds: Histogram;
   readonly transport: Readonly<TransportCounts>;
   readonly feed: FeedCounters;

@@ -1,8 +1,8 @@
 import { type ProjectionThread, startProjectionThread } from '../store/state/projection-link.ts';
 
-/** Work that takes long and does not need the code of the node. It begins before that code is loaded. */
-export interface BegunAhead {
+/** Slow startup work that does not depend on the node's modules, and so starts before they are loaded. */
+export interface Prewarmed {
   readonly projectionThread: ProjectionThread;
 }
 
-export const beginAhead = (): BegunAhead => ({ projectionThread: startProjectionThread() });
+export const prewarm = (): Prewarmed => ({ projectionThread: startProjectionThread() });

@@ -13,7 +13,7 @@ import { type AttemptOutcome, decideOutcome } from '../tasks/outcome.ts';
 import { isLaterTaskId, nextTaskId, type Task, type TaskId, timeOfTaskId } from '../tasks/task.ts';
 import type { TargetHealth } from './due/target-health.ts';
 
-interface DecidingOptions {
+interface DeciderOptions {
   readonly core: RaftCore;
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly random: () => number;
@@ -21,69 +21,75 @@ interface DecidingOptions {
   readonly group: number;
   readonly onFailureUrl?: string | null;
   readonly onTargetUrl?: string | null;
-  readonly noticeFormat?: NotificationFormat;
+  readonly notificationFormat?: NotificationFormat;
   readonly health: TargetHealth;
 }
 
 /**
- * Decides, as the leader, what follows from the result of an attempt. The decisions must be proposed at once, because
- * each new task id must be higher than all earlier ones.
+ * Decides on the leader what follows from an attempt's result. The caller must propose the decisions immediately,
+ * because each new task id must be higher than all earlier ones.
  */
-export type DecideEnd = (
+export type OutcomeDecider = (
   task: Task,
   execution: Execution,
   outcome: AttemptOutcome | JobOutcome,
 ) => readonly LogDecision[];
 
-/** Adds the notice that a run has ended, if somebody wants to be told. */
-export type WithNotices = (pair: LogDecision, task: Task, run: EndedRun) => LogDecision;
+/** Adds a notification about a finished run to a decision, if a notification is configured. */
+export type NotificationAppender = (pair: LogDecision, task: Task, run: EndedRun) => LogDecision;
 
-/** More ids than any leader has under way. */
-const PASSED_OVER_MS = 1_000;
+/** The id range that a new leader skips. It covers more ids than any leader has in flight. */
+const SKIPPED_ID_RANGE_MS = 1_000;
 
 /**
- * Returns ids above the highest applied one and above those that are not applied yet, so that they stay unique if a
- * clock goes back. A new leader passes over some, because the one before may have promised them to tasks that were
- * never created. Whoever asks for those again would take another task for theirs (`submitting.ts`).
+ * Creates a generator of task ids that exceed all applied and all pending ids, so ids stay unique if the clock goes
+ * back. A new leader skips a range, because its predecessor may have handed out those ids for tasks that were never
+ * created. A client that retried with such an id would mistake another task for its own (`submitting.ts`).
  */
-export function createTaskIds({ meta, group }: Pick<DecidingOptions, 'meta' | 'group'>): (nowMs: number) => TaskId {
-  let given = '0' as TaskId;
+export function createTaskIdGenerator({
+  meta,
+  group,
+}: Pick<DeciderOptions, 'meta' | 'group'>): (nowMs: number) => TaskId {
+  let lastIssued = '0' as TaskId;
   return (nowMs) => {
     const { lastTaskId } = meta();
-    given = isLaterTaskId(lastTaskId, given)
-      ? nextTaskId(lastTaskId, Math.max(nowMs, timeOfTaskId(lastTaskId) + PASSED_OVER_MS), group)
-      : nextTaskId(given, nowMs, group);
-    return given;
+    lastIssued = isLaterTaskId(lastTaskId, lastIssued)
+      ? nextTaskId(lastTaskId, Math.max(nowMs, timeOfTaskId(lastTaskId) + SKIPPED_ID_RANGE_MS), group)
+      : nextTaskId(lastIssued, nowMs, group);
+    return lastIssued;
   };
 }
 
-export function createWithNotices(
-  { core, clock, onFailureUrl = null, noticeFormat = 'json' }: DecidingOptions,
+export function createNotificationAppender(
+  { core, clock, onFailureUrl = null, notificationFormat = 'json' }: DeciderOptions,
   taskIdAt: (nowMs: number) => TaskId,
-): WithNotices {
+): NotificationAppender {
   return (pair, task, run) => {
-    // Older members cannot read the events of a notice.
+    // Members on an older version cannot read notification events.
     if (featureLevelOf(core.configuration) < RUNS_LEVEL) return pair;
     const nowMs = clock.nowMs();
-    const common = { url: onFailureUrl, format: noticeFormat };
+    const common = { url: onFailureUrl, format: notificationFormat };
     return addNotifications(pair, task, run, { nowMs, common, nextTaskId: () => taskIdAt(nowMs) });
   };
 }
 
-export function createDecideEnd(options: DecidingOptions, withNotices: WithNotices): DecideEnd {
+export function createOutcomeDecider(
+  options: DeciderOptions,
+  appendNotifications: NotificationAppender,
+): OutcomeDecider {
   const { core, clock, random, health } = options;
   return (task, execution, outcome) => {
     const nowMs = clock.nowMs();
-    const chance = random();
-    // Until all members know of outages, runs have only their retries.
+    const jitter = random();
+    // Until all members support outages, a failed run only uses its retries.
     const context =
       featureLevelOf(core.configuration) < OUTAGES_LEVEL
-        ? { nowMs, random: chance }
-        : { nowMs, random: chance, target: health.viewOf(task.definition) };
+        ? { nowMs, random: jitter }
+        : { nowMs, random: jitter, target: health.viewOf(task.definition) };
     const pairs =
       outcome.kind === 'job' || outcome.kind === 'silent'
         ? [decideJob(task, execution, outcome, context)]
         : decideOutcome(task, execution, outcome, context);
-    return pairs.map((pair) => withNotices(pair, task, execution));
+    return pairs.map((pair) => appendNotifications(pair, task, execution));
   };
 }

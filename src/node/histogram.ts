@@ -1,31 +1,30 @@
 import type { Histogram } from './api.ts';
 
 /**
- * Cumulative buckets, as Prometheus wants them. This is done without a library, so that counting takes only
- * nanoseconds.
+ * A histogram with cumulative Prometheus buckets. It uses no library, so that an observation takes only nanoseconds.
  */
-export interface RunningHistogram {
+export interface HistogramRecorder {
   observe(value: number): void;
   read(): Histogram;
 }
 
-export function createHistogram(bounds: readonly number[]): RunningHistogram {
+export function createHistogram(bounds: readonly number[]): HistogramRecorder {
   const counts = new Array<number>(bounds.length + 1).fill(0);
   let sum = 0;
   let count = 0;
   return {
     observe(value) {
-      let at = 0;
-      while (at < bounds.length && value > (bounds[at] ?? Number.POSITIVE_INFINITY)) at += 1;
-      counts[at] = (counts[at] ?? 0) + 1;
+      let bucket = 0;
+      while (bucket < bounds.length && value > (bounds[bucket] ?? Number.POSITIVE_INFINITY)) bucket += 1;
+      counts[bucket] = (counts[bucket] ?? 0) + 1;
       sum += value;
       count += 1;
     },
     read() {
-      let below = 0;
-      const buckets = bounds.map((le, at) => {
-        below += counts[at] ?? 0;
-        return { le, count: below };
+      let cumulative = 0;
+      const buckets = bounds.map((le, bucket) => {
+        cumulative += counts[bucket] ?? 0;
+        return { le, count: cumulative };
       });
       return { buckets, sum, count };
     },

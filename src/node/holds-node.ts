@@ -2,19 +2,19 @@ import { existsSync } from 'node:fs';
 import { writeFileDurably } from '../store/durable-file.ts';
 import { groupPaths, identityPaths, legacyLogPath, migratedTasksPath } from '../store/store-layout.ts';
 
-/** Whether a node has ever been started in this directory. This loads no heavy module. */
-export const holdsNode = (directory: string): boolean =>
+/** Whether a node has ever been started in this directory. Imports no heavy modules. */
+export const hasNodeData = (directory: string): boolean =>
   [...identityPaths(directory), groupPaths(directory).log].some((file) => existsSync(file));
 
-/** Whether the original xcron has left its log in this directory. */
-export const holdsOriginal = (directory: string): boolean => existsSync(legacyLogPath(directory));
+/** Whether this directory contains a legacy log file of the original xcron. */
+export const hasLegacyData = (directory: string): boolean => existsSync(legacyLogPath(directory));
 
 /**
- * Call this before a node is created in this directory. If it takes the place of the original xcron, it is to take over
- * the tasks. A node that was here before could not do that yet. By now its owner may have created the tasks anew, and
- * then each would be called twice.
+ * Marks a directory with legacy data for migration. Call this before creating a node in it. A directory that already
+ * has a node is not marked: that node predates migration, its owner may have recreated the tasks since, and each task
+ * would then be called twice.
  */
-export function expectOriginal(directory: string): void {
+export function markLegacyMigrationPending(directory: string): void {
   const path = migratedTasksPath(directory);
-  if (holdsOriginal(directory) && !holdsNode(directory) && !existsSync(path)) writeFileDurably(path, '{}\n');
+  if (hasLegacyData(directory) && !hasNodeData(directory) && !existsSync(path)) writeFileDurably(path, '{}\n');
 }

@@ -3,10 +3,10 @@ import type { ExecutionId } from '../tasks/execution.ts';
 import type { TaskId } from '../tasks/task.ts';
 
 /**
- * The token with which a target reports how a run ends. It is good for one attempt. Every node can make and check it
- * from the key in the state, so no token is stored anywhere.
+ * Report tokens authenticate a target's report on the outcome of a run. A token is an HMAC that is valid for one
+ * attempt. Every node can create and verify tokens with the key in the replicated state, so tokens are not stored.
  */
-interface JobPlace {
+interface ReportTokenSubject {
   readonly taskId: TaskId;
   readonly run: number;
   readonly attempt: number;
@@ -16,20 +16,24 @@ const KEY_BYTES = 32;
 const TOKEN = /^([1-9]\d{0,14})\.([1-9]\d{0,14})\.([\w-]{43})$/;
 const EXECUTION_ID = /^([1-9]\d{0,18})-(?:run-)?\d{1,16}$/;
 
-export const randomKey = (): string => randomBytes(KEY_BYTES).toString('base64url');
+export const generateReportKey = (): string => randomBytes(KEY_BYTES).toString('base64url');
 
-export const jobToken = (key: string, executionId: ExecutionId, run: number, attempt: number): string =>
-  `${run}.${attempt}.${sealOf(key, executionId, run, attempt)}`;
+export const createReportToken = (key: string, executionId: ExecutionId, run: number, attempt: number): string =>
+  `${run}.${attempt}.${signatureOf(key, executionId, run, attempt)}`;
 
-const sealOf = (key: string, executionId: string, run: number, attempt: number): string =>
+const signatureOf = (key: string, executionId: string, run: number, attempt: number): string =>
   createHmac('sha256', key).update(`${executionId} ${run} ${attempt}`).digest('base64url');
 
-/** Null if the token is not one of this execution. */
-export function readJobToken(key: string | undefined, executionId: string, token: string): JobPlace | null {
+/** Returns the attempt that a token was issued for, or null if the token is not valid for this execution. */
+export function verifyReportToken(
+  key: string | undefined,
+  executionId: string,
+  token: string,
+): ReportTokenSubject | null {
   const [, taskId] = EXECUTION_ID.exec(executionId) ?? [];
-  const [, run, attempt, seal = ''] = TOKEN.exec(token) ?? [];
+  const [, run, attempt, signature = ''] = TOKEN.exec(token) ?? [];
   if (key === undefined || taskId === undefined || run === undefined) return null;
-  const place = { taskId: taskId as TaskId, run: Number(run), attempt: Number(attempt) };
-  const right = sealOf(key, executionId, place.run, place.attempt);
-  return timingSafeEqual(Buffer.from(seal), Buffer.from(right)) ? place : null;
+  const subject = { taskId: taskId as TaskId, run: Number(run), attempt: Number(attempt) };
+  const expected = signatureOf(key, executionId, subject.run, subject.attempt);
+  return timingSafeEqual(Buffer.from(signature), Buffer.from(expected)) ? subject : null;
 }

@@ -5,25 +5,25 @@ import type { Task, TaskId } from '../tasks/task.ts';
 import { rowOfTaskKey } from '../tasks/task-key.ts';
 import { type NamespacedKey, stripKeyNamespace } from '../tasks/whole-key.ts';
 
-/** The newest task that had a key. It is undefined if it was removed while it was being read. */
-export interface KeyHolder {
+/** The most recent task that had a given key. `task` is undefined if the task was removed during the read. */
+export interface KeyOwner {
   readonly taskId: TaskId;
   readonly task: Task | undefined;
-  /** What is left of a task that was removed. */
+  /** The retained run history of a removed task. */
   readonly past: PurgedTaskRuns | null;
-  /** Whether the task still lives. If it does, no other task can have the key. */
-  readonly isLiving: boolean;
+  /** Whether the task is unfinished. No other task can use the key while it is. */
+  readonly isActive: boolean;
 }
 
-/** Returns null if no task that is still kept has ever had the key. */
-export async function holderOf(projection: Projection, key: NamespacedKey): Promise<KeyHolder | null> {
+/** Finds the most recent task with this key. Returns null if no retained task has ever had it. */
+export async function findKeyOwner(projection: Projection, key: NamespacedKey): Promise<KeyOwner | null> {
   const record = await projection.readKey(rowOfTaskKey(key));
   if (record === undefined) return null;
   const task = await projection.readTask(record.taskId);
-  return { taskId: record.taskId, task, past: parsePurgedTaskRuns(record), isLiving: task?.finishedAtMs === null };
+  return { taskId: record.taskId, task, past: parsePurgedTaskRuns(record), isActive: task?.finishedAtMs === null };
 }
 
-export const keyTaken = (key: NamespacedKey, { taskId }: Pick<KeyHolder, 'taskId'>): Refusal => ({
+export const keyTakenRefusal = (key: NamespacedKey, { taskId }: Pick<KeyOwner, 'taskId'>): Refusal => ({
   ...refusal('key_taken', `task ${taskId} has the key ${JSON.stringify(stripKeyNamespace(key))}`, '/key'),
   taskId,
 });

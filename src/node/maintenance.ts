@@ -1,6 +1,5 @@
 /**
- * Everything that can be done with the data directory of a node that does not run. Other folders use the store only
- * through here.
+ * Offline maintenance of the data directory of a stopped node. Other modules access the store only through this one.
  */
 
 export { describeLogCorruption } from '../store/log/log-inspection.ts';

@@ -2,22 +2,22 @@ import type { RaftCore } from '../raft/core.ts';
 import { roleOf } from '../raft/role.ts';
 import type { Consistency, NodeHealth, UnavailableReason } from './api.ts';
 import type { Leadership } from './log/leadership.ts';
-import { type Hearing, nodeIdOf } from './members/peers.ts';
+import { type FailureDetector, nodeIdOf } from './members/peers.ts';
 
-type Life = NodeHealth['state'];
+type LifecycleState = NodeHealth['state'];
 
-/** Returns the state of the node, and says why it is not ready. */
-export function healthOf(
-  state: Life,
-  /** Why it has failed. */
+/** Builds the node's health report, including the reason why it is not ready. */
+export function buildHealth(
+  state: LifecycleState,
+  /** The cause of the failure, if the node has failed. */
   failure: string | null,
-  /** The reason for the wait while it is recovering. */
-  waiting: string,
-  ...noticed: readonly (readonly string[])[]
+  /** What the node is waiting for while it is recovering. */
+  waitReason: string,
+  ...warningLists: readonly (readonly string[])[]
 ): NodeHealth {
-  const reasons: Readonly<Record<Life, string | null>> = {
+  const reasons: Readonly<Record<LifecycleState, string | null>> = {
     booting: 'opening the data directory',
-    recovering: waiting,
+    recovering: waitReason,
     serving: null,
     draining: 'stopping: waiting for callbacks in flight',
     storageFailed:
@@ -27,46 +27,48 @@ export function healthOf(
     stopped: 'stopped',
   };
   // The reason is not repeated as a warning.
-  const warnings = noticed.flat().filter((words) => !reasons[state]?.includes(words));
+  const warnings = warningLists.flat().filter((warning) => !reasons[state]?.includes(warning));
   return { state, ready: state === 'serving', reason: reasons[state], ...(warnings.length === 0 ? {} : { warnings }) };
 }
 
-export interface WaitingNode {
+export interface RecoveringNode {
   readonly core: Readonly<RaftCore>;
   readonly leadership: Leadership;
   readonly replica: { readonly appliedIndex: number };
   readonly transport: { connectionProblem(): string | null };
-  readonly hearing: Pick<Hearing, 'isHeard' | 'whyNoLeader'>;
-  readonly isAlone: () => boolean;
-  /** Whether a leader is heard that does not answer. */
-  readonly isUnheard: boolean;
-  /** A sentence about the other process that has taken the place of this one. Null if none has. */
-  readonly outrun: string | null;
+  readonly failureDetector: Pick<FailureDetector, 'isAlive' | 'diagnoseNoLeader'>;
+  readonly isSingleNode: () => boolean;
+  /** Whether the node receives messages from a leader that does not respond to it. */
+  readonly isLeaderUnresponsive: boolean;
+  /** Describes the duplicate process that has fenced this one. Null if there is none. */
+  readonly fencedReason: string | null;
 }
 
-/** If most voters are like this, nobody can be elected. */
-const NO_VOTE =
+/** If a majority of voters is in this condition, no leader can be elected. */
+const NO_VOTE_MESSAGE =
   'this node has lost what it had promised, and has no vote until a leader has brought it up to date. If the other members say the same, ' +
   'run xcron store force-new-cluster on the one with the most entries';
 
-/** Describes what a recovering node waits for, and what to do if that does not end by itself. */
-export function whyWaiting(node: WaitingNode): string {
-  const { core, leadership, replica, transport, hearing, isAlone, isUnheard, outrun } = node;
-  const { leader, elsewhere, unansweredMs } = leadership;
+/** Describes what a recovering node is waiting for, and what the operator should do if the wait does not end. */
+export function describeRecoveryWait(node: RecoveringNode): string {
+  const { core, leadership, replica, transport, failureDetector, isSingleNode, isLeaderUnresponsive, fencedReason } =
+    node;
+  const { leader, remoteLeader, sinceContactMs } = leadership;
   const { appliedIndex } = replica;
   if (roleOf(core.role) === 'removed')
     return 'waiting for a leader: this node was removed from its cluster: start it with --join to add it again';
-  if (outrun !== null) return `waiting for a leader: ${outrun}`;
-  if (isAlone()) return `replaying the log: ${appliedIndex} of ${core.log.lastIndex} entries applied`;
+  if (fencedReason !== null) return `waiting for a leader: ${fencedReason}`;
+  if (isSingleNode()) return `replaying the log: ${appliedIndex} of ${core.log.lastIndex} entries applied`;
   if (leader === core.self) return 'about to lead its cluster';
-  if (elsewhere === null || !hearing.isHeard(elsewhere)) {
-    const lack = hearing.whyNoLeader(core) ?? (roleOf(core.role) === 'recovering' ? NO_VOTE : null);
-    return `waiting for a leader${lack === null ? '' : `: ${lack}`}`;
+  if (remoteLeader === null || !failureDetector.isAlive(remoteLeader)) {
+    const cause =
+      failureDetector.diagnoseNoLeader(core) ?? (roleOf(core.role) === 'recovering' ? NO_VOTE_MESSAGE : null);
+    return `waiting for a leader${cause === null ? '' : `: ${cause}`}`;
   }
-  const name = nodeIdOf(elsewhere);
-  if (isUnheard) {
+  const name = nodeIdOf(remoteLeader);
+  if (isLeaderUnresponsive) {
     const why = transport.connectionProblem() ?? 'check that this node may publish to NATS';
-    return `no leader has answered this node for ${Math.round(unansweredMs / 1_000)} s, though it hears ${name}: ${why}`;
+    return `no leader has answered this node for ${Math.round(sinceContactMs / 1_000)} s, though it hears ${name}: ${why}`;
   }
   if (core.receiving !== null) {
     const { writtenOffset, head } = core.receiving;
@@ -78,16 +80,20 @@ export function whyWaiting(node: WaitingNode): string {
 }
 
 /**
- * Returns null if writes are accepted. In a cluster, another node may lead, or will soon. A leader that does not hear
- * this node would not get them.
+ * Returns why writes are unavailable, or null if they are accepted. A recovering cluster member accepts writes, because
+ * another node is or will soon be the leader, unless that leader does not receive this node's messages.
  */
-export function closedToWrites(life: Life, isAlone: boolean, isUnheard: boolean): UnavailableReason | null {
-  switch (life) {
+export function writeUnavailableReason(
+  lifecycleState: LifecycleState,
+  isSingleNode: boolean,
+  isLeaderUnresponsive: boolean,
+): UnavailableReason | null {
+  switch (lifecycleState) {
     case 'serving':
       return null;
     case 'recovering':
-      if (isUnheard) return 'no_leader';
-      return isAlone ? 'starting' : null;
+      if (isLeaderUnresponsive) return 'no_leader';
+      return isSingleNode ? 'starting' : null;
     case 'booting':
       return 'starting';
     case 'draining':
@@ -100,17 +106,17 @@ export function closedToWrites(life: Life, isAlone: boolean, isUnheard: boolean)
 }
 
 /**
- * After a write has failed, what is applied can still be read. It counts as up to date only if it is certain that there
- * is nothing newer (`showsAll`).
+ * Returns why reads are unavailable, or null. After a storage failure the applied state is still readable, but it
+ * serves linearizable reads only if nothing newer can exist (`hasLatestState`).
  */
-export function closedToReads(
-  life: Life,
-  isAlone: boolean,
-  isUnheard: boolean,
-  showsAll: boolean,
+export function readUnavailableReason(
+  lifecycleState: LifecycleState,
+  isSingleNode: boolean,
+  isLeaderUnresponsive: boolean,
+  hasLatestState: boolean,
   consistency: Consistency,
 ): UnavailableReason | null {
-  if (life === 'storageFailed' && (showsAll || consistency === 'stale')) return null;
-  if (life === 'recovering' && consistency === 'stale') return null;
-  return closedToWrites(life, isAlone, isUnheard);
+  if (lifecycleState === 'storageFailed' && (hasLatestState || consistency === 'stale')) return null;
+  if (lifecycleState === 'recovering' && consistency === 'stale') return null;
+  return writeUnavailableReason(lifecycleState, isSingleNode, isLeaderUnresponsive);
 }

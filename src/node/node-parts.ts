@@ -34,30 +34,30 @@ import type { QueueStats } from './due/queue-stats.ts';
 import type { QueueLimits } from './limits.ts';
 import type { LogWriter } from './log/disk-work.ts';
 import type { Replica } from './log/replica.ts';
-import type { Compact } from './state/housekeeping.ts';
-import type { BackUp } from './state/online-backup.ts';
+import type { LogCompactor } from './state/housekeeping.ts';
+import type { OnlineBackup } from './state/online-backup.ts';
 
-/**
- * The parts that a node needs from outside. Everything that touches the world is passed in, so that the simulator can
- * run the same code.
- */
-export interface NodeParts {
+/** The external dependencies of a node. All I/O is injected, so that the simulator can run the same code. */
+export interface NodeDeps {
   readonly identity: {
     readonly clusterId: ClusterId;
     readonly nodeId: NodeId;
     readonly instance: InstanceId;
     readonly incarnation: Incarnation;
-    /** The first start of this node as the only member of a cluster that continues with the state of another. */
+    /**
+     * The incarnation in which this node became the only member of a new cluster that was created from another
+     * cluster's state.
+     */
     readonly aloneFrom?: Incarnation;
   };
-  /** The configurations in the log, oldest first. The first one is that which was in force where the log begins. */
+  /** The configurations in the log, oldest first. The first is the one in effect at the start of the log. */
   readonly configurations: readonly IndexedConfiguration[];
-  /** The kind of member that this node wants to become, if it is none yet. */
+  /** How this node wants to join a cluster, if it is not a member yet. */
   readonly wants: JoinIntent;
-  /** The version of entries that this node says it can read. If it is left out, that is the newest one it knows. */
+  /** The highest entry version that this node advertises. Defaults to the newest version that it supports. */
   readonly featureLevel?: number;
   /**
-   * How long before its due time this node claims a task, when it leads. If it is left out, tasks are claimed when they
+   * How long before their due time this node claims runs when it is the leader. By default, runs are claimed when they
    * are due.
    */
   readonly lookAheadMs?: number;
@@ -65,144 +65,147 @@ export interface NodeParts {
   readonly queueLimits?: QueueLimits;
   /** This node's limit of requests in flight. `sender` must have the same limit. Absent: BASE_IN_FLIGHT. */
   readonly maxInFlight?: number;
-  /** How long a stop waits for callbacks in flight. */
+  /** How long a shutdown waits for callbacks in flight. */
   readonly stopTimeoutMs?: number;
-  /** The secrets that tasks may name. */
+  /** The secrets that tasks may reference. */
   readonly secrets?: Secrets | undefined;
   /** The secret that signs the callbacks of tasks without a `signature`. */
   readonly signature?: string | null;
-  /** The URL to call when an execution has failed for good and its task has no `on_failure`. */
+  /** The URL to call when an execution has failed permanently and its task has no `on_failure`. */
   readonly onFailureUrl?: string | null;
-  /** The URL to call when a target is down or back. */
+  /** The URL to call when a target goes down or recovers. */
   readonly onTargetUrl?: string | null;
-  /** The URL to call each minute while callbacks can be sent. */
+  /** The watchdog URL, which is pinged every minute while callbacks can be sent. */
   readonly heartbeatUrl?: string | null;
-  /** The format of the calls of `onFailureUrl` and `onTargetUrl`. */
-  readonly noticeFormat?: NotificationFormat;
+  /** The format of the notifications sent to `onFailureUrl` and `onTargetUrl`. */
+  readonly notificationFormat?: NotificationFormat;
   readonly log: LogStore;
   readonly write: LogWriter;
   readonly projection: Projection;
   readonly snapshots: SnapshotStore;
   readonly transport: Transport;
   readonly sender: Sender;
-  /** Programs that have opened connections to this node. */
+  /** The receivers that are connected to this node. */
   readonly receivers?: LocalWorkers | undefined;
   readonly planner: SchedulePlanner;
   readonly clock: Clock;
   readonly random: () => number;
-  /** Makes a secret for the state. If it is left out, that is a random one. */
-  readonly newKey?: () => string;
+  /** Generates a secret key for the replicated state. Defaults to a random key. */
+  readonly generateKey?: () => string;
   /**
-   * Returns the URL that other nodes are told, or null if there is none yet. A node without HTTP has no such function.
+   * Returns the URL that this node advertises to its peers, or null if it has none yet. The field is null on a node
+   * without HTTP.
    */
   readonly httpUrl: (() => string | null) | null;
   readonly events: NodeEvents;
-  /** Makes the log shorter. It is called now and then while the node works. */
-  readonly compact: Compact;
-  /** How long after the start the housekeeping begins. If it is left out, that is its usual interval. */
+  /** Compacts the log. Called periodically while the node runs. */
+  readonly compact: LogCompactor;
+  /** The delay before the first housekeeping pass. Defaults to the housekeeping interval. */
   readonly firstHousekeepingMs?: number;
-  readonly backUp: BackUp;
-  /** Left out if the state cannot be damaged, as in memory. */
-  readonly stateMender?: StateMender;
+  readonly backUp: OnlineBackup;
+  /** Omitted if the state cannot become corrupt, as with an in-memory state. */
+  readonly stateRepairer?: StateRepairer;
   readonly group: number;
-  /** Writes down that the next start has to have a number above this one. */
-  readonly startAbove: (incarnation: number) => void;
-  /** Called when log and state are closed. */
-  readonly closed: () => void;
+  /** Persists that the next incarnation must be higher than this one. */
+  readonly setIncarnationFloor: (incarnation: number) => void;
+  /** Called after the log and the state have been closed. */
+  readonly onClosed: () => void;
 }
 
-/** Makes a damaged state anew while the node works. */
-export interface StateMender {
-  /** Resolves when the new state is in place. */
-  mend(inUse: StateInUse): Promise<void>;
+/** Rebuilds a corrupt state while the node keeps running. */
+export interface StateRepairer {
+  /** Resolves when the rebuilt state is installed. */
+  repair(context: RepairContext): Promise<void>;
   lostTasks(): LostTasks;
 }
 
-export interface StateInUse {
-  readonly replica: Pick<Replica, 'appliedIndex' | 'core' | 'whileStill'>;
+export interface RepairContext {
+  readonly replica: Pick<Replica, 'appliedIndex' | 'core' | 'pauseApplyingWhile'>;
   readonly isStopping: () => boolean;
-  /** Whether nobody else has what is lost here. */
-  readonly isAlone: () => boolean;
-  /** Fetches a whole state from another member into `paths.partial`. Resolves to null when the node stops. */
+  /** Whether this is a single-node cluster, in which no other member has the lost data. */
+  readonly isSingleNode: () => boolean;
+  /** Fetches an intact state from another member into `paths.partial`. Resolves to null if the node stops first. */
   readonly fetch: (paths: GroupPaths, fromIndex: LogIndex, why: Error) => Promise<SnapshotMetadata | null>;
 }
 
-/** The due times of this many tasks have changed. */
-export interface Replanned {
+/** The result of replanning: `tasks` is the number of tasks whose due times changed. */
+export interface ReplanReport {
   readonly tasks: number;
   readonly because: 'clock' | 'tzdata';
-  /** So many tasks have schedules that an earlier version understood in another way. They keep their due times. */
-  readonly misread: number;
-  /** At most MISREAD_TOLD_MAX of them. */
-  readonly misreadFirst: readonly (ReinterpretedSchedule & { readonly taskId: TaskId })[];
+  /** The number of tasks whose schedules an earlier version parsed differently. These tasks keep their due times. */
+  readonly misparsed: number;
+  /** The first MISPARSED_REPORTED_MAX of those tasks. */
+  readonly misparsedSample: readonly (ReinterpretedSchedule & { readonly taskId: TaskId })[];
 }
 
 export interface NodeEvents {
-  /** The state of the node has changed. */
-  lifeChanged(health: NodeHealth): void;
+  /** The node's lifecycle state or health has changed. */
+  healthChanged(health: NodeHealth): void;
   roleChanged(role: RaftRole, term: number): void;
-  settled(count: number): void;
+  claimsReclaimed(count: number): void;
   /** The oldest run of a queue is `ageMs` overdue. The leader reports at most one queue a minute. */
   queueBehind(queue: QueueStats, ageMs: number): void;
-  /** The leader has told which targets do not answer, and which answer again. */
+  /** The leader has recorded which targets went down and which recovered. */
   targetsChanged(changes: TargetChanges, nowMs: number): void;
-  /** The monitor that is called each minute does not answer, or answers again (null). */
-  heartbeat(problem: string | null): void;
+  /** The watchdog ping has started to fail, or succeeds again (`problem` is null). */
+  watchdogPingChanged(problem: string | null): void;
   /**
-   * The leader has noticed that the clock of the cluster was wrong. `wasSeen` tells whether it jumped while this node
-   * was running. If not, it may have been wrong before.
+   * The leader has detected that the cluster clock was wrong. `wasObserved` is true if the clock jumped while this node
+   * was running; otherwise it may have been wrong earlier.
    */
-  clockJumped(jump: ClockJump, wasSeen: boolean): void;
+  clockJumped(jump: ClockJump, wasObserved: boolean): void;
   /**
-   * This node is alone, and its clock shows a time that cannot be. It is called again with null when the clock shows a
-   * possible time, or when this node is not alone any more.
+   * The clock of a single-node cluster shows an implausible time. Called again with null when the time is plausible or
+   * another member has joined.
    */
-  clockImpossible(shownMs: number | null): void;
-  /** The leader has looked through all tasks and corrected wrong due times. */
-  replanned(told: Replanned): void;
-  /** The log could not be made shorter, because no copy of the state could be made. */
+  clockImplausible(clockMs: number | null): void;
+  /** The leader has scanned all tasks and corrected wrong due times. */
+  replanned(report: ReplanReport): void;
+  /** Log compaction was postponed because the state snapshot failed. */
   compactionPostponed(error: Error): void;
   /**
-   * The state is damaged and is being made anew while the node works. It is called again with null when that is done.
-   * `lost` names tasks that could not be saved.
+   * The state is corrupt, and an online repair has started. Called again with null when the repair is complete. `lost`
+   * names the tasks that could not be salvaged.
    */
-  mending(damage: Error | null, lost?: string | null): void;
+  stateRepair(corruption: Error | null, lost?: string | null): void;
   /**
-   * There is no whole copy of the state here, so it is fetched from another member. `mending` is called when that is
-   * done.
+   * This node has no intact copy of the state and is fetching one from another member. `stateRepair` is called on
+   * completion.
    */
   fetchingState(why: Error): void;
   /**
-   * The log was damaged, but everything in it was found. It was written anew, and the damaged files are in the folder
-   * `damagedCopy`.
+   * The log was corrupt, but all its entries were salvaged and rewritten. The corrupt files are in `corruptFilesDir`.
    */
-  logRegained(damage: Error, damagedCopy: string): void;
-  /** The leader has written an operation to the audit and is carrying it out. */
-  operating(asked: { readonly operation: ClusterOperation; readonly by: string }): void;
-  /** This node has carried out an operation, as the leader or because it concerns this node. */
-  operated(done: {
+  logSalvaged(corruption: Error, corruptFilesDir: string): void;
+  /** The leader has recorded an admin operation in the audit log and is executing it. */
+  operationStarted(request: { readonly operation: ClusterOperation; readonly by: string }): void;
+  /** This node has executed an admin operation, either as the leader or because the operation is local to it. */
+  operationFinished(done: {
     readonly operation: ClusterOperation;
     readonly by: string;
     readonly end: AdminOperationOutcome;
   }): void;
-  /** The leader reports that the members have changed for good. */
+  /** A membership change has been committed. Called only on the leader. */
   membersChanged(configuration: Configuration): void;
-  /** The leader has made a node with an empty data directory a member. */
-  takenIn(member: Member): void;
-  /** A node with an empty data directory has called, but cannot become a member now. */
-  notTakenIn(nodeId: string, reason: string): void;
+  /** The leader has admitted a node with an empty data directory as a member. */
+  memberAdmitted(member: Member): void;
+  /** A node with an empty data directory has requested to join, but cannot be admitted now. */
+  joinRejected(nodeId: string, reason: string): void;
   /**
-   * Another process has run as this very member, on a copy of its data directory, and the others ignore this one. If
-   * the other one still runs, this one waits until it has ended. Then the node has to start anew.
+   * Another process has run as this member on a copy of its data directory, so the peers ignore this process. If the
+   * duplicate is still running, this process waits for it to exit. The node must then restart.
    */
-  otherProcess(isRunning: boolean): void;
+  duplicateProcessDetected(isRunning: boolean): void;
   /**
-   * Replaces `otherProcess` if the disk has failed, so that the node could not mark its log as stale. The node must not
-   * restart on this data directory, because it would vote.
+   * Replaces `duplicateProcessDetected` if the disk has failed, so that the node could not mark its log as stale. The
+   * node must not restart on this data directory, because it would vote.
    */
   fencingFailed(): void;
-  /** Another node has sent something impossible. It was ignored. */
-  dropped(from: MemberId, cause: string): void;
-  /** With `storage`, reads still work. With `invariant`, the process must end (exit code 70). */
+  /** An invalid message from another node was dropped. */
+  messageDropped(from: MemberId, cause: string): void;
+  /**
+   * The node has failed. After a `storage` failure, reads still work. After an `invariant` failure, the process must
+   * exit (code 70).
+   */
   failed(kind: 'storage' | 'invariant', error: Error): void;
 }

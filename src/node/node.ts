@@ -10,303 +10,319 @@ import { StorageRefused } from '../store/log/log-store.ts';
 import type { CommandId } from '../tasks/command.ts';
 import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type { ClusterStatus, NodeHealth, NodeMetrics, Overview, QueueMetrics, SchedulerNode } from './api.ts';
-import { createDecideEnd, createTaskIds, createWithNotices } from './deciding-ends.ts';
-import { createDue, type Due } from './due/create-due.ts';
-import { ReceivingPlaces } from './due/receiving-places.ts';
-import { plannerWith } from './due/schedule-planner.ts';
+import { createNotificationAppender, createOutcomeDecider, createTaskIdGenerator } from './deciding-ends.ts';
+import { createScheduler, type SchedulerModule } from './due/create-due.ts';
+import { ReceiverCapacity } from './due/receiving-places.ts';
+import { createCalendarPlanner } from './due/schedule-planner.ts';
 import { TargetHealth } from './due/target-health.ts';
 import type { EventFeed } from './events/event-feed.ts';
-import { AskingLeader } from './log/asking.ts';
-import { Leadership, Readiness } from './log/leadership.ts';
-import { measured } from './log/peer-notes.ts';
-import { RAFT_TIMINGS, raftStartOf } from './log/raft-start.ts';
+import { LeaderClient } from './log/asking.ts';
+import { Leadership, ReadinessMonitor } from './log/leadership.ts';
+import { withSize } from './log/peer-notes.ts';
+import { RAFT_TIMINGS, readRaftStart } from './log/raft-start.ts';
 import { Replica, type ReplicaListener } from './log/replica.ts';
-import { Tracing } from './log/tracing.ts';
-import { statusOf } from './members/cluster-status.ts';
-import { createMembers, type Members, type OtherNote } from './members/create-members.ts';
-import { closedToReads, closedToWrites, healthOf, whyWaiting } from './node-health.ts';
-import type { NodeParts } from './node-parts.ts';
-import { stopInOrder } from './orderly-stop.ts';
-import { Requests } from './requests/requests.ts';
-import { type Callbacks, createSending } from './sending/sending.ts';
-import { Settling } from './settling.ts';
-import type { SharedParts } from './shared-parts.ts';
-import { Housekeeping } from './state/housekeeping.ts';
-import { Mending } from './state/mending.ts';
-import { createClusterTime } from './time/cluster-time.ts';
-import { KeepingTime } from './time/keeping-time.ts';
-import { CheckingTokens, type TokenChecks } from './token-checks.ts';
-import { type TurnParts, takeTurn } from './turn.ts';
-import { metricsOf } from './watching/node-metrics.ts';
-import { Observing } from './watching/observing.ts';
+import { Tracer } from './log/tracing.ts';
+import { buildClusterStatus } from './members/cluster-status.ts';
+import { createMembers, type Members, type NonMembershipMessage } from './members/create-members.ts';
+import { buildHealth, describeRecoveryWait, readUnavailableReason, writeUnavailableReason } from './node-health.ts';
+import type { NodeDeps } from './node-parts.ts';
+import { gracefulShutdown } from './orderly-stop.ts';
+import { RequestServices } from './requests/requests.ts';
+import { createDelivery, type Delivery } from './sending/sending.ts';
+import { IdleWaiter } from './settling.ts';
+import type { SharedDeps } from './shared-parts.ts';
+import { Housekeeper } from './state/housekeeping.ts';
+import { StateRepair } from './state/mending.ts';
+import { createClusterClock } from './time/cluster-time.ts';
+import { ClockMonitor } from './time/keeping-time.ts';
+import { TokenAuthenticator, type TokenVerifier } from './token-checks.ts';
+import { type TurnDeps, takeTurn } from './turn.ts';
+import { collectMetrics } from './watching/node-metrics.ts';
+import { Observability } from './watching/observing.ts';
 import { selectQueueMetrics } from './watching/queue-metrics.ts';
 
-const SCHEDULING_PAUSED = 'all scheduling is paused, so no task is called: "xcron cluster resume" ends that';
+const SCHEDULING_PAUSED_WARNING = 'all scheduling is paused, so no task is called: "xcron cluster resume" ends that';
 
 /**
- * One running node. The constructor creates its parts, one for each folder of src/node; the methods pass on what
- * happens.
+ * The composition root of a running node. The constructor creates and wires the subsystems; the methods delegate to
+ * them.
  */
 export class Node implements SchedulerNode {
-  readonly #shared: SharedParts;
-  readonly #asking: AskingLeader;
+  readonly #shared: SharedDeps;
+  readonly #leaderClient: LeaderClient;
   readonly #members: Members;
-  readonly #time: KeepingTime;
-  readonly #due: Due;
-  readonly #places: ReceivingPlaces;
-  readonly #callbacks: Callbacks;
-  #settling: Settling | null = null;
-  readonly #requests: Requests;
-  readonly #observing: Observing;
-  readonly #housekeeping: Housekeeping;
-  readonly #mending: Mending;
-  readonly #readiness: Readiness;
-  readonly #turning: TurnParts;
-  readonly tokens: TokenChecks;
+  readonly #clockMonitor: ClockMonitor;
+  readonly #due: SchedulerModule;
+  readonly #receiverCapacity: ReceiverCapacity;
+  readonly #callbacks: Delivery;
+  #idleWaiter: IdleWaiter | null = null;
+  readonly #requests: RequestServices;
+  readonly #observability: Observability;
+  readonly #housekeeping: Housekeeper;
+  readonly #stateRepair: StateRepair;
+  readonly #readiness: ReadinessMonitor;
+  readonly #turnDeps: TurnDeps;
+  readonly tokens: TokenVerifier;
   readonly planner: SchedulePlanner;
-  readonly #life;
-  #asks = 0;
-  /** Another process has run as this member, and the others ignore this one. */
-  #isOutrun = false;
+  readonly #lifecycle;
+  #rpcCount = 0;
+  /** True once another process has run as this member, so that the peers ignore this process. */
+  #isFenced = false;
   #stopping: Promise<void> | null = null;
 
-  constructor(parts: NodeParts) {
-    const meta = () => parts.projection.entities.meta();
+  constructor(deps: NodeDeps) {
+    const meta = () => deps.projection.entities.meta();
     const failed = (error: Error): void => this.fail(error);
-    const core = createRaftCore(raftStartOf(parts), RAFT_TIMINGS);
-    const clock = createClusterTime(parts.clock, () => core, meta().logTimeMs);
-    const tracing = new Tracing(parts.identity.nodeId, clock);
+    const core = createRaftCore(readRaftStart(deps), RAFT_TIMINGS);
+    const clock = createClusterClock(deps.clock, () => core, meta().logTimeMs);
+    const tracer = new Tracer(deps.identity.nodeId, clock);
     const peers = () => this.#members.peers;
-    const replica = new Replica({ ...parts, core, clock, tracing, peers, listener: this.#listener(parts) });
+    const replica = new Replica({ ...deps, core, clock, tracer, peers, listener: this.#createReplicaListener(deps) });
     const leadership = new Leadership(clock, core.self);
-    const isAlone = (): boolean => this.#isAlone;
-    const nextAskId = (): CommandId => this.#nextAskId();
-    const taskIdAt = createTaskIds({ ...parts, meta });
-    const health = new TargetHealth(isAlone);
-    const withNotices = createWithNotices({ ...parts, core, clock, meta, health }, taskIdAt);
-    const decideEnd = createDecideEnd({ ...parts, core, clock, meta, health }, withNotices);
-    const deciding = { taskIdAt, withNotices, decideEnd, health };
+    const isSingleNode = (): boolean => this.#isSingleNode;
+    const nextRpcId = (): CommandId => this.#nextRpcId();
+    const taskIdAt = createTaskIdGenerator({ ...deps, meta });
+    const health = new TargetHealth(isSingleNode);
+    const appendNotifications = createNotificationAppender({ ...deps, core, clock, meta, health }, taskIdAt);
+    const decideResult = createOutcomeDecider({ ...deps, core, clock, meta, health }, appendNotifications);
+    const deciders = { taskIdAt, appendNotifications, decideResult, health };
     const shared = {
-      ...parts,
-      planner: plannerWith(parts.planner, () => meta().calendars),
-      ...deciding,
+      ...deps,
+      planner: createCalendarPlanner(deps.planner, () => meta().calendars),
+      ...deciders,
       core,
       clock,
-      tracing,
+      tracer,
       replica,
       leadership,
       meta,
-      isAlone,
-      nextAskId,
+      isSingleNode,
+      nextRpcId,
       failed,
     };
     this.#shared = shared;
 
-    const asking = new AskingLeader(clock, leadership, (to, note) => this.#members.send(to, note));
-    this.#asking = asking;
-    const lacksState = (): boolean => this.#mending.lacksState;
+    const leaderClient = new LeaderClient(clock, leadership, (to, message) => this.#members.send(to, message));
+    this.#leaderClient = leaderClient;
+    const lacksState = (): boolean => this.#stateRepair.lacksState;
     this.#members = createMembers({
       ...shared,
-      asking,
+      leaderClient,
       lacksState,
-      noted: (from, note) => this.#noted(from, note),
-      outrun: (incarnation) => this.#outrun(incarnation),
+      onMessage: (from, message) => this.#handleRpcMessage(from, message),
+      fence: (incarnation) => this.#fence(incarnation),
     });
-    const { send, retiring } = this.#members;
-    this.#places = new ReceivingPlaces({ ...shared, send: (...about) => peers().sendNote(...about) });
-    this.#time = new KeepingTime(shared);
-    this.#due = createDue({
+    const { send, drainer } = this.#members;
+    this.#receiverCapacity = new ReceiverCapacity({ ...shared, send: (...args) => peers().sendRpc(...args) });
+    this.#clockMonitor = new ClockMonitor(shared);
+    this.#due = createScheduler({
       ...shared,
-      isRetired: (member) => retiring.isRetired(member),
-      startOf: (peer) => peers().hearing.startOf(peer),
+      isDraining: (member) => drainer.isDraining(member),
+      reportedIncarnationOf: (peer) => peers().failureDetector.incarnationOf(peer),
       maxInFlightOf: (member, incarnation) => this.#members.inFlightLimits.get(member, incarnation),
-      places: this.#places,
-      lost: () => {
-        this.#callbacks.sending.attempts.lost += 1;
+      receiverCapacity: this.#receiverCapacity,
+      onAttemptLost: () => {
+        this.#callbacks.dispatcher.attempts.lost += 1;
       },
-      begun: () => this.#readiness.begun(),
+      onStarted: () => this.#readiness.onSchedulingStarted(),
     });
-    const { scheduler, duties } = this.#due;
-    this.#places.changed = () => scheduler.placesChanged();
-    this.#callbacks = createSending({ ...shared, asking, scheduler });
-    const { reporting, lease } = this.#callbacks;
+    const { scheduler, leader } = this.#due;
+    this.#receiverCapacity.onChanged = () => scheduler.onWorkersChanged();
+    this.#callbacks = createDelivery({ ...shared, leaderClient, scheduler });
+    const { resultHandler, lease } = this.#callbacks;
     this.planner = shared.planner;
-    this.tokens = new CheckingTokens({ ...shared, lease, confirm: () => replica.readBarrier() });
-    this.#requests = new Requests({
+    this.tokens = new TokenAuthenticator({ ...shared, lease, confirm: () => replica.readBarrier() });
+    this.#requests = new RequestServices({
       ...shared,
-      asking,
+      leaderClient,
       send,
       scheduler,
-      duties,
-      reporting,
-      closedToWrites: () => closedToWrites(this.#state, this.#isAlone, this.#readiness.isUnheard),
-      closedToReads: (consistency) =>
-        closedToReads(this.#state, this.#isAlone, this.#readiness.isUnheard, replica.showsAll, consistency),
+      leader,
+      resultHandler,
+      writeUnavailableReason: () =>
+        writeUnavailableReason(this.#state, this.#isSingleNode, this.#readiness.isLeaderUnresponsive),
+      readUnavailableReason: (consistency) =>
+        readUnavailableReason(
+          this.#state,
+          this.#isSingleNode,
+          this.#readiness.isLeaderUnresponsive,
+          replica.hasLatestState,
+          consistency,
+        ),
     });
-    this.#observing = new Observing({ ...shared, send });
-    this.#housekeeping = new Housekeeping({ ...shared, isTimeSure: () => this.#time.isSure });
+    this.#observability = new Observability({ ...shared, send });
+    this.#housekeeping = new Housekeeper({ ...shared, isClockReliable: () => this.#clockMonitor.isReliable });
     const isStopping = (): boolean => this.#stopping !== null;
-    this.#mending = new Mending({ ...shared, scheduler, isStopping, send: (to, note) => send(to, measured(note)) });
-    this.#life = createActor(nodeMachine, { inspect: (seen) => tracing.lived(seen) });
-    this.#readiness = new Readiness({
+    this.#stateRepair = new StateRepair({
       ...shared,
-      ask: () => replica.readBarrier(),
-      isReady: () => this.#state === 'serving',
-      ready: () => this.#becomeReady(),
-      lost: () => this.#life.send({ type: 'LEADER_LOST' }),
-      unheard: () => parts.events.lifeChanged(this.health()),
+      scheduler,
+      isStopping,
+      send: (to, message) => send(to, withSize(message)),
     });
-    this.#turning = {
+    this.#lifecycle = createActor(nodeMachine, { inspect: (event) => tracer.recordLifecycle(event) });
+    this.#readiness = new ReadinessMonitor({
       ...shared,
-      time: this.#time,
+      readBarrier: () => replica.readBarrier(),
+      isReady: () => this.#state === 'serving',
+      onReady: () => this.#becomeReady(),
+      onLeaderLost: () => this.#lifecycle.send({ type: 'LEADER_LOST' }),
+      onLeaderUnresponsive: () => deps.events.healthChanged(this.health()),
+    });
+    this.#turnDeps = {
+      ...shared,
+      clockMonitor: this.#clockMonitor,
       due: this.#due,
-      places: this.#places,
+      receiverCapacity: this.#receiverCapacity,
       callbacks: this.#callbacks,
       requests: this.#requests,
       members: this.#members,
       housekeeping: this.#housekeeping,
-      observing: this.#observing,
-      lookIfReady: () => {
-        if (this.#stopping === null) this.#readiness.look();
-        this.#announce();
+      observability: this.#observability,
+      pollReadiness: () => {
+        if (this.#stopping === null) this.#readiness.poll();
+        this.#announceIncarnation();
       },
     };
-    parts.projection.onFailure(failed);
+    deps.projection.onFailure(failed);
   }
 
   start(): void {
     const { events, replica, firstHousekeepingMs } = this.#shared;
-    this.#life.subscribe(() => events.lifeChanged(this.health()));
-    this.#life.start();
-    this.#life.send({ type: 'OPENED' });
+    this.#lifecycle.subscribe(() => events.healthChanged(this.health()));
+    this.#lifecycle.start();
+    this.#lifecycle.send({ type: 'OPENED' });
     replica.start();
-    this.#housekeeping.begin(firstHousekeepingMs);
-    this.#members.takingIn.begin();
+    this.#housekeeping.start(firstHousekeepingMs);
+    this.#members.joinHandler.start();
   }
 
-  /** Whether this node is its cluster: it is the only voter, and there are no other members. */
-  get #isAlone(): boolean {
+  /** Whether this is a single-node cluster: this node is the only voter and the only member. */
+  get #isSingleNode(): boolean {
     const { voters, self, configuration } = this.#shared.core;
     return isSoleVoter(voters, self) && configuration.members.length === 1;
   }
 
   get #state(): NodeHealth['state'] {
-    return this.#life.getSnapshot().value;
+    return this.#lifecycle.getSnapshot().value;
   }
 
-  /** The id contains the instance and the incarnation, so no other start of any node uses it. */
-  #nextAskId(): CommandId {
-    this.#asks += 1;
-    return `${this.#shared.core.self}/${this.#shared.identity.incarnation}/${this.#asks}` as CommandId;
+  /** Returns a globally unique RPC id. The id contains this node's instance and incarnation. */
+  #nextRpcId(): CommandId {
+    this.#rpcCount += 1;
+    return `${this.#shared.core.self}/${this.#shared.identity.incarnation}/${this.#rpcCount}` as CommandId;
   }
 
-  /** Passes on to the parts of the node how consensus moves on. */
-  #listener({ events }: NodeParts): ReplicaListener {
+  /** Creates the listener that forwards Raft events to the subsystems. */
+  #createReplicaListener({ events }: NodeDeps): ReplicaListener {
     return {
-      turn: (time) => takeTurn(this.#turning, time),
+      turn: (timeInput) => takeTurn(this.#turnDeps, timeInput),
       replaced: () => {
-        this.#due.scheduler.claimer.rateHolders.replaced();
-        this.#callbacks.sending.replaced();
-        this.#observing.replaced();
+        this.#due.scheduler.claimer.rateOwners.onSnapshotInstalled();
+        this.#callbacks.dispatcher.onSnapshotInstalled();
+        this.#observability.onStateReplaced();
       },
       roleChanged: (role, term, leader) => this.#roleChanged(role, term, leader),
       termStarted: () => this.#termStarted(),
-      dropped: (from, cause) => events.dropped(from, cause),
+      dropped: (from, cause) => events.messageDropped(from, cause),
       failed: (error) => this.fail(error),
     };
   }
 
-  /** Passes on what another node says. */
-  #noted(from: MemberId, note: OtherNote): void {
-    switch (note.kind) {
+  /** Routes an RPC message from another node to its handler. */
+  #handleRpcMessage(from: MemberId, message: NonMembershipMessage): void {
+    switch (message.kind) {
       case 'ask':
-        this.#requests.answering.take(from, note);
+        this.#requests.rpcServer.handleRequest(from, message);
         return;
       case 'answer':
-        this.#asking.answered(note);
+        this.#leaderClient.handleResponse(message);
         return;
       case 'trace-asked':
       case 'trace-told':
-        this.#observing.traces.noted(from, note);
+        this.#observability.traces.handleMessage(from, message);
         return;
       case 'receiving':
-        this.#places.heard(from, note);
+        this.#receiverCapacity.onReport(from, message);
         return;
       case 'state-asked':
       case 'state-told':
-        this.#mending.noted(from, note);
+        this.#stateRepair.handleMessage(from, message);
         return;
     }
   }
 
   #roleChanged(role: RaftRole, term: number, leader: MemberId | null): void {
     const { leadership, events } = this.#shared;
-    if (role !== 'leader') this.#due.duties.end();
-    // A node that was removed does not hear who leads now. The last leader that it knew may even be itself.
-    leadership.changed(role === 'removed' ? null : leader, term);
-    this.#asking.leaderChanged();
-    if (role === 'removed' && this.#state === 'serving') this.#life.send({ type: 'LEADER_LOST' });
+    if (role !== 'leader') this.#due.leader.stop();
+    // A removed node gets no updates on the leader. Its last known leader may even be itself.
+    leadership.setLeader(role === 'removed' ? null : leader, term);
+    this.#leaderClient.leaderChanged();
+    if (role === 'removed' && this.#state === 'serving') this.#lifecycle.send({ type: 'LEADER_LOST' });
     events.roleChanged(role, term);
   }
 
-  /** This node leads, and may decide from now on. */
+  /** Called when this node is the leader and may start making decisions. */
   #termStarted(): void {
-    this.#shared.leadership.termBegun();
-    this.#members.peers.tellNews();
-    this.#requests.termBegun();
-    this.#asking.leaderChanged();
-    if (this.#stopping === null || !this.#isAlone) this.#due.duties.begin();
+    this.#shared.leadership.onTermStarted();
+    this.#members.peers.flushCommitNotifications();
+    this.#requests.onTermStarted();
+    this.#leaderClient.leaderChanged();
+    if (this.#stopping === null || !this.#isSingleNode) this.#due.leader.start();
   }
 
   #becomeReady(): void {
-    if (this.#state === 'recovering' && !this.#isOutrun) this.#life.send({ type: 'READY' });
-    this.#announce();
+    if (this.#state === 'recovering' && !this.#isFenced) this.#lifecycle.send({ type: 'READY' });
+    this.#announceIncarnation();
   }
 
-  /** A node that is still catching up would learn too late of what it is given to send. */
-  #announce(): void {
-    if (this.#state === 'serving' && this.#shared.leadership.elsewhere !== null) this.#members.announcing.look();
+  /**
+   * Registers this incarnation only once the node is serving: while catching up, it would learn of its claims too late.
+   */
+  #announceIncarnation(): void {
+    if (this.#state === 'serving' && this.#shared.leadership.remoteLeader !== null) this.#members.announcer.poll();
   }
 
-  /** Something that this node depends on has failed, so it stops working. Reads may go on. */
+  /** Stops the node after one of its dependencies has failed. Reads may continue. */
   fail(error: Error): void {
     const kind = isBug(error) ? 'invariant' : 'storage';
     if (this.#state === 'storageFailed' || this.#state === 'halted') return;
-    this.#cease();
+    this.#halt();
     const reason = error instanceof StorageRefused ? `${error.message}. ${error.remedy}` : error.message;
-    this.#life.send(kind === 'invariant' ? { type: 'INVARIANT_BROKEN', reason } : { type: 'STORAGE_FAILED', reason });
+    this.#lifecycle.send(
+      kind === 'invariant' ? { type: 'INVARIANT_BROKEN', reason } : { type: 'STORAGE_FAILED', reason },
+    );
     this.#shared.events.failed(kind, error);
   }
 
   /**
-   * Another process has run as this member and has promised things in its name, such as votes, that are not on this
-   * disk. So this process promises nothing more, and the next start has no vote until it has caught up. Returns
-   * false if the log could not persist that: a restart would then vote with a stale log.
+   * Fences this process. A duplicate has run as this member and made promises, such as votes, that are not on this
+   * disk. This process therefore makes no more promises, and the next incarnation cannot vote until it has caught up.
+   * Returns false if the log could not persist this: a restart would then vote with a stale log.
    */
-  #outrun(incarnation: number): boolean {
-    const { core, log, startAbove } = this.#shared;
-    this.#isOutrun = true;
-    // Others have by now what this node holds, and it will not hear of that.
-    this.#callbacks.sending.giveBackAhead(false);
-    this.#cease();
-    if (this.#state === 'serving') this.#life.send({ type: 'LEADER_LOST' });
+  #fence(incarnation: number): boolean {
+    const { core, log, setIncarnationFloor } = this.#shared;
+    this.#isFenced = true;
+    // This node's preclaims have been reassigned by now, and it will not be informed.
+    this.#callbacks.dispatcher.returnUnsentClaims(false);
+    this.#halt();
+    if (this.#state === 'serving') this.#lifecycle.send({ type: 'LEADER_LOST' });
     let mayRestart = false;
     try {
       if (!quorumNeedsAllVoters(core.voters)) log.markTailLost();
       mayRestart = true;
-      startAbove(incarnation);
+      setIncarnationFloor(incarnation);
     } catch (error) {
       this.fail(error instanceof Error ? error : new Error(String(error)));
     }
     return mayRestart;
   }
 
-  #cease(): void {
-    this.#due.duties.end();
+  #halt(): void {
+    this.#due.leader.stop();
     this.#housekeeping.stop();
     this.#shared.replica.fail();
-    this.#shared.leadership.ended();
-    this.#requests.acknowledging.stop();
+    this.#shared.leadership.stop();
+    this.#requests.changeBarrier.stop();
   }
 
   stop(): Promise<void> {
@@ -315,48 +331,49 @@ export class Node implements SchedulerNode {
   }
 
   async #stop(): Promise<void> {
-    const failed = this.#isOutrun || this.#state === 'storageFailed' || this.#state === 'halted';
-    this.#life.send({ type: 'STOP' });
-    await stopInOrder(
+    const failed = this.#isFenced || this.#state === 'storageFailed' || this.#state === 'halted';
+    this.#lifecycle.send({ type: 'STOP' });
+    await gracefulShutdown(
       {
         ...this.#shared,
         ...this.#callbacks,
-        asking: this.#asking,
+        leaderClient: this.#leaderClient,
         members: this.#members,
-        duties: this.#due.duties,
+        leader: this.#due.leader,
         scheduler: this.#due.scheduler,
         requests: this.#requests,
-        feed: this.#observing.feed,
+        feed: this.#observability.feed,
         housekeeping: this.#housekeeping,
       },
-      { failed, alone: this.#isAlone, drained: () => this.#life.send({ type: 'DRAINED' }) },
+      { failed, isSingleNode: this.#isSingleNode, onDrained: () => this.#lifecycle.send({ type: 'DRAINED' }) },
     );
-    this.#shared.closed();
-    this.#life.stop();
+    this.#shared.onClosed();
+    this.#lifecycle.stop();
   }
 
-  settle: SchedulerNode['settle'] = (untilMs) => {
-    this.#settling ??= new Settling({ ...this.#shared, ...this.#due, ...this.#callbacks });
-    return this.#settling.settle(untilMs);
+  waitUntilIdle: SchedulerNode['waitUntilIdle'] = (untilMs) => {
+    this.#idleWaiter ??= new IdleWaiter({ ...this.#shared, ...this.#due, ...this.#callbacks });
+    return this.#idleWaiter.waitUntilIdle(untilMs);
   };
-  submit: SchedulerNode['submit'] = (command, asked) => this.#requests.writing.write(command, asked);
-  submitMany: SchedulerNode['submitMany'] = (...about) => this.#requests.writingMany.write(...about);
-  report: SchedulerNode['report'] = (...about) => this.#requests.jobReports.take(...about);
-  rehearse: SchedulerNode['rehearse'] = (commands, { by }) => this.#requests.rehearse(commands, by);
-  readTask: SchedulerNode['readTask'] = (...about) => this.#requests.reads.task(...about);
-  listTasks: SchedulerNode['listTasks'] = (...about) => this.#requests.reads.tasks(...about);
-  listExecutions: SchedulerNode['listExecutions'] = (...about) => this.#requests.reads.executions(...about);
-  seenExecutions: SchedulerNode['seenExecutions'] = (...about) => this.#requests.reads.seenExecutions(...about);
-  listDeadLetters: SchedulerNode['listDeadLetters'] = (...about) => this.#requests.reads.deadLetters(...about);
-  listMissed: SchedulerNode['listMissed'] = (...about) => this.#requests.reads.missed(...about);
-  readExecution: SchedulerNode['readExecution'] = (...about) => this.#requests.reads.execution(...about);
-  seenTasks: SchedulerNode['seenTasks'] = (...about) => this.#requests.reads.seenTasks(...about);
+  submit: SchedulerNode['submit'] = (command, context) => this.#requests.commandRouter.write(command, context);
+  submitMany: SchedulerNode['submitMany'] = (...args) => this.#requests.bulkCommandRouter.write(...args);
+  report: SchedulerNode['report'] = (...args) => this.#requests.jobReports.handleReport(...args);
+  dryRun: SchedulerNode['dryRun'] = (commands, { by }) => this.#requests.dryRun(commands, by);
+  readTask: SchedulerNode['readTask'] = (...args) => this.#requests.queries.readTask(...args);
+  listTasks: SchedulerNode['listTasks'] = (...args) => this.#requests.queries.listTasks(...args);
+  listExecutions: SchedulerNode['listExecutions'] = (...args) => this.#requests.queries.listExecutions(...args);
+  listVisibleExecutions: SchedulerNode['listVisibleExecutions'] = (...args) =>
+    this.#requests.queries.listVisibleExecutions(...args);
+  listDeadLetters: SchedulerNode['listDeadLetters'] = (...args) => this.#requests.queries.deadLetters(...args);
+  listMissed: SchedulerNode['listMissed'] = (...args) => this.#requests.queries.listMissed(...args);
+  readExecution: SchedulerNode['readExecution'] = (...args) => this.#requests.queries.readExecution(...args);
+  readTaskViews: SchedulerNode['readTaskViews'] = (...args) => this.#requests.queries.readTaskViews(...args);
   operate: SchedulerNode['operate'] = (operation, { by }, requestId) =>
-    this.#requests.operating.operate(operation, by, requestId ?? this.#nextAskId());
-  operateHere: SchedulerNode['operateHere'] = (operation, { by }, requestId, work) =>
-    this.#requests.operating.operateHere(operation, by, requestId ?? this.#nextAskId(), work);
-  targets: SchedulerNode['targets'] = () => this.#requests.targets.ask(null);
-  retryTarget: SchedulerNode['retryTarget'] = (url) => this.#requests.targets.ask(url);
+    this.#requests.adminService.operate(operation, by, requestId ?? this.#nextRpcId());
+  operateLocally: SchedulerNode['operateLocally'] = (operation, { by }, requestId, work) =>
+    this.#requests.adminService.operateLocally(operation, by, requestId ?? this.#nextRpcId(), work);
+  targets: SchedulerNode['targets'] = () => this.#requests.targets.query(null);
+  retryTarget: SchedulerNode['retryTarget'] = (url) => this.#requests.targets.query(url);
   calendars: SchedulerNode['calendars'] = () => {
     const { calendars = {}, calendarsChanged = {} } = this.#shared.meta();
     return { days: calendars, changing: Object.keys(calendarsChanged) };
@@ -369,46 +386,56 @@ export class Node implements SchedulerNode {
   changeMembers = (change: MembershipChange): Promise<ChangeOutcome> => this.#shared.replica.changeMembers(change);
   transferTo = (nodeId: NodeId): Promise<TransferOutcome> => this.#shared.replica.transferTo(nodeId);
   statistics: SchedulerNode['statistics'] = (window) =>
-    this.#observing.statistics.read(window, this.#shared.clock.nowMs());
-  traceOf: SchedulerNode['traceOf'] = (...about) => this.#observing.traces.of(...about);
+    this.#observability.statistics.read(window, this.#shared.clock.nowMs());
+  readTrace: SchedulerNode['readTrace'] = (...args) => this.#observability.traces.read(...args);
 
   get feed(): EventFeed {
-    return this.#observing.feed;
+    return this.#observability.feed;
   }
   get overview(): Overview {
     return this.#requests.overview;
   }
-  get tracing(): Tracing {
-    return this.#shared.tracing;
+  get tracer(): Tracer {
+    return this.#shared.tracer;
   }
-  /** Cluster time. */
+  /** The current cluster time. */
   get nowMs(): number {
     return this.#shared.clock.nowMs();
   }
-  /** How many nodes send callbacks to the same targets. */
+  /** The number of nodes that send callbacks to the same targets. */
   get sharing(): number {
-    return this.#due.scheduler.sharing;
+    return this.#due.scheduler.senderCount;
   }
 
   health(): NodeHealth {
-    const { value, context } = this.#life.getSnapshot();
-    const { laterStart, peers } = this.#members;
-    const { hearing } = peers;
-    const { isUnheard } = this.#readiness;
-    const waiting = whyWaiting({ ...this.#shared, hearing, isUnheard, outrun: laterStart.inWords });
-    const paused = this.#shared.meta().schedulingPaused === true ? [SCHEDULING_PAUSED] : [];
-    const noticed = [paused, this.#time.warnings, this.#mending.warnings, hearing.warnings(this.#shared.core)];
-    return healthOf(value, context.reason, waiting, ...noticed);
+    const { value, context } = this.#lifecycle.getSnapshot();
+    const { duplicateMonitor, peers } = this.#members;
+    const { failureDetector } = peers;
+    const { isLeaderUnresponsive } = this.#readiness;
+    const waiting = describeRecoveryWait({
+      ...this.#shared,
+      failureDetector,
+      isLeaderUnresponsive,
+      fencedReason: duplicateMonitor.description,
+    });
+    const paused = this.#shared.meta().schedulingPaused === true ? [SCHEDULING_PAUSED_WARNING] : [];
+    const warningLists = [
+      paused,
+      this.#clockMonitor.warnings,
+      this.#stateRepair.warnings,
+      failureDetector.warnings(this.#shared.core),
+    ];
+    return buildHealth(value, context.reason, waiting, ...warningLists);
   }
 
   status(): ClusterStatus {
-    return statusOf(this.#shared, this.#members.sightings);
+    return buildClusterStatus(this.#shared, this.#members.peerStatuses);
   }
 
   metrics(): NodeMetrics {
     const { scheduler } = this.#due;
-    const { sending } = this.#callbacks;
-    return metricsOf({ ...this.#shared, feed: this.feed, mending: this.#mending, scheduler, sending });
+    const { dispatcher } = this.#callbacks;
+    return collectMetrics({ ...this.#shared, feed: this.feed, stateRepair: this.#stateRepair, scheduler, dispatcher });
   }
 
   queueMetrics(): readonly QueueMetrics[] {

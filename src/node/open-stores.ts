@@ -13,34 +13,34 @@ import { openProjection } from '../store/state/sqlite-projection.ts';
 import { NewerDataError } from '../store/store-format.ts';
 import { groupPaths } from '../store/store-layout.ts';
 import { ENTRY_VERSION } from '../tasks/entry-version.ts';
-import type { BegunAhead } from './begun-ahead.ts';
+import type { Prewarmed } from './begun-ahead.ts';
 import type { NodeEvents } from './node-parts.ts';
 import { rebuildStateIn } from './state/rebuild-state.ts';
 
-/** Opens the log and the state in a data directory, and checks that they belong together. */
+/** Opens the log and the state in a data directory, and checks that they are consistent with each other. */
 
-/** The protocol allows several groups in one cluster. There is one so far. */
+/** The Raft group. The protocol allows several groups per cluster, but only one is used. */
 export const GROUP = 0;
-const MAINTAIN_EVERY_MS = 1_000;
+const LOG_MAINTENANCE_INTERVAL_MS = 1_000;
 
 export interface OpenStoresOptions {
   readonly dataDirectory: string;
   readonly events: NodeEvents;
   readonly clock?: Clock;
-  /** The thread of the state, if it was started already. */
-  readonly begun?: BegunAhead | undefined;
-  /** When the log has this size, writes fail as on a full disk. */
+  /** The state thread, if it has already been started. */
+  readonly prewarmed?: Prewarmed | undefined;
+  /** Once the log reaches this size, writes fail as they would on a full disk. */
   readonly logBytesMax?: number;
 }
 
-export interface Opened {
+export interface OpenedStores {
   readonly directory: DataDirectory;
   readonly log: LogStore;
   readonly projection: Projection;
   readonly clock: Clock;
 }
 
-export async function openStores(options: OpenStoresOptions, directory: DataDirectory): Promise<Opened> {
+export async function openStores(options: OpenStoresOptions, directory: DataDirectory): Promise<OpenedStores> {
   const clock = options.clock ?? systemClock;
   removeStaleTempDirs(groupPaths(directory.path, GROUP).repairDirPrefix);
   finishSnapshotInstall(directory, { group: GROUP });
@@ -49,8 +49,8 @@ export async function openStores(options: OpenStoresOptions, directory: DataDire
     const log = await openLog(options, directory, projection, clock);
     try {
       projection.attachLog(log);
-      checkTogether(log, projection, options.dataDirectory);
-      checkLevel(log, directory);
+      checkLogMatchesState(log, projection, options.dataDirectory);
+      checkFeatureLevel(log, directory);
       return { directory, log, projection, clock };
     } catch (error) {
       log.close();
@@ -63,26 +63,26 @@ export async function openStores(options: OpenStoresOptions, directory: DataDire
 }
 
 /**
- * A state that cannot be opened is made anew from its last copy. The node then applies the rest of the log, as at every
- * start.
+ * Opens the state, and rebuilds it from the latest snapshot if it is corrupt. The node then replays the rest of the
+ * log, as on every start.
  */
 async function openState(options: OpenStoresOptions, directory: DataDirectory, clock: Clock): Promise<Projection> {
   try {
-    return await openProjection({ directory: directory.path, clock, thread: options.begun?.projectionThread });
+    return await openProjection({ directory: directory.path, clock, thread: options.prewarmed?.projectionThread });
   } catch (error) {
     if (!isCorruptionError(error)) throw error;
-    options.events.mending(error);
-    // If that fails as well, the first error says more than the second.
+    options.events.stateRepair(error);
+    // If the rebuild fails too, the original error is the more informative one.
     await rebuildStateIn(directory).catch(() => {
       throw error;
     });
     const projection = await openProjection({ directory: directory.path, clock });
-    options.events.mending(null);
+    options.events.stateRepair(null);
     return projection;
   }
 }
 
-/** Opens the log beside its state. A damaged log is repaired first if nothing that was acknowledged is lost by that. */
+/** Opens the log. A corrupt log is repaired first, provided that no acknowledged entry is lost. */
 async function openLog(
   { events, logBytesMax }: OpenStoresOptions,
   directory: DataDirectory,
@@ -92,7 +92,7 @@ async function openLog(
   const open = (): LogStore =>
     openLogStore(directory, {
       verifyFrom: projection.appliedIndex + 1,
-      // Only a member recovers like that. A single node has nobody who could give it what it lost.
+      // Applies only to cluster members. A single node has no peer that could supply the lost entries.
       onLostTail: 'recover',
       state: projection,
       ...(logBytesMax === undefined ? {} : { logBytesMax }),
@@ -101,16 +101,19 @@ async function openLog(
     return open();
   } catch (error) {
     if (!isCorruptionError(error)) throw error;
-    const { regainLog } = await import('./rescue/regained-log.ts');
-    const damagedCopy = regainLog(directory, projection, clock.nowMs());
-    if (damagedCopy === null) throw error;
-    events.logRegained(error, damagedCopy);
+    const { salvageLog } = await import('./rescue/regained-log.ts');
+    const corruptFilesDir = salvageLog(directory, projection, clock.nowMs());
+    if (corruptFilesDir === null) throw error;
+    events.logSalvaged(error, corruptFilesDir);
     return open();
   }
 }
 
-/** The state must not miss entries that the log has already forgotten, nor know entries that the log does not have. */
-function checkTogether(log: LogStore, projection: Projection, dataDirectory: string): void {
+/**
+ * Checks that the state lacks no entries that were compacted out of the log, and contains none beyond the end of the
+ * log.
+ */
+function checkLogMatchesState(log: LogStore, projection: Projection, dataDirectory: string): void {
   assertNoLogGap(dataDirectory, projection.appliedIndex, log.base.index);
   if (projection.appliedIndex > log.lastIndex) {
     throw new StorageRefused(
@@ -122,10 +125,10 @@ function checkTogether(log: LogStore, projection: Projection, dataDirectory: str
 }
 
 /**
- * Refuses a log whose cluster already writes entries that this version cannot read. The format of the directory may say
- * less if the file `identity` was put back from a backup.
+ * Refuses a log whose cluster already writes entries that this version cannot read. The directory's format version may
+ * understate this if the `identity` file was restored from a backup.
  */
-function checkLevel(log: LogStore, directory: DataDirectory): void {
+function checkFeatureLevel(log: LogStore, directory: DataDirectory): void {
   const latest = configurationsOf(log).at(-1)?.configuration;
   if (latest === undefined) return;
   const level = featureLevelOf(latest);
@@ -136,36 +139,37 @@ function checkLevel(log: LogStore, directory: DataDirectory): void {
   directory.raiseFormat(latest);
 }
 
-/**
- * Returns the configurations in the log, oldest first. The first one is that which was in force where the log begins.
- */
+/** Returns the configurations in the log, oldest first. The first is the one in effect at the start of the log. */
 export function configurationsOf(log: LogStore): readonly IndexedConfiguration[] {
-  const placed: IndexedConfiguration[] = [];
+  const configurations: IndexedConfiguration[] = [];
   let entry = log.lastOfKind('configuration', log.lastIndex);
   while (entry !== undefined) {
-    placed.unshift({ index: entry.index, configuration: JSON.parse(entry.data) as Configuration });
+    configurations.unshift({ index: entry.index, configuration: JSON.parse(entry.data) as Configuration });
     entry = log.lastOfKind('configuration', entry.index - 1);
   }
   const { index, configuration } = log.base;
-  return configuration === null ? placed : [{ index, configuration }, ...placed];
-}
-
-/** Whether a node has never belonged to a cluster. A node may give its vote before it has any entries. */
-export const holdsNothing = ({ lastIndex, base, hardState }: LogStore): boolean =>
-  lastIndex === 0 && base.index === 0 && hardState.term === 0;
-
-/** Begins the log of a new cluster. Its only voter is this node, with the instance of this directory (I8). */
-export function foundAlone({ directory, log }: Opened, featureLevel: number): void {
-  const { nodeId, instance } = directory.identity;
-  refuseJoined(directory);
-  appendFirst(log, { members: [{ nodeId, instance, kind: 'voter' }], featureLevel });
+  return configuration === null ? configurations : [{ index, configuration }, ...configurations];
 }
 
 /**
- * This directory has joined a cluster, but has no entries of it yet. If the node founded a cluster of its own here, its
- * entries could be taken for those of the cluster that it joined (I4).
+ * Whether a node has never belonged to a cluster. The term is checked too, because a node can vote before it has
+ * entries.
  */
-function refuseJoined({ path, joined, identity }: DataDirectory): void {
+export const isLogPristine = ({ lastIndex, base, hardState }: LogStore): boolean =>
+  lastIndex === 0 && base.index === 0 && hardState.term === 0;
+
+/** Bootstraps the log of a new cluster whose only voter is this node, with this directory's instance id (I8). */
+export function bootstrapSingleNode({ directory, log }: OpenedStores, featureLevel: number): void {
+  const { nodeId, instance } = directory.identity;
+  assertNotJoined(directory);
+  appendInitialConfiguration(log, { members: [{ nodeId, instance, kind: 'voter' }], featureLevel });
+}
+
+/**
+ * Throws if the directory has joined a cluster but has no entries from it yet. If the node bootstrapped its own cluster
+ * here, its entries could be mistaken for those of the joined cluster (I4).
+ */
+function assertNotJoined({ path, joined, identity }: DataDirectory): void {
   if (!joined) return;
   throw new StorageRefused(
     'format',
@@ -174,19 +178,19 @@ function refuseJoined({ path, joined, identity }: DataDirectory): void {
   );
 }
 
-export const appendFirst = (log: LogStore, configuration: Configuration): void =>
+export const appendInitialConfiguration = (log: LogStore, configuration: Configuration): void =>
   log.persist({ entries: [{ index: 1, term: 0, kind: 'configuration', data: JSON.stringify(configuration) }] });
 
-/** Lets the log do its maintenance once a second. */
-export function maintainLog(log: LogStore, clock: Clock, failed: (error: Error) => void): Timer {
+/** Runs log maintenance once a second. */
+export function startLogMaintenance(log: LogStore, clock: Clock, onError: (error: Error) => void): Timer {
   let timer: Timer;
   const arm = (): void => {
-    timer = clock.setTimer(MAINTAIN_EVERY_MS, () => {
+    timer = clock.setTimer(LOG_MAINTENANCE_INTERVAL_MS, () => {
       try {
         log.maintain();
         arm();
       } catch (error) {
-        failed(error instanceof Error ? error : new Error(String(error)));
+        onError(error instanceof Error ? error : new Error(String(error)));
       }
     });
   };

@@ -1,7 +1,4 @@
-/**
- * A binary heap with the least item first. To delete an item, leave it in the heap and ignore it when it comes to the
- * top.
- */
+/** A binary min-heap. Deletion is lazy: the caller leaves the item in the heap and skips it when it reaches the top. */
 export class Heap<T> {
   readonly #compare: (a: T, b: T) => number;
   #items: T[] = [];
@@ -22,9 +19,9 @@ export class Heap<T> {
     let at = items.push(item) - 1;
     while (at > 0) {
       const parent = (at - 1) >> 1;
-      const above = items[parent] as T;
-      if (this.#compare(above, item) <= 0) break;
-      items[at] = above;
+      const parentItem = items[parent] as T;
+      if (this.#compare(parentItem, item) <= 0) break;
+      items[at] = parentItem;
       at = parent;
     }
     items[at] = item;
@@ -34,18 +31,18 @@ export class Heap<T> {
     const items = this.#items;
     const first = items[0];
     const last = items.pop();
-    if (last !== undefined && items.length > 0) this.#sink(last, 0);
+    if (last !== undefined && items.length > 0) this.#siftDown(last, 0);
     return first;
   }
 
-  /** Removes the items for which `passes` returns false. */
-  keep(passes: (item: T) => boolean): void {
-    this.#items = this.#items.filter(passes);
-    for (let at = (this.#items.length >> 1) - 1; at >= 0; at -= 1) this.#sink(this.#items[at] as T, at);
+  /** Removes the items for which `predicate` returns false. */
+  retain(predicate: (item: T) => boolean): void {
+    this.#items = this.#items.filter(predicate);
+    for (let at = (this.#items.length >> 1) - 1; at >= 0; at -= 1) this.#siftDown(this.#items[at] as T, at);
   }
 
-  /** Puts the item at this place, or further down if there are smaller ones. */
-  #sink(item: T, from: number): void {
+  /** Sifts the item down from index `from` until no child is smaller. */
+  #siftDown(item: T, from: number): void {
     const items = this.#items;
     let at = from;
     for (;;) {
@@ -65,14 +62,14 @@ export class Heap<T> {
   }
 }
 
-/** First in, first out. The `shift` of an array moves all items, which takes 5 µs with ten thousand of them. */
+/** A FIFO queue. `Array.shift` moves every item, which takes 5 µs with 10,000 items. */
 export class Queue<T> {
   #items: (T | undefined)[] = [];
-  /** The place of the first item that is left. */
-  #at = 0;
+  /** The index of the first remaining item. */
+  #head = 0;
 
   get size(): number {
-    return this.#items.length - this.#at;
+    return this.#items.length - this.#head;
   }
 
   push(item: T): void {
@@ -80,14 +77,14 @@ export class Queue<T> {
   }
 
   shift(): T | undefined {
-    const item = this.#items[this.#at];
+    const item = this.#items[this.#head];
     if (this.size === 0) return undefined;
-    this.#items[this.#at] = undefined;
-    this.#at += 1;
-    // Half of the array is empty. Moving the rest only then costs each item one move at most.
-    if (2 * this.#at >= this.#items.length) {
-      this.#items = this.#items.slice(this.#at);
-      this.#at = 0;
+    this.#items[this.#head] = undefined;
+    this.#head += 1;
+    // Compact only when half of the array is empty, so that the amortized cost is at most one move per item.
+    if (2 * this.#head >= this.#items.length) {
+      this.#items = this.#items.slice(this.#head);
+      this.#head = 0;
     }
     return item;
   }

@@ -4,26 +4,26 @@ import { accessScopeOf, isInScope, keyTakenOutOfScope } from '../tasks/reach.ts'
 import type { TaskId } from '../tasks/task.ts';
 import type { TaskName } from '../tasks/task-name.ts';
 import type { Consistency, ProjectionPage, ReadOutcome, SchedulerNode, SubmitOutcome, TaskFilter } from './api.ts';
-import { restrictedFeed } from './events/restricted-feed.ts';
-import { asOneOfMany, refusedFor } from './requests/submitting.ts';
+import { createScopedFeed } from './events/restricted-feed.ts';
+import { refusedOutcome, toBulkItemOutcome } from './requests/submitting.ts';
 
 /**
- * A node as somebody sees it who may only reach some tasks. Others seem not to exist. Every route of the API gets this
- * view, so none of them has to think of it. `named` is the namespace in the path of the request: keys are meant as keys
- * of that namespace, and new tasks are created there.
+ * Authorization by tag and namespace: wraps a node so that tasks outside the caller's scope appear not to exist. Every
+ * API route gets this wrapper, so no route has to check the scope itself. `pathNamespace` is the namespace in the
+ * request path: keys are resolved in it, and new tasks are created in it.
  *
- * Questions about all tasks together (statistics, traces, operations) are passed on: the API refuses them before.
+ * Cluster-wide queries (statistics, traces, operations) pass through, because the API refuses them earlier.
  */
-export function restrictedNode(node: SchedulerNode, reach: AccessScope, named?: string): SchedulerNode {
-  const { within: tags, namespace } = reach;
+export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNamespace?: string): SchedulerNode {
+  const { within: tags, namespace } = scope;
 
   const readTask: SchedulerNode['readTask'] = async (name, consistency) => {
-    const read = await node.readTask(isById(name) ? name : { ...name, ...namedBy(named) }, consistency);
-    return read.ok && read.value !== undefined && !isInScope(read.value, reach) ? ok(undefined) : read;
+    const read = await node.readTask(isById(name) ? name : { ...name, ...namespaceField(pathNamespace) }, consistency);
+    return read.ok && read.value !== undefined && !isInScope(read.value, scope) ? ok(undefined) : read;
   };
 
-  /** Resolves to what `read` returns, or to undefined if the task is out of reach. */
-  async function ofTask<T>(
+  /** Resolves to the result of `read`, or to undefined if the task is out of scope. */
+  async function readIfInScope<T>(
     taskId: TaskId,
     read: () => Promise<ReadOutcome<T | undefined>>,
     consistency?: Consistency,
@@ -32,10 +32,10 @@ export function restrictedNode(node: SchedulerNode, reach: AccessScope, named?: 
     return task.ok && task.value !== undefined ? read() : task.ok ? ok(undefined) : task;
   }
 
-  const restrictedFilter = ({ key, ...others }: TaskFilter): TaskFilter => {
+  const scopeFilter = ({ key, ...others }: TaskFilter): TaskFilter => {
     const filter = {
       ...others,
-      ...(key === undefined ? {} : { key: { ...key, ...namedBy(named) } }),
+      ...(key === undefined ? {} : { key: { ...key, ...namespaceField(pathNamespace) } }),
       ...(namespace === undefined ? {} : { namespace }),
     };
     if (tags === undefined) return filter;
@@ -45,113 +45,113 @@ export function restrictedNode(node: SchedulerNode, reach: AccessScope, named?: 
       : { ...filter, within: tags };
   };
 
-  /** A new task gets the tags, unless it has one of them. */
-  function restricted<C extends Command>(command: C): C {
-    const mine = { ...command, ...accessScopeOf(reach), ...idempotencyIn(namespace, command) };
-    if (!('draft' in mine)) return mine;
-    const draft = { ...mine.draft, ...namedBy(named) };
+  /** Adds the scope to a command. A new task gets the scope's tags unless it already has one of them. */
+  function scopeCommand<C extends Command>(command: C): C {
+    const scoped = { ...command, ...accessScopeOf(scope), ...scopeIdempotencyKey(namespace, command) };
+    if (!('draft' in scoped)) return scoped;
+    const draft = { ...scoped.draft, ...namespaceField(pathNamespace) };
     const isTagged = tags === undefined || draft.tags.some((tag) => tags.includes(tag));
-    return { ...mine, draft: isTagged ? draft : { ...draft, tags: [...draft.tags, ...tags] } };
+    return { ...scoped, draft: isTagged ? draft : { ...draft, tags: [...draft.tags, ...tags] } };
   }
 
-  const refuseOutside = (command: Command): Refusal | null =>
-    'draft' in command && namespace !== undefined && namespace !== named ? outside(namespace) : null;
+  const checkNamespace = (command: Command): Refusal | null =>
+    'draft' in command && namespace !== undefined && namespace !== pathNamespace ? namespaceRefusal(namespace) : null;
 
-  /** A key can be taken by a task with other tags, which must not be named. */
-  async function withoutHolder(command: Command, refusal: Refusal): Promise<Refusal> {
+  /** The key may belong to a task outside the scope, whose id the refusal must not reveal. */
+  async function redactKeyOwner(command: Command, refusal: Refusal): Promise<Refusal> {
     if (refusal.taskId === undefined) return refusal;
     const task = await readTask(refusal.taskId, 'stale');
     return task.ok && task.value !== undefined ? refusal : keyTakenOutOfScope(keyOf(command));
   }
 
-  async function withoutOthers(command: Command, outcome: SubmitOutcome): Promise<SubmitOutcome> {
-    if (outcome.outcome === 'committed' && !isInScope(outcome.task, reach))
-      return refusedFor(refusal('idempotency_key_reused', 'this Idempotency-Key came with another request before'));
-    return outcome.outcome === 'refused' ? refusedFor(await withoutHolder(command, outcome.refusal)) : outcome;
+  async function redactOutcome(command: Command, outcome: SubmitOutcome): Promise<SubmitOutcome> {
+    if (outcome.outcome === 'committed' && !isInScope(outcome.task, scope))
+      return refusedOutcome(refusal('idempotency_key_reused', 'this Idempotency-Key came with another request before'));
+    return outcome.outcome === 'refused' ? refusedOutcome(await redactKeyOwner(command, outcome.refusal)) : outcome;
   }
 
-  const submit: SchedulerNode['submit'] = async (command, asked) => {
-    const refusal = refuseOutside(command);
-    if (refusal !== null) return refusedFor(refusal);
-    return withoutOthers(command, await node.submit(restricted(command), asked));
+  const submit: SchedulerNode['submit'] = async (command, context) => {
+    const refusal = checkNamespace(command);
+    if (refusal !== null) return refusedOutcome(refusal);
+    return redactOutcome(command, await node.submit(scopeCommand(command), context));
   };
 
   return {
     readTask,
-    // The token of a callback says which run it is for.
-    report: (...about) => node.report(...about),
+    // The report token itself identifies the run.
+    report: (...args) => node.report(...args),
     submit,
-    // One at a time, because the tags of each task have to be seen.
-    submitMany: (commands, asked) =>
-      Promise.all(commands.map(async (command) => asOneOfMany(await submit(command, asked)))),
-    async rehearse(commands, asked) {
-      const told = await node.rehearse(
-        commands.map((command) => restricted(command)),
-        asked,
+    // Submitted individually, because the tags of each task must be checked.
+    submitMany: (commands, context) =>
+      Promise.all(commands.map(async (command) => toBulkItemOutcome(await submit(command, context)))),
+    async dryRun(commands, context) {
+      const results = await node.dryRun(
+        commands.map((command) => scopeCommand(command)),
+        context,
       );
-      if (!told.ok) return told;
-      const rehearsed = told.value.map(async (one, at) => {
+      if (!results.ok) return results;
+      const redacted = results.value.map(async (one, at) => {
         const command = commands[at];
         if (command === undefined) return one;
-        const refusal = refuseOutside(command);
+        const refusal = checkNamespace(command);
         if (refusal !== null) return refused(refusal);
-        return one.ok ? one : refused(await withoutHolder(command, one.error));
+        return one.ok ? one : refused(await redactKeyOwner(command, one.error));
       });
-      return ok(await Promise.all(rehearsed));
+      return ok(await Promise.all(redacted));
     },
-    listTasks: (filter, after, limit, consistency) =>
-      node.listTasks(restrictedFilter(filter), after, limit, consistency),
+    listTasks: (filter, after, limit, consistency) => node.listTasks(scopeFilter(filter), after, limit, consistency),
     listExecutions: (taskId, beforeRun, limit, consistency) =>
-      ofTask(taskId, () => node.listExecutions(taskId, beforeRun, limit, consistency), consistency),
-    seenExecutions: (taskId, beforeRun, limit, consistency) =>
-      ofTask(taskId, () => node.seenExecutions(taskId, beforeRun, limit, consistency), consistency),
+      readIfInScope(taskId, () => node.listExecutions(taskId, beforeRun, limit, consistency), consistency),
+    listVisibleExecutions: (taskId, beforeRun, limit, consistency) =>
+      readIfInScope(taskId, () => node.listVisibleExecutions(taskId, beforeRun, limit, consistency), consistency),
     readExecution: (taskId, run, consistency) =>
-      ofTask(taskId, () => node.readExecution(taskId, run, consistency), consistency),
-    seenTasks: (...about) => node.seenTasks(...about),
-    listDeadLetters: (below, limit, consistency) =>
-      fill(
-        below,
+      readIfInScope(taskId, () => node.readExecution(taskId, run, consistency), consistency),
+    readTaskViews: (...args) => node.readTaskViews(...args),
+    listDeadLetters: (cursor, limit, consistency) =>
+      fillPage(
+        cursor,
         limit,
-        (from) => node.listDeadLetters(from, Math.max(limit, LOOKED_AT_ONCE), consistency),
+        (from) => node.listDeadLetters(from, Math.max(limit, SCAN_BATCH_SIZE), consistency),
         ({ execution: { taskId, run, endedAtMs } }) => ({ taskId, run, endedAtMs: endedAtMs ?? 0 }),
-        ({ task }) => isInScope(task, reach),
+        ({ task }) => isInScope(task, scope),
       ),
-    listMissed: (below, limit, consistency) =>
-      fill(
-        below,
+    listMissed: (cursor, limit, consistency) =>
+      fillPage(
+        cursor,
         limit,
-        (from) => node.listMissed(from, Math.max(limit, LOOKED_AT_ONCE), consistency),
+        (from) => node.listMissed(from, Math.max(limit, SCAN_BATCH_SIZE), consistency),
         ({ missed }) => missed,
-        ({ task }) => isInScope(task, reach),
+        ({ task }) => isInScope(task, scope),
       ),
     overview: {
-      failing: (filter, ...about) => node.overview.failing(restrictedFilter(filter), ...about),
-      soonest: (filter, ...about) => node.overview.soonest(restrictedFilter(filter), ...about),
-      // These have only the ids of tasks. The route reads the tasks here, and leaves out those that it does not find.
-      failures: (...about) => node.overview.failures(...about),
+      failing: (filter, ...args) => node.overview.failing(scopeFilter(filter), ...args),
+      soonest: (filter, ...args) => node.overview.soonest(scopeFilter(filter), ...args),
+      // Failures carry only task ids. The route reads each task through this wrapper and omits those that it cannot
+      // find.
+      failures: (...args) => node.overview.failures(...args),
       async running(limit, consistency) {
         const read = await node.overview.running(Number.MAX_SAFE_INTEGER, consistency);
         if (!read.ok) return read;
-        const seen = read.value.runs.filter(({ task }) => isInScope(task, reach));
-        return ok({ runs: seen.slice(0, limit), isCut: read.value.isCut || seen.length > limit });
+        const visible = read.value.runs.filter(({ task }) => isInScope(task, scope));
+        return ok({ runs: visible.slice(0, limit), isTruncated: read.value.isTruncated || visible.length > limit });
       },
       forecast: (consistency) => node.overview.forecast(consistency),
     },
     get feed() {
-      return restrictedFeed(node.feed, async (taskId) => {
+      return createScopedFeed(node.feed, async (taskId) => {
         const task = await readTask(taskId, 'stale');
         return task.ok && task.value !== undefined;
       });
     },
-    operate: (...about) => node.operate(...about),
-    operateHere: (...about) => node.operateHere(...about),
+    operate: (...args) => node.operate(...args),
+    operateLocally: (...args) => node.operateLocally(...args),
     targets: () => node.targets(),
     healthChecks: () => node.healthChecks(),
     retryTarget: (url) => node.retryTarget(url),
     compactLog: () => node.compactLog(),
     backUp: () => node.backUp(),
-    get tracing() {
-      return node.tracing;
+    get tracer() {
+      return node.tracer;
     },
     calendars: () => node.calendars(),
     get planner() {
@@ -161,8 +161,8 @@ export function restrictedNode(node: SchedulerNode, reach: AccessScope, named?: 
       return node.tokens;
     },
     statistics: (window) => node.statistics(window),
-    traceOf: (...about) => node.traceOf(...about),
-    // These name the tags, namespaces and targets of others.
+    readTrace: (...args) => node.readTrace(...args),
+    // Token and target operations would reveal the tags, namespaces and targets of other callers.
     operations: () =>
       node.operations().filter(({ operation: { type } }) => !type.endsWith('-token') && type !== 'set-target'),
     history: () => node.history(),
@@ -170,23 +170,25 @@ export function restrictedNode(node: SchedulerNode, reach: AccessScope, named?: 
     status: () => node.status(),
     metrics: () => node.metrics(),
     queueMetrics: () => node.queueMetrics(),
-    settle: (untilMs) => node.settle(untilMs),
+    waitUntilIdle: (untilMs) => node.waitUntilIdle(untilMs),
     stop: () => node.stop(),
   };
 }
 
 const isById = (name: TaskName): name is TaskId => typeof name === 'string';
-const namedBy = (namespace: string | undefined) => (namespace === undefined ? {} : { namespace });
+const namespaceField = (namespace: string | undefined) => (namespace === undefined ? {} : { namespace });
 
-/** Without a namespace in the request, new tasks and keys would be outside of all namespaces. */
-export const outside = (namespace: string): Refusal =>
+/**
+ * The refusal for a request without the token's namespace, which would put new tasks and keys outside all namespaces.
+ */
+export const namespaceRefusal = (namespace: string): Refusal =>
   refusal(
     'namespace_refused',
     `your token only reaches the namespace ${namespace}: use /v1/namespaces/${namespace}/tasks, or "--namespace ${namespace}"`,
   );
 
-/** Each namespace has its own. A line break is in front of them, which none that a client sends can contain. */
-function idempotencyIn(namespace: string | undefined, command: Command) {
+/** Scopes an idempotency key to the namespace. The prefix contains line breaks, which a client's key cannot contain. */
+function scopeIdempotencyKey(namespace: string | undefined, command: Command) {
   if (namespace === undefined || !('idempotency' in command) || command.idempotency == null) return {};
   const { key, fingerprint } = command.idempotency;
   return { idempotency: { key: `namespace\n${namespace}\n${key}`, fingerprint } };
@@ -197,29 +199,29 @@ function keyOf(command: Command): string {
   return command.type === 'UpdateTask' ? (command.changes.key ?? '') : '';
 }
 
-/** A short page must not need a read for each run of others. */
-const LOOKED_AT_ONCE = 50;
-/** There may be any number of runs of others. After so many, the list ends early and says where it goes on. */
-const LOOKED_AT_MAX = 2_000;
+/** The minimum size of one read, so that a small page does not cost one read per out-of-scope run. */
+const SCAN_BATCH_SIZE = 50;
+/** Out-of-scope runs are unbounded. After scanning this many rows, the page ends early and returns a cursor. */
+const SCAN_ROWS_MAX = 2_000;
 
-/** Reads on until a page is full, or too much was looked at. */
-async function fill<T, P>(
-  below: P | null,
+/** Reads until the page is full or SCAN_ROWS_MAX rows have been scanned. */
+async function fillPage<T, P>(
+  cursor: P | null,
   limit: number,
-  read: (below: P | null) => Promise<ReadOutcome<ProjectionPage<T, P>>>,
-  placeOf: (item: T) => P,
-  isSeen: (item: T) => boolean,
+  read: (cursor: P | null) => Promise<ReadOutcome<ProjectionPage<T, P>>>,
+  cursorOf: (item: T) => P,
+  isVisible: (item: T) => boolean,
 ): Promise<ReadOutcome<ProjectionPage<T, P>>> {
   const found: T[] = [];
-  let looked = 0;
-  for (let from = below; ; ) {
-    const part = await read(from);
-    if (!part.ok) return part;
-    found.push(...part.value.rows.filter(isSeen));
-    looked += part.value.rows.length;
-    from = part.value.through;
+  let scanned = 0;
+  for (let from = cursor; ; ) {
+    const page = await read(from);
+    if (!page.ok) return page;
+    found.push(...page.value.rows.filter(isVisible));
+    scanned += page.value.rows.length;
+    from = page.value.through;
     const last = found[limit - 1];
-    if (last !== undefined) return ok({ rows: found.slice(0, limit), through: placeOf(last) });
-    if (from === null || looked >= LOOKED_AT_MAX) return ok({ rows: found, through: from });
+    if (last !== undefined) return ok({ rows: found.slice(0, limit), through: cursorOf(last) });
+    if (from === null || scanned >= SCAN_ROWS_MAX) return ok({ rows: found, through: from });
   }
 }

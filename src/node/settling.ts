@@ -1,82 +1,94 @@
 import type { Clock } from '../clock.ts';
 import { endOfInstant, type Projection } from '../store/state/projection.ts';
-import type { ExpectingSuccess } from './due/expecting-success.ts';
+import type { SuccessMonitor } from './due/expecting-success.ts';
 import type { OutageNotifier } from './due/outage-notifier.ts';
 import type { Scheduler } from './due/scheduler.ts';
 import type { Leadership } from './log/leadership.ts';
 import type { Replica } from './log/replica.ts';
-import type { Reporting } from './sending/reporting.ts';
-import type { Sending } from './sending/sending.ts';
+import type { ResultHandler } from './sending/reporting.ts';
+import type { Dispatcher } from './sending/sending.ts';
 
-/** For a node whose clock stands still and is moved by hand, as in the tests of a program. */
-interface SettlingOptions {
+/** Waits until a node is idle. Used with a manually advanced clock, as in an application's tests. */
+interface IdleWaiterOptions {
   readonly projection: Projection;
   readonly replica: Replica;
   readonly leadership: Leadership;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly notifier: OutageNotifier;
-  readonly expecting: ExpectingSuccess;
-  readonly sending: Sending;
-  readonly reporting: Reporting;
+  readonly successMonitor: SuccessMonitor;
+  readonly dispatcher: Dispatcher;
+  readonly resultHandler: ResultHandler;
 }
 
-const LOOK_EVERY_MS = 1;
-/** How long a target that works on a run may be silent, in real time, until the clock goes on without it. */
-const JOB_SILENT_MS = 1_000;
-const JOBS_LOOKED_AT = 100;
+const POLL_INTERVAL_MS = 1;
+/**
+ * How long to wait, in real time, for a report from a target that is working on a run, before the clock advances
+ * anyway.
+ */
+const JOB_REPORT_TIMEOUT_MS = 1_000;
+const JOB_SCAN_MAX = 100;
 
-export class Settling {
-  readonly #options: SettlingOptions;
-  /** The value of `jobsHeard` for which there is nothing to wait for any more. */
-  #silentSince = -1;
+export class IdleWaiter {
+  readonly #options: IdleWaiterOptions;
+  /** The value of `jobActivityCount` at the last timeout. There is nothing to wait for until it changes. */
+  #timedOutAtCount = -1;
 
-  constructor(options: SettlingOptions) {
+  constructor(options: IdleWaiterOptions) {
     this.#options = options;
   }
 
   /**
-   * Resolves when everything that is due now was sent and answered, and all that follows from it is applied. Returns
-   * when something is due next, or null if that is after `untilMs`.
+   * Waits until every callback that is due now has a response and all resulting entries are applied. Returns the next
+   * due time, or null if that is after `untilMs`.
    */
-  async settle(untilMs: number): Promise<number | null> {
-    const { projection, replica, leadership, clock, scheduler, notifier, expecting, sending } = this.#options;
-    const isBusy = (): boolean => scheduler.isBusy || notifier.isProposing || expecting.isLooking || sending.inHand > 0;
+  async waitUntilIdle(untilMs: number): Promise<number | null> {
+    const { projection, replica, leadership, clock, scheduler, notifier, successMonitor, dispatcher } = this.#options;
+    const isBusy = (): boolean =>
+      scheduler.isBusy || notifier.isProposing || successMonitor.isPolling || dispatcher.inFlightCount > 0;
     for (let wasBusy = true; wasBusy; ) {
-      // This takes a turn, which claims what is due.
+      // The barrier forces a turn, which claims the due runs.
       await replica.readBarrier();
       wasBusy = isBusy();
       while (isBusy() && leadership.mayDecide) {
-        sending.tellNow();
-        await this.#pause();
+        dispatcher.flushResults();
+        await this.#sleep();
       }
       if (!leadership.mayDecide) return null;
-      wasBusy ||= await this.#hearsOfJobs();
+      wasBusy ||= await this.#waitForJobReports();
     }
     const [next] = await projection.scanDue(endOfInstant(clock.nowMs()), untilMs, 1);
     const nextAtMs = Math.min(
-      ...[next?.dueAtMs, scheduler.nextRoomAtMs, notifier.nextAtMs, expecting.nextAtMs].map(
+      ...[next?.dueAtMs, scheduler.nextUnblockAtMs, notifier.nextAtMs, successMonitor.nextAtMs].map(
         (atMs) => atMs ?? Number.POSITIVE_INFINITY,
       ),
     );
     return nextAtMs <= untilMs ? nextAtMs : null;
   }
 
-  /** Waits for targets that work on runs, because they report in real time. Resolves to whether one did. */
-  async #hearsOfJobs(): Promise<boolean> {
-    const { projection, reporting, clock } = this.#options;
-    const heard = reporting.jobsHeard;
-    if (heard === this.#silentSince) return false;
-    const open = await projection.openClaims(null, JOBS_LOOKED_AT);
+  /**
+   * Waits for a report from a target that is working on a run, because targets report in real time. Resolves to whether
+   * one arrived.
+   */
+  async #waitForJobReports(): Promise<boolean> {
+    const { projection, resultHandler, clock } = this.#options;
+    const reportCount = resultHandler.jobActivityCount;
+    if (reportCount === this.#timedOutAtCount) return false;
+    const open = await projection.openClaims(null, JOB_SCAN_MAX);
     const runs = await Promise.all(open.map(({ taskId, run }) => projection.readExecution(taskId, run)));
     const isAwaited = runs.some((run) => run?.state === 'running');
     const sinceMs = clock.monotonicMs();
-    while (isAwaited && reporting.jobsHeard === heard && clock.monotonicMs() - sinceMs < JOB_SILENT_MS)
-      await this.#pause();
-    if (reporting.jobsHeard !== heard) return true;
-    this.#silentSince = heard;
+    while (
+      isAwaited &&
+      resultHandler.jobActivityCount === reportCount &&
+      clock.monotonicMs() - sinceMs < JOB_REPORT_TIMEOUT_MS
+    )
+      await this.#sleep();
+    if (resultHandler.jobActivityCount !== reportCount) return true;
+    this.#timedOutAtCount = reportCount;
     return false;
   }
 
-  readonly #pause = (): Promise<void> => new Promise((looked) => this.#options.clock.setTimer(LOOK_EVERY_MS, looked));
+  readonly #sleep = (): Promise<void> =>
+    new Promise((resolve) => this.#options.clock.setTimer(POLL_INTERVAL_MS, resolve));
 }

@@ -19,71 +19,68 @@ import type { NatsEvents } from '../transport/nats-transport.ts';
 import { noopTransport, type Transport } from '../transport/transport.ts';
 import type { SchedulerNode } from './api.ts';
 import { schedulePlanner } from './due/schedule-planner.ts';
-import { BASE_IN_FLIGHT, HOUSEKEEPING_BEGINS_MS, STOP_TIMEOUT_MS } from './limits.ts';
-import { writeAfterSends } from './log/disk-work.ts';
+import { BASE_IN_FLIGHT, HOUSEKEEPING_INITIAL_DELAY_MS, STOP_TIMEOUT_MS } from './limits.ts';
+import { createDeferredLogWriter } from './log/disk-work.ts';
 import { Node } from './node.ts';
 import {
+  bootstrapSingleNode,
   configurationsOf,
-  foundAlone,
   GROUP,
-  holdsNothing,
-  maintainLog,
-  type Opened,
+  isLogPristine,
+  type OpenedStores,
   type OpenStoresOptions,
   openStores,
+  startLogMaintenance,
 } from './open-stores.ts';
-import { findClusterFirst, type Peering } from './start-without-cluster.ts';
-import { fetchStateFirst, otherMembersOf } from './start-without-state.ts';
+import { bootstrapOrJoin, type PeeringOptions } from './start-without-cluster.ts';
+import { fetchStateFirst, readOtherMembers } from './start-without-state.ts';
 import { createCompaction } from './state/housekeeping.ts';
-import { createStateMender } from './state/mending.ts';
+import { createStateRepairer } from './state/mending.ts';
 import { createOnlineBackup } from './state/online-backup.ts';
-import { followSystemZones } from './time/system-zones.ts';
+import { watchSystemTzdata } from './time/system-zones.ts';
 
 export { qualifyReceiverName } from '../tasks/receiver.ts';
-export type { NatsAccess, NatsCredential, NatsEvents, Peering };
+export type { NatsAccess, NatsCredential, NatsEvents, PeeringOptions };
 export { Receivers };
 
 export interface StartNodeOptions extends OpenStoresOptions {
   readonly nodeId: string;
   readonly guard: SsrfGuard;
   readonly userAgent: string;
-  /** The secrets that tasks may name. */
+  /** The secrets that tasks may reference. */
   readonly secrets?: Secrets;
   readonly httpUrl: () => string | null;
-  /** Programs that open connections to this node. */
+  /** The receivers that connect to this node. */
   readonly receivers?: Receivers;
-  /** Null if callbacks need none. */
+  /** The proxy for callbacks. Null if they are sent directly. */
   readonly proxy?: ProxyOptions | null;
-  /** How this node reaches the others. Null if it is alone. */
-  readonly peering: Peering | null;
-  /**
-   * The version of entries that this node says it can read. A lower one than its own makes it behave like an older
-   * version.
-   */
+  /** How this node connects to its peers. Null for a standalone node. */
+  readonly peering: PeeringOptions | null;
+  /** The highest entry version that this node advertises. A lower value makes the node behave like an older version. */
   readonly featureLevel?: number;
-  /** How long before its due time this node claims a task, when it leads. */
+  /** How long before their due time this node claims runs when it is the leader. */
   readonly lookAheadMs?: number;
-  /** The time that targets are told, if that is not the time of the cluster. */
+  /** The timestamp to send to targets, if it should differ from cluster time. */
   readonly timestampMs?: () => number;
   /** This node's limit of requests in flight. Absent: BASE_IN_FLIGHT. */
   readonly maxInFlight?: number;
-  /** How long a stop waits for callbacks in flight. */
+  /** How long a shutdown waits for callbacks in flight. */
   readonly stopTimeoutMs?: number;
   /** The secret that signs the callbacks of tasks without a `signature`. */
   readonly signature?: string | null;
-  /** The URL to call when an execution has failed for good and its task has no `on_failure`. */
+  /** The URL to call when an execution has failed permanently and its task has no `on_failure`. */
   readonly onFailureUrl?: string | null;
-  /** The URL to call when a target is down or back. */
+  /** The URL to call when a target goes down or recovers. */
   readonly onTargetUrl?: string | null;
-  /** The URL to call each minute while callbacks can be sent. */
+  /** The watchdog URL, which is pinged every minute while callbacks can be sent. */
   readonly heartbeatUrl?: string | null;
-  /** The format of the calls of `onFailureUrl` and `onTargetUrl`. */
-  readonly noticeFormat?: NotificationFormat;
+  /** The format of the notifications sent to `onFailureUrl` and `onTargetUrl`. */
+  readonly notificationFormat?: NotificationFormat;
 }
 
 /**
- * Opens the data directory and starts a node on it. Throws StorageRefused if the directory cannot be used; the error
- * says what to do.
+ * Opens the data directory and starts a node on it. Throws a StorageRefused error with a remedy if the directory is
+ * unusable.
  */
 export async function startNode(options: StartNodeOptions): Promise<SchedulerNode> {
   const directory = openDataDirectory(options.dataDirectory, options.nodeId as NodeId);
@@ -91,47 +88,50 @@ export async function startNode(options: StartNodeOptions): Promise<SchedulerNod
     const opened = await openStores(options, directory).catch((error: unknown) =>
       startWithoutState(options, directory, error),
     );
-    return 'log' in opened ? await startOn(options, opened) : opened;
+    return 'log' in opened ? await startWithStores(options, opened) : opened;
   } catch (error) {
     directory.close();
     throw error;
   }
 }
 
-/** The state is damaged, and so are its copies here. If there are other members, one of them has a whole state. */
+/**
+ * Handles a corrupt state with no intact local copy: a cluster member fetches the state from a peer. Otherwise rethrows
+ * `error`.
+ */
 async function startWithoutState(
   options: StartNodeOptions,
   directory: DataDirectory,
   error: unknown,
 ): Promise<SchedulerNode> {
-  const { begun: _, ...again } = options;
+  const { prewarmed: _, ...restartOptions } = options;
   const { peering, events, clock = systemClock } = options;
-  const members = peering !== null && isCorruptionError(error) ? otherMembersOf(directory) : null;
+  const members = peering !== null && isCorruptionError(error) ? readOtherMembers(directory) : null;
   if (peering === null || members === null || !(error instanceof Error)) throw error;
   const connect = async (): Promise<Transport> =>
-    (await connectOverNats(peering, { directory, clock }))(() => directory.identity.clusterId);
-  const startAgain = (): Promise<SchedulerNode> => startNode(again);
-  return fetchStateFirst({ directory, clock, events, why: error, connect, startAgain }, members);
+    (await loadNatsConnector(peering, { directory, clock }))(() => directory.identity.clusterId);
+  const restart = (): Promise<SchedulerNode> => startNode(restartOptions);
+  return fetchStateFirst({ directory, clock, events, why: error, connect, restart }, members);
 }
 
-async function startOn(options: StartNodeOptions, opened: Opened): Promise<SchedulerNode> {
+async function startWithStores(options: StartNodeOptions, opened: OpenedStores): Promise<SchedulerNode> {
   const { directory, log, projection } = opened;
   const { peering, events, featureLevel = ENTRY_VERSION } = options;
-  const begin = (transport: Transport): SchedulerNode => beginNode(options, opened, transport);
+  const start = (transport: Transport): SchedulerNode => createAndStartNode(options, opened, transport);
   try {
-    const connect = peering === null ? null : await connectOverNats(peering, opened);
-    const isAlone = peering === null || (peering.peers.length === 0 && peering.wants === 'found');
-    if (holdsNothing(log)) {
-      if (peering !== null && connect !== null && !isAlone)
-        return findClusterFirst({ opened, peering, events, connect, begin });
-      foundAlone(opened, featureLevel);
+    const connect = peering === null ? null : await loadNatsConnector(peering, opened);
+    const isSingleNode = peering === null || (peering.peers.length === 0 && peering.wants === 'found');
+    if (isLogPristine(log)) {
+      if (peering !== null && connect !== null && !isSingleNode)
+        return bootstrapOrJoin({ opened, peering, events, connect, start });
+      bootstrapSingleNode(opened, featureLevel);
     }
     const transport = connect?.(() => directory.identity.clusterId) ?? noopTransport;
     if (await transport.detectDuplicateProcess()) {
       await transport.close();
-      throw alreadyRuns(directory);
+      throw duplicateProcessError(directory);
     }
-    return begin(transport);
+    return start(transport);
   } catch (error) {
     log.close();
     await projection.close({ flush: false });
@@ -139,8 +139,8 @@ async function startOn(options: StartNodeOptions, opened: Opened): Promise<Sched
   }
 }
 
-/** As with two processes on one data directory, both would vote under one name (I8). */
-const alreadyRuns = ({ path, identity }: DataDirectory): StorageRefused =>
+/** The error for a duplicate process. Like two processes on one data directory, both would vote under one name (I8). */
+const duplicateProcessError = ({ path, identity }: DataDirectory): StorageRefused =>
   new StorageRefused(
     'locked',
     `another process runs as node ${identity.nodeId}, and ${path} is a copy of its data directory`,
@@ -148,8 +148,11 @@ const alreadyRuns = ({ path, identity }: DataDirectory): StorageRefused =>
       'the place of the other one, stop that process first.',
   );
 
-/** Loads the client of NATS only now: it is a twentieth of the code, and a node that is alone does not need it. */
-async function connectOverNats(peering: Peering, { directory, clock }: Pick<Opened, 'directory' | 'clock'>) {
+/** Loads the NATS client lazily: it is 5 % of the code, and a standalone node does not need it. */
+async function loadNatsConnector(
+  peering: PeeringOptions,
+  { directory, clock }: Pick<OpenedStores, 'directory' | 'clock'>,
+) {
   const { createNatsTransport } = await import('../transport/nats-transport.ts');
   const { nodeId, instance, incarnation } = directory.identity;
   return (clusterId: () => ClusterId | null): Transport =>
@@ -165,15 +168,15 @@ async function connectOverNats(peering: Peering, { directory, clock }: Pick<Open
     });
 }
 
-/** Gives a node everything that touches the world, and starts it. */
-function beginNode(options: StartNodeOptions, opened: Opened, transport: Transport): SchedulerNode {
+/** Creates the node's I/O dependencies, then constructs and starts the node. */
+function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, transport: Transport): SchedulerNode {
   const { directory, log, projection, clock } = opened;
   const { events, guard, userAgent, secrets, httpUrl, peering, receivers, proxy = null } = options;
   const { maxInFlight = BASE_IN_FLIGHT } = options;
   const { path, identity } = directory;
   const { state } = groupPaths(path, GROUP);
   const sender = createSender({
-    // Targets compare `webhook-timestamp` with their own clock, so it is cluster time: the clock of this node alone may
+    // Targets compare `webhook-timestamp` with their own clocks, so the sender uses cluster time: the local clock may
     // be wrong.
     clock: { ...clock, nowMs: () => node.nowMs },
     guard,
@@ -187,7 +190,7 @@ function beginNode(options: StartNodeOptions, opened: Opened, transport: Transpo
     timestampMs: options.timestampMs,
     broken: (error) => node.fail(error instanceof Error ? error : new Error(String(error))),
     onTransition: ({ key, event, from, to }) => {
-      if (node.tracing.isOn) node.tracing.moved('attempt', key, event, from, to);
+      if (node.tracer.isOn) node.tracer.recordTransition('attempt', key, event, from, to);
     },
   });
   const snapshots = createFileSnapshotStore({ directory, projection, log, clock, group: GROUP });
@@ -204,9 +207,9 @@ function beginNode(options: StartNodeOptions, opened: Opened, transport: Transpo
     onFailureUrl: options.onFailureUrl ?? null,
     onTargetUrl: options.onTargetUrl ?? null,
     heartbeatUrl: options.heartbeatUrl ?? null,
-    noticeFormat: options.noticeFormat ?? 'json',
+    notificationFormat: options.notificationFormat ?? 'json',
     log,
-    write: writeAfterSends(log, transport),
+    write: createDeferredLogWriter(log, transport),
     projection,
     snapshots,
     transport,
@@ -222,23 +225,23 @@ function beginNode(options: StartNodeOptions, opened: Opened, transport: Transpo
       projection,
       snapshotFile: snapshotPath(path),
       clock,
-      postponed: (error) => events.compactionPostponed(error),
+      onPostponed: (error) => events.compactionPostponed(error),
       stateBytes: () => (existsSync(state) ? statSync(state).size : 0),
     }),
-    firstHousekeepingMs: HOUSEKEEPING_BEGINS_MS,
+    firstHousekeepingMs: HOUSEKEEPING_INITIAL_DELAY_MS,
     backUp: createOnlineBackup({ directory, log, projection, clock }),
-    stateMender: createStateMender({ dataDirectory: path, log, projection, clock }),
+    stateRepairer: createStateRepairer({ dataDirectory: path, log, projection, clock }),
     group: GROUP,
-    startAbove: (incarnation) => directory.raiseIncarnation(incarnation),
-    closed: () => {
+    setIncarnationFloor: (incarnation) => directory.raiseIncarnation(incarnation),
+    onClosed: () => {
       maintenance.cancel();
       zones.cancel();
       void snapshots.close();
       directory.close();
     },
   });
-  const maintenance = maintainLog(log, clock, (error) => node.fail(error));
-  const zones = followSystemZones(clock);
+  const maintenance = startLogMaintenance(log, clock, (error) => node.fail(error));
+  const zones = watchSystemTzdata(clock);
   node.start();
   return node;
 }

@@ -7,70 +7,72 @@ import type { NatsEvents } from '../transport/nats-transport.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { SchedulerNode } from './api.ts';
 import { schedulePlanner } from './due/schedule-planner.ts';
-import { Tracing } from './log/tracing.ts';
-import { statusBefore } from './members/cluster-status.ts';
-import { FindingNode, findCluster } from './members/finding-cluster.ts';
+import { Tracer } from './log/tracing.ts';
+import { createInitialStatus } from './members/cluster-status.ts';
+import { discoverCluster, PendingNode } from './members/finding-cluster.ts';
 import type { NodeEvents } from './node-parts.ts';
-import { appendFirst, type Opened } from './open-stores.ts';
-import { metricsBefore } from './watching/node-metrics.ts';
+import { appendInitialConfiguration, type OpenedStores } from './open-stores.ts';
+import { createEmptyMetrics } from './watching/node-metrics.ts';
 import { Statistics } from './watching/statistics.ts';
 
 const CLUSTER_ID_CHARS = 24;
 
-export interface Peering {
-  /** The name under which the nodes of the cluster talk to each other. */
+export interface PeeringOptions {
+  /** The cluster name, under which the nodes exchange messages. */
   readonly cluster: string;
   readonly access: NatsAccess;
   readonly secret: string | null;
-  /** The nodes that found the cluster together. Only a node with an empty data directory reads this. */
+  /** The nodes that bootstrap the cluster together. Used only if the data directory is empty. */
   readonly peers: readonly NodeId[];
   readonly wants: JoinIntent;
   readonly events: NatsEvents;
 }
 
-interface WithoutCluster {
-  readonly opened: Opened;
-  readonly peering: Peering;
+interface BootstrapOrJoinOptions {
+  readonly opened: OpenedStores;
+  readonly peering: PeeringOptions;
   readonly events: NodeEvents;
-  /** `clusterId` returns null until the cluster is found. */
+  /** Creates the transport. `clusterId` returns null until the cluster has been discovered. */
   readonly connect: (clusterId: () => ClusterId | null) => Transport;
-  /** Starts the node when it knows its cluster. */
-  readonly begin: (transport: Transport) => SchedulerNode;
+  /** Starts the node once its cluster is known. */
+  readonly start: (transport: Transport) => SchedulerNode;
 }
 
-/** Starts a node on an empty data directory that is to be part of a cluster. It looks for its cluster first. */
-export function findClusterFirst({ opened, peering, events, connect, begin }: WithoutCluster): SchedulerNode {
+/**
+ * Starts a cluster node on an empty data directory. The node first discovers its cluster, then bootstraps or joins it.
+ */
+export function bootstrapOrJoin({ opened, peering, events, connect, start }: BootstrapOrJoinOptions): SchedulerNode {
   const { directory, log, projection, clock } = opened;
-  let isFound = false;
+  let isDiscovered = false;
   let awaited: readonly NodeId[] = [];
   let node: SchedulerNode | null = null;
-  const transport = connect(() => (isFound ? directory.identity.clusterId : null));
-  const finding = findCluster({
+  const transport = connect(() => (isDiscovered ? directory.identity.clusterId : null));
+  const discovery = discoverCluster({
     self: directory.identity,
     peers: peering.peers,
     wants: peering.wants,
     transport,
     clock,
     digest: (text) => createHash('sha256').update(text).digest('hex').slice(0, CLUSTER_ID_CHARS),
-    waiting: (nodeIds) => {
+    onWaiting: (nodeIds) => {
       awaited = nodeIds;
-      if (node !== null) events.lifeChanged(node.health());
+      if (node !== null) events.healthChanged(node.health());
     },
   });
-  node = new FindingNode({
-    becomes: finding.found.then((found) => {
+  node = new PendingNode({
+    startedNode: discovery.found.then((found) => {
       if (found === null) return null;
       directory.joinCluster(found.clusterId);
-      isFound = true;
-      if (found.configuration !== null) appendFirst(log, found.configuration);
-      return begin(transport);
+      isDiscovered = true;
+      if (found.configuration !== null) appendInitialConfiguration(log, found.configuration);
+      return start(transport);
     }),
-    stopFinding: finding.stop,
-    waitsFor: () => waitsInWords(peering, awaited, transport),
-    metrics: () => metricsBefore(transport.counts()),
-    status: () => statusBefore(directory.identity),
+    cancel: discovery.stop,
+    describeWait: () => describeDiscoveryWait(peering, awaited, transport),
+    metrics: () => createEmptyMetrics(transport.counts()),
+    status: () => createInitialStatus(directory.identity),
     statistics: (window) => new Statistics(projection.entities).read(window, clock.nowMs()),
-    tracing: new Tracing(directory.identity.nodeId, clock),
+    tracer: new Tracer(directory.identity.nodeId, clock),
     planner: schedulePlanner,
     failed: (error) => events.failed('storage', error),
     async close() {
@@ -80,17 +82,21 @@ export function findClusterFirst({ opened, peering, events, connect, begin }: Wi
       directory.close();
     },
   });
-  events.lifeChanged(node.health());
+  events.healthChanged(node.health());
   return node;
 }
 
-function waitsInWords({ cluster, wants }: Peering, awaited: readonly NodeId[], transport: Transport): string {
-  const trouble = transport.connectionProblem();
-  const narrow = maxPayloadWarning(transport.counts());
-  if (wants === 'found' && narrow !== null) return `cluster ${cluster} is not founded: ${narrow}`;
-  const what =
+function describeDiscoveryWait(
+  { cluster, wants }: PeeringOptions,
+  awaited: readonly NodeId[],
+  transport: Transport,
+): string {
+  const transportProblem = transport.connectionProblem();
+  const payloadProblem = maxPayloadWarning(transport.counts());
+  if (wants === 'found' && payloadProblem !== null) return `cluster ${cluster} is not founded: ${payloadProblem}`;
+  const description =
     wants === 'found'
       ? `waiting for ${awaited.join(', ')}, to found cluster ${cluster} together`
       : `looking for a member of cluster ${cluster}, to be taken in as a ${wants}`;
-  return trouble === null ? what : `${what}; ${trouble}`;
+  return transportProblem === null ? description : `${description}; ${transportProblem}`;
 }

@@ -14,38 +14,38 @@ import { groupPaths } from '../store/store-layout.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { SchedulerNode } from './api.ts';
 import { schedulePlanner } from './due/schedule-planner.ts';
-import { readNote } from './log/peer-notes.ts';
-import { Tracing } from './log/tracing.ts';
-import { statusBefore } from './members/cluster-status.ts';
-import { FindingNode } from './members/finding-cluster.ts';
+import { parseRpcMessage } from './log/peer-notes.ts';
+import { Tracer } from './log/tracing.ts';
+import { createInitialStatus } from './members/cluster-status.ts';
+import { PendingNode } from './members/finding-cluster.ts';
 import type { NodeEvents } from './node-parts.ts';
-import { FetchingState } from './state/mending.ts';
-import { metricsBefore } from './watching/node-metrics.ts';
+import { StateFetcher } from './state/mending.ts';
+import { createEmptyMetrics } from './watching/node-metrics.ts';
 import { Statistics } from './watching/statistics.ts';
 
 /**
- * Starts a member whose state cannot be opened, and that has no whole copy of it either. It gets the state of another
- * member before it begins. It keeps its log, its vote, and everything that it has acknowledged.
+ * Starts a member that cannot open its state and has no intact copy of it. The member fetches a peer's state first. It
+ * keeps its log, its vote, and everything that it has acknowledged.
  */
-interface WithoutState {
+interface FetchStateOptions {
   readonly directory: DataDirectory;
   readonly clock: Clock;
   readonly events: NodeEvents;
   readonly why: Error;
-  /** Connects as the member that this node is. */
+  /** Connects to the peers with this member's identity. */
   readonly connect: () => Promise<Transport>;
-  /** Starts the node again on the same directory, which has a whole state then. */
-  readonly startAgain: () => Promise<SchedulerNode>;
+  /** Restarts the node on the same directory once it has an intact state. */
+  readonly restart: () => Promise<SchedulerNode>;
 }
 
 interface KnownMembers {
   readonly others: readonly MemberId[];
-  /** The log begins after this entry. */
+  /** The index of the entry that precedes the local log. */
   readonly fromIndex: LogIndex;
 }
 
-/** Returns null if the log does not tell, because it is damaged as well or names no other members. */
-export function otherMembersOf(directory: DataDirectory): KnownMembers | null {
+/** Reads the other members from the log. Returns null if the log is corrupt too, or names no other members. */
+export function readOtherMembers(directory: DataDirectory): KnownMembers | null {
   if (!directory.logCreated) return null;
   const { nodeId, instance } = directory.identity;
   try {
@@ -64,84 +64,85 @@ export function otherMembersOf(directory: DataDirectory): KnownMembers | null {
 }
 
 export async function fetchStateFirst(
-  without: WithoutState,
+  options: FetchStateOptions,
   { others, fromIndex }: KnownMembers,
 ): Promise<SchedulerNode> {
-  const { directory, clock, events, why, connect, startAgain } = without;
+  const { directory, clock, events, why, connect, restart } = options;
   const transport = await connect();
   let isStopping = false;
-  let isOver = false;
-  const fetching = new FetchingState({
+  let isClosed = false;
+  const fetcher = new StateFetcher({
     others: () => others,
-    send: (to, note) =>
-      transport.send(to, { raft: [], notes: [note], clockMs: clock.nowMs(), clusterMs: clock.nowMs() }),
+    send: (to, message) =>
+      transport.send(to, { raft: [], notes: [message], clockMs: clock.nowMs(), clusterMs: clock.nowMs() }),
     clock,
     isStopping: () => isStopping,
   });
   transport.listen({
     received(from, { notes }) {
-      for (const note of notes.map(readNote)) if (note?.kind === 'state-told') fetching.told(from, note);
+      for (const message of notes.map(parseRpcMessage))
+        if (message?.kind === 'state-told') fetcher.handleResponse(from, message);
     },
     unreachable() {},
     absent() {},
     onDiscovery() {},
   });
   async function close(): Promise<void> {
-    if (isOver) return;
-    isOver = true;
+    if (isClosed) return;
+    isClosed = true;
     await transport.close();
     directory.close();
   }
-  async function become(): Promise<SchedulerNode | null> {
-    const head = await fetching.fetch(groupPaths(directory.path), fromIndex);
+  async function fetchAndRestart(): Promise<SchedulerNode | null> {
+    const head = await fetcher.fetch(groupPaths(directory.path), fromIndex);
     if (head === null) return null;
-    putInPlace(directory, head);
+    installFetchedState(directory, head);
     await close();
-    events.mending(null);
-    return startAgain();
+    events.stateRepair(null);
+    return restart();
   }
   events.fetchingState(why);
   const names = others.map((one) => one.split('/')[0]).join(', ');
-  const node = new FindingNode({
-    becomes: become(),
-    stopFinding: () => {
+  const node = new PendingNode({
+    startedNode: fetchAndRestart(),
+    cancel: () => {
       isStopping = true;
     },
-    waitsFor: () =>
-      `${why.message}, and no copy on this disk is whole: waiting for the state of ${names}${trouble(transport)}`,
-    metrics: () => metricsBefore(transport.counts()),
-    status: () => statusBefore(directory.identity),
-    statistics: (window) => new Statistics(NOTHING).read(window, clock.nowMs()),
-    tracing: new Tracing(directory.identity.nodeId, clock),
+    describeWait: () =>
+      `${why.message}, and no copy on this disk is whole: waiting for the state of ${names}${formatTransportProblem(transport)}`,
+    metrics: () => createEmptyMetrics(transport.counts()),
+    status: () => createInitialStatus(directory.identity),
+    statistics: (window) => new Statistics(EMPTY_ENTITIES).read(window, clock.nowMs()),
+    tracer: new Tracer(directory.identity.nodeId, clock),
     planner: schedulePlanner,
     failed: (error) => events.failed('storage', error),
     close,
   });
-  events.lifeChanged(node.health());
+  events.healthChanged(node.health());
   return node;
 }
 
-const NOTHING = { meta: () => INITIAL_STATE_META, task: () => undefined, execution: () => undefined };
+const EMPTY_ENTITIES = { meta: () => INITIAL_STATE_META, task: () => undefined, execution: () => undefined };
 
-function trouble(transport: Transport): string {
-  const said = transport.connectionProblem();
-  return said === null ? '' : `; ${said}`;
+function formatTransportProblem(transport: Transport): string {
+  const problem = transport.connectionProblem();
+  return problem === null ? '' : `; ${problem}`;
 }
 
 /**
- * The log continues after the new state. If it ends before that, or has another entry there, it begins anew, as after a
- * snapshot (paper §7).
+ * Installs the fetched state. The log is kept if it contains the state's last entry. Otherwise it is discarded, as
+ * after a snapshot (paper §7).
  */
-function putInPlace(directory: DataDirectory, { index, term, configuration }: SnapshotMetadata): void {
+function installFetchedState(directory: DataDirectory, { index, term, configuration }: SnapshotMetadata): void {
   const paths = groupPaths(directory.path);
   const log = openLogStore(directory, { verifyFrom: 1 });
-  const goesOn = log.termAt(index) === term;
-  // There were elections without this node. It knows of their term now, but has not voted in it.
+  const logMatches = log.termAt(index) === term;
+  // Elections took place without this node. It adopts their term, in which it has not voted.
   if (term > log.hardState.term) log.persist({ hardState: { term, votedFor: null }, entries: [] });
   log.close();
   enableWalInHeader(paths.partial);
   quarantineStateFile(paths.state);
-  if (goesOn) {
+  if (logMatches) {
     replaceStateFile(paths.partial, paths.state);
     rmSync(paths.partialHeader, { force: true });
     return;

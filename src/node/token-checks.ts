@@ -6,16 +6,16 @@ import type { Leadership } from './log/leadership.ts';
 import type { SendLease } from './sending/send-lease.ts';
 
 /**
- * Checks tokens of the cluster on this node. A node that was cut off does not hear that a token was revoked. So it
- * takes tokens only under the lease that it also needs to send callbacks (send-lease.ts). A revocation is answered when
- * every other node has applied it, or when its lease must have ended.
+ * Authenticates cluster API tokens on this node. A partitioned node does not learn of revocations, so it accepts tokens
+ * only while it holds the send lease (`send-lease.ts`). A revocation is acknowledged once every other node has applied
+ * it or that node's lease has expired.
  */
-export interface TokenChecks {
-  /** Costs no more than a look-up, unless this node has to ask the leader first. */
-  check(hash: string): TokenVerdict | Promise<TokenVerdict>;
-  /** Whether this token still works. It also returns false if this node would have to ask first. */
-  isGood(hash: string): boolean;
-  /** All tokens, as far as this node has applied the log. */
+export interface TokenVerifier {
+  /** Checks a token by its hash. This is a map lookup unless the node has to confirm with the leader first. */
+  check(hash: string): TokenCheckResult | Promise<TokenCheckResult>;
+  /** Whether the token is still valid. Also returns false if the node would have to confirm with the leader first. */
+  isValid(hash: string): boolean;
+  /** Lists all tokens in this node's applied state. */
   list(): readonly ClusterToken[];
 }
 
@@ -23,80 +23,82 @@ export interface ClusterToken extends StoredToken {
   readonly name: string;
 }
 
-export type TokenVerdict =
+export type TokenCheckResult =
   | { readonly kind: 'good'; readonly token: ClusterToken }
   | { readonly kind: 'unknown' | 'expired' }
-  /** No leader can be asked, or this node is still behind it. */
-  | { readonly kind: 'unsure'; readonly why: Leadership['whyLate'] };
+  /** No leader is reachable, or this node has not caught up with it. */
+  | { readonly kind: 'unsure'; readonly why: Leadership['timeoutReason'] };
 
-interface CheckingTokensOptions {
+interface TokenAuthenticatorOptions {
   readonly meta: () => StateMeta;
-  /** Shows cluster time. */
+  /** The cluster clock. */
   readonly clock: Pick<Clock, 'nowMs' | 'setTimer'>;
-  readonly leadership: Pick<Leadership, 'whyLate'>;
-  readonly lease: Pick<SendLease, 'keep' | 'acquire'>;
+  readonly leadership: Pick<Leadership, 'timeoutReason'>;
+  readonly lease: Pick<SendLease, 'renewIfNeeded' | 'acquire'>;
   /** Resolves when this node has applied everything that was acknowledged before the call. */
   readonly confirm: () => Promise<boolean>;
 }
 
-const ASK_AGAIN_MS = 50;
-const UNKNOWN: TokenVerdict = { kind: 'unknown' };
-const EXPIRED: TokenVerdict = { kind: 'expired' };
+const CONFIRM_RETRY_MS = 50;
+const UNKNOWN: TokenCheckResult = { kind: 'unknown' };
+const EXPIRED: TokenCheckResult = { kind: 'expired' };
 
-export class CheckingTokens implements TokenChecks {
-  readonly #options: CheckingTokensOptions;
+export class TokenAuthenticator implements TokenVerifier {
+  readonly #options: TokenAuthenticatorOptions;
   #stored: StateMeta['tokens'];
   #byHash: ReadonlyMap<string, ClusterToken> = new Map();
 
-  constructor(options: CheckingTokensOptions) {
+  constructor(options: TokenAuthenticatorOptions) {
     this.#options = options;
   }
 
-  check(hash: string): TokenVerdict | Promise<TokenVerdict> {
-    const isSure = this.#options.lease.keep();
-    const verdict = this.#look(hash);
+  check(hash: string): TokenCheckResult | Promise<TokenCheckResult> {
+    const hasLease = this.#options.lease.renewIfNeeded();
+    const result = this.#checkLocally(hash);
     // The token may have been created a moment ago through another node.
-    return isSure && verdict !== UNKNOWN ? verdict : this.#ask(hash);
+    return hasLease && result !== UNKNOWN ? result : this.#checkWithLeader(hash);
   }
 
-  isGood(hash: string): boolean {
-    return this.#options.lease.keep() && this.#look(hash).kind === 'good';
+  isValid(hash: string): boolean {
+    return this.#options.lease.renewIfNeeded() && this.#checkLocally(hash).kind === 'good';
   }
 
   list(): readonly ClusterToken[] {
-    return [...this.#known().values()];
+    return [...this.#getTokensByHash().values()];
   }
 
-  #look(hash: string): TokenVerdict {
-    const token = this.#known().get(hash);
+  #checkLocally(hash: string): TokenCheckResult {
+    const token = this.#getTokensByHash().get(hash);
     if (token === undefined) return UNKNOWN;
     return isExpired(token, this.#options.clock.nowMs()) ? EXPIRED : { kind: 'good', token };
   }
 
-  /** Asks again while a leader is elected, as a write does. */
-  async #ask(hash: string): Promise<TokenVerdict> {
+  /** Confirms with the leader before checking the token. Like a write, it retries during an election. */
+  async #checkWithLeader(hash: string): Promise<TokenCheckResult> {
     const { lease, confirm, clock, leadership } = this.#options;
-    const { promise: late, resolve } = Promise.withResolvers<boolean>();
-    let isLate = false;
+    const { promise: timeout, resolve } = Promise.withResolvers<boolean>();
+    let hasTimedOut = false;
     const timer = clock.setTimer(NO_LEADER_WAIT_MS, () => {
-      isLate = true;
+      hasTimedOut = true;
       resolve(false);
     });
-    const untilSure = async (): Promise<boolean> => {
-      while (!isLate) {
-        const both = await Promise.all([confirm(), lease.acquire()]);
-        if (both.every(Boolean)) return true;
-        await new Promise<void>((looked) => clock.setTimer(ASK_AGAIN_MS, looked));
+    const waitForConfirmation = async (): Promise<boolean> => {
+      while (!hasTimedOut) {
+        const confirmations = await Promise.all([confirm(), lease.acquire()]);
+        if (confirmations.every(Boolean)) return true;
+        await new Promise<void>((wake) => clock.setTimer(CONFIRM_RETRY_MS, wake));
       }
       return false;
     };
-    const isSure = await Promise.race([untilSure(), late]);
+    const isConfirmed = await Promise.race([waitForConfirmation(), timeout]);
     timer.cancel();
-    return isSure ? this.#look(hash) : { kind: 'unsure', why: leadership.whyLate };
+    return isConfirmed ? this.#checkLocally(hash) : { kind: 'unsure', why: leadership.timeoutReason };
   }
 
-  /** The tokens in the state are replaced as a whole when one changes. */
-  #known(): ReadonlyMap<string, ClusterToken> {
+  /**
+   * Returns the tokens by hash. The state replaces the whole token object on any change, which invalidates this cache.
+   */
+  #getTokensByHash(): ReadonlyMap<string, ClusterToken> {
     const { tokens } = this.#options.meta();
     if (tokens !== this.#stored) {
       this.#stored = tokens;
@@ -106,9 +108,9 @@ export class CheckingTokens implements TokenChecks {
   }
 }
 
-/** The checks of a node that has not found its cluster. */
-export const NO_TOKENS: TokenChecks = {
+/** The token verifier of a node that has not discovered its cluster yet. */
+export const UNAVAILABLE_TOKEN_VERIFIER: TokenVerifier = {
   check: () => ({ kind: 'unsure', why: 'no_leader' }),
-  isGood: () => false,
+  isValid: () => false,
   list: () => [],
 };

@@ -1,84 +1,87 @@
 import type { Input } from '../raft/ports.ts';
-import type { Due } from './due/create-due.ts';
-import type { ReceivingPlaces } from './due/receiving-places.ts';
+import type { SchedulerModule } from './due/create-due.ts';
+import type { ReceiverCapacity } from './due/receiving-places.ts';
 import type { AppliedEntry } from './log/applying.ts';
 import type { Replica } from './log/replica.ts';
 import type { Members } from './members/create-members.ts';
-import { isAwaited } from './members/peers.ts';
-import type { Requests } from './requests/requests.ts';
-import type { Callbacks } from './sending/sending.ts';
-import type { Housekeeping } from './state/housekeeping.ts';
-import type { ClusterTime } from './time/cluster-time.ts';
-import type { KeepingTime } from './time/keeping-time.ts';
-import type { Observing } from './watching/observing.ts';
+import { isUrgentEntry } from './members/peers.ts';
+import type { RequestServices } from './requests/requests.ts';
+import type { Delivery } from './sending/sending.ts';
+import type { Housekeeper } from './state/housekeeping.ts';
+import type { ClusterClock } from './time/cluster-time.ts';
+import type { ClockMonitor } from './time/keeping-time.ts';
+import type { Observability } from './watching/observing.ts';
 
-/** The parts of a node that have something to do in a turn. */
-export interface TurnParts {
-  readonly clock: ClusterTime;
+/** The subsystems that take part in a turn. */
+export interface TurnDeps {
+  readonly clock: ClusterClock;
   readonly replica: Replica;
-  readonly time: KeepingTime;
-  readonly due: Due;
-  readonly places: ReceivingPlaces;
-  readonly callbacks: Callbacks;
-  readonly requests: Requests;
+  readonly clockMonitor: ClockMonitor;
+  readonly due: SchedulerModule;
+  readonly receiverCapacity: ReceiverCapacity;
+  readonly callbacks: Delivery;
+  readonly requests: RequestServices;
   readonly members: Members;
-  readonly housekeeping: Housekeeping;
-  readonly observing: Observing;
-  /** Checks whether this node is ready by now, and lets the leader know. */
-  readonly lookIfReady: () => void;
+  readonly housekeeping: Housekeeper;
+  readonly observability: Observability;
+  /** Checks whether this node has become ready, and announces it to the leader. */
+  readonly pollReadiness: () => void;
 }
 
 /**
- * One turn of a node, from top to bottom. Whatever came in since the turn before shares one entry and one fsync, so
- * each decision costs less when there are many. `log/replica.ts` begins a turn as soon as there is something to do.
+ * Runs one turn of the node's main loop. All input since the previous turn shares one entry and one fsync (group
+ * commit), so decisions get cheaper under load. `log/replica.ts` starts a turn as soon as there is work.
  */
-export function takeTurn(node: TurnParts, time: Input): void {
-  const { clock, replica, due, callbacks, requests, members, observing } = node;
-  // The clock is read once. This is the time of the entry, and what is due by then is claimed.
+export function takeTurn(node: TurnDeps, time: Input): void {
+  const { clock, replica, due, callbacks, requests, members, observability } = node;
+  // The clock is read once per turn. This time stamps the entry and determines which runs are due.
   const nowMs = clock.read();
 
-  // 1. Input: messages of other nodes, and news of work that the disk has finished.
-  const inputs = [time, ...replica.arrived()];
+  // 1. Input: messages from other nodes, and completed disk work.
+  const inputs = [time, ...replica.takeInputs()];
 
-  // 2. Decisions: requests have left theirs at the replica. Claims of runs that are due join them.
-  if (replica.takesDecisions && node.time.look(nowMs)) due.scheduler.gather(nowMs);
-  // Results that wait for others need no flush of their own if there is one anyway.
-  if (replica.isAboutToWrite) callbacks.sending.tellNow();
+  // 2. Decisions: requests have already proposed theirs to the replica. Add the claims of due runs.
+  if (replica.acceptsDecisions && node.clockMonitor.poll(nowMs)) due.scheduler.proposeClaims(nowMs);
+  // If this turn writes anyway, include the batched results, which then need no flush of their own.
+  if (replica.isAboutToWrite) callbacks.dispatcher.flushResults();
 
-  // 3. Entry: the leader puts all of these decisions into it.
-  inputs.push(...replica.gather(nowMs));
+  // 3. Entry: the leader batches these decisions into one entry.
+  inputs.push(...replica.takeProposalsAndReads(nowMs));
 
-  // 4. Flush: consensus sends the entry to the other nodes, and writes it to the disk.
+  // 4. Flush: Raft replicates the entry to the other nodes and writes it to disk.
   replica.step(inputs);
 
-  // 5. State: entries that a majority has on disk are applied, in the order of the log.
+  // 5. State: apply the entries that a majority has persisted, in log order.
   replica.apply((entry) => {
-    follow(node, entry);
-    // 6. Answers: to everybody whose decision is in this entry.
-    replica.answer(entry);
+    publishEntry(node, entry);
+    // 6. Responses: resolve every proposal in this entry.
+    replica.resolveProposals(entry);
   });
 
-  // 7. Callbacks: those that are claimed for this node are sent. If it is behind, the next entry may withdraw them.
-  if (!replica.isBehind) callbacks.sending.turned();
+  // 7. Callbacks: send those claimed for this node, unless the node is behind, because a later entry may withdraw them.
+  if (!replica.isBehind) callbacks.dispatcher.afterTurn();
 
-  // 8. Everything else that follows from the new state.
-  requests.acknowledging.look();
-  members.turned();
-  node.places.turned();
-  due.duties.turned();
-  node.time.turned();
-  node.lookIfReady();
-  observing.feed.turned();
+  // 8. Let the other subsystems react to the new state.
+  requests.changeBarrier.poll();
+  members.afterTurn();
+  node.receiverCapacity.afterTurn();
+  due.leader.afterTurn();
+  node.clockMonitor.afterTurn();
+  node.pollReadiness();
+  observability.feed.afterTurn();
 }
 
-/** Everything that follows the log learns of the entry. */
-function follow({ due, callbacks, housekeeping, observing, members, replica }: TurnParts, entry: AppliedEntry): void {
+/** Passes an applied entry to every subsystem that tracks the log. */
+function publishEntry(
+  { due, callbacks, housekeeping, observability, members, replica }: TurnDeps,
+  entry: AppliedEntry,
+): void {
   const { content, results, index } = entry;
-  // Whether a run waited for its target is known before the outage ends with it.
-  observing.applied(index, content, results);
-  due.scheduler.applied(content, results);
-  due.expecting.applied(content, results);
-  callbacks.sending.applied(content, results);
+  // Observers come first: they must see whether a run waited for its target before that run ends the outage.
+  observability.applied(index, content, results);
+  due.scheduler.onApplied(content, results);
+  due.successMonitor.onApplied(content, results);
+  callbacks.dispatcher.onApplied(content, results);
   housekeeping.applied(content);
-  if (replica.core.leading !== null && isAwaited(content)) members.peers.tellNews();
+  if (replica.core.leading !== null && isUrgentEntry(content)) members.peers.flushCommitNotifications();
 }

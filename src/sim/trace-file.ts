@@ -16,8 +16,8 @@ import { type StepSeen, saysNothing, stepLine } from '../trace/step-line.ts';
 
 /** A source of trace lines, such as the tracer of a full node. */
 export interface TraceLineSource {
-  onLine: ((line: StepLine | MoveLine) => void) | null;
-  keep(on: boolean): void;
+  onRecord: ((line: StepLine | MoveLine) => void) | null;
+  setEnabled(on: boolean): void;
 }
 
 /** Steps a Raft core and traces each step. */
@@ -77,9 +77,9 @@ export function createTraceFile(write: (line: object) => void): TraceFile {
       });
     },
     attach(source, worldMs) {
-      source.onLine = (line) =>
+      source.onRecord = (line) =>
         writeLine({ ...publicLine(stripRepeatedData(line)), atMs: roundToMicroseconds(worldMs()) });
-      source.keep(true);
+      source.setEnabled(true);
     },
     end() {
       write({ what: 'end', lines });
@@ -90,7 +90,7 @@ export function createTraceFile(write: (line: object) => void): TraceFile {
 /** Creates a tracer for a process that runs only the consensus core. */
 export function createStepTracer(file: TraceFile, node: string, worldMs: () => number): StepTracer {
   let line = 1;
-  const source: TraceLineSource = { onLine: null, keep() {} };
+  const source: TraceLineSource = { onRecord: null, setEnabled() {} };
   file.attach(source, worldMs);
   return {
     step(core, applied, inputs) {
@@ -104,7 +104,7 @@ export function createStepTracer(file: TraceFile, node: string, worldMs: () => n
       // The first line is always written, because it records the initial state.
       if (line === 1 || !saysNothing(observed)) {
         line += 1;
-        source.onLine?.(stepLine(observed));
+        source.onRecord?.(stepLine(observed));
       }
       return effects;
     },

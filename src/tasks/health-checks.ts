@@ -27,7 +27,7 @@ export function parseHealthCheckPrefix(text: string): Result<string, string> {
 export function parseHealthCheckUrl(
   text: string,
   prefix: string,
-  guard: { refuseUrl(url: string): string | null },
+  guard: { validateUrl(url: string): string | null },
 ): Result<string, string> {
   const typed = normalizeUrl(text);
   if (!typed.ok) return typed;
@@ -36,7 +36,7 @@ export function parseHealthCheckUrl(
   if (!parsed.ok) return parsed;
   const { origin, pathname, search } = parsed.value;
   const url = checkLength(origin + pathname + search);
-  const refusal = url.ok ? guard.refuseUrl(url.value) : null;
+  const refusal = url.ok ? guard.validateUrl(url.value) : null;
   return refusal === null ? url : refused(refusal);
 }
 

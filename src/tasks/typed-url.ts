@@ -47,11 +47,11 @@ const QUOTED = /^(?:(?:"([^"]*)|([^"?]*))"|<([^<>]*)>)$/;
  */
 export function parseCallbackUrl(
   requested: string,
-  checks: { refuseUrl(url: string): string | null },
+  checks: { validateUrl(url: string): string | null },
   current?: string | null,
 ): Result<string, string> {
   const normalized = requested === current ? ok(requested) : normalizeUrl(requested);
-  const refusal = normalized.ok ? checks.refuseUrl(normalized.value) : null;
+  const refusal = normalized.ok ? checks.validateUrl(normalized.value) : null;
   return refusal === null ? normalized : refused(refusal);
 }
 

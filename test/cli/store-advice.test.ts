@@ -6,7 +6,7 @@ import { after, before, describe, test } from 'node:test';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { storageTrouble } from '../../src/cli/serve/storage-failure.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
-import { create, nodeOn } from '../node/running-node.ts';
+import { createTaskOn, startReadyNode } from '../node/running-node.ts';
 import { runHere } from './running.ts';
 
 /**
@@ -52,8 +52,8 @@ describe('advice about a damaged directory', () => {
   before(async () => {
     root = mkdtempSync(join(tmpdir(), 'xcron-advice-'));
     for (const name of ['whole', 'compacted']) {
-      const node = await nodeOn(join(root, name));
-      for (const task of NAMES) await create(node, { name: task, schedule: '0 0 1 1 *' });
+      const node = await startReadyNode(join(root, name));
+      for (const task of NAMES) await createTaskOn(node, { name: task, schedule: '0 0 1 1 *' });
       if (name === 'compacted') assert.equal(await node.compactLog(), null);
       await node.stop();
     }
@@ -63,7 +63,7 @@ describe('advice about a damaged directory', () => {
   /** The message with which the node refuses to start. Null if it starts and has all tasks. */
   async function refusal(directory: string): Promise<string | null> {
     try {
-      const node = await nodeOn(directory);
+      const node = await startReadyNode(directory);
       const tasks = await node.listTasks({}, null, 10, 'stale');
       await node.stop();
       assert.ok(tasks.ok);

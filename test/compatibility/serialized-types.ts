@@ -1,4 +1,4 @@
-import type { PeerNote } from '../../src/node/log/peer-notes.ts';
+import type { RpcMessage } from '../../src/node/log/peer-notes.ts';
 import type { DiscoveryMessage } from '../../src/raft/forming.ts';
 import type { Message } from '../../src/raft/messages.ts';
 import type { Configuration } from '../../src/raft/types.ts';
@@ -40,7 +40,7 @@ export interface SerializedTypes {
     readonly frame: FrameOrigin;
     readonly raft: Message;
     readonly discovery: DiscoveryMessage;
-    readonly rpc: PeerNote;
+    readonly rpc: RpcMessage;
   };
   readonly trace: { readonly header: TraceHeader; readonly record: TraceLine };
 }

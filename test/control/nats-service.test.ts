@@ -41,7 +41,7 @@ test('any node answers a verb, one node what is asked of it, and every node what
     );
     const all = await askAll('xcron.asked.ops.admin.all.trace', 3, { on: true });
     assert.deepEqual(all.map(({ node_id }) => node_id).toSorted(), ['n1', 'n2', 'n3']);
-    for (const { node } of nodes) assert.equal(node.tracing.isOn, true);
+    for (const { node } of nodes) assert.equal(node.tracer.isOn, true);
   }));
 
 test('the audit names the door that an operation came through, and the request', () =>
@@ -118,7 +118,7 @@ test('an answer that no message holds is refused in one that does, and the node 
       also: [{ type: 'said', data: 'x'.repeat(2_000) }],
     };
     const lines = Array.from({ length: 1_000 }, () => line);
-    first.node.tracing.after = (_line, limit) => ({ lines: lines.slice(0, limit), dropped: 0, newest: 1_000 });
+    first.node.tracer.readAfter = (_line, limit) => ({ lines: lines.slice(0, limit), dropped: 0, newest: 1_000 });
     const subject = 'xcron.large.ops.read.node.n1.read-trace';
     const { ok, error, header } = await ask(subject);
     assert.deepEqual([ok, error?.code, header], [false, 'validation_failed', '400']);
@@ -162,8 +162,8 @@ test('when the server was away it is offered again', async () => {
 });
 
 test('set-target applies the SSRF guard to a health check', async () => {
-  const refuseUrl = (url: string) => (url.includes('127.0.0.1') ? 'loopback is denied' : null);
-  const { node, service } = await offering(server, 'n1', 'checked', { rules: { refuseUrl } });
+  const validateUrl = (url: string) => (url.includes('127.0.0.1') ? 'loopback is denied' : null);
+  const { node, service } = await offering(server, 'n1', 'checked', { rules: { validateUrl } });
   const operator = await operatorOf(server);
   try {
     const set = (url: string) => operator.ask('xcron.checked.ops.admin.set-target', { url, health_check: '/up' });

@@ -44,7 +44,7 @@ export async function offering(
         level = next;
       },
     },
-    rules: { refuseUrl: () => null },
+    rules: { validateUrl: () => null },
     clock: systemClock,
     offersAdmin: true,
     statusOf: (code) => CATALOGUE[code].status,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import type { ServerResponse } from 'node:http';
 import { test } from 'node:test';
 import type { CallbackOutcome } from '../../src/dispatch/callback.ts';
-import { steppedClock } from '../node/stepped-clock.ts';
+import { createSteppedClock } from '../node/stepped-clock.ts';
 import { createCallbackRequest, createTestSender, sendAndWait, until } from './sending.ts';
 import { startHttpTarget, startRawTarget } from './targets.ts';
 
@@ -39,7 +39,7 @@ test('a target that never responds causes headers_timeout, and its slot is freed
 });
 
 test('a response just before the timeout succeeds, and one at the timeout fails', async (t) => {
-  const clock = steppedClock(Date.now());
+  const clock = createSteppedClock(Date.now());
   const pendingResponses: ServerResponse[] = [];
   const target = await startHttpTarget(t, (_request, response) => pendingResponses.push(response));
   const sender = createTestSender(t, { clock });

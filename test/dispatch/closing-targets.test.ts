@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { SENDER_LIMITS } from '../../src/dispatch/limits.ts';
-import { steppedClock } from '../node/stepped-clock.ts';
+import { createSteppedClock } from '../node/stepped-clock.ts';
 import { createCallbackRequest, createTestSender, sendAndWait } from './sending.ts';
 import { startHttpTarget, startRawTarget } from './targets.ts';
 
@@ -43,7 +43,7 @@ test('an at_most_once callback uses a new connection, so a keep-alive race never
 test('a connection that was idle for longer than keepAliveMs is not reused', async (t) => {
   for (const headers of [[], KEEP_ALIVE_HEADERS.slice(1)]) {
     const target = await startClosingTarget(t, headers);
-    const clock = steppedClock(Date.now());
+    const clock = createSteppedClock(Date.now());
     const sender = createTestSender(t, { clock });
     for (let n = 1; n <= 20; n += 1) {
       const outcome = await sendAndWait(sender, createCallbackRequest(target.url));
@@ -57,7 +57,7 @@ test('a connection that was idle for longer than keepAliveMs is not reused', asy
 
 test('a connection is reused within the target’s Keep-Alive timeout, minus a margin', async (t) => {
   const target = await startHttpTarget(t);
-  const clock = steppedClock(Date.now());
+  const clock = createSteppedClock(Date.now());
   const sender = createTestSender(t, { clock });
   /** Sends a request after `idleMs`, and returns the number of connections that the target has seen. */
   const socketsAfter = async (idleMs: number): Promise<number> => {
@@ -72,7 +72,7 @@ test('a connection is reused within the target’s Keep-Alive timeout, minus a m
 
 test('a busy connection is replaced at its maximum age, so that DNS changes take effect', async (t) => {
   const target = await startHttpTarget(t);
-  const clock = steppedClock(Date.now());
+  const clock = createSteppedClock(Date.now());
   const sender = createTestSender(t, { clock });
   for (let passedMs = 0; passedMs <= SENDER_LIMITS.connectionAgeMsMax; passedMs += 4_000) {
     assert.equal((await sendAndWait(sender, createCallbackRequest(target.url))).kind, 'response');

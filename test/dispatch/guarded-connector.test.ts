@@ -8,7 +8,7 @@ import { type TestContext, test } from 'node:test';
 import type { CallbackOutcome } from '../../src/dispatch/callback.ts';
 import { CONNECTION_ATTEMPT_DELAY_MS, raceConnections } from '../../src/dispatch/guarded-connector.ts';
 import type { Lookup } from '../../src/dispatch/shared-lookup.ts';
-import { steppedClock } from '../node/stepped-clock.ts';
+import { createSteppedClock } from '../node/stepped-clock.ts';
 import { createSelfSigned } from './self-signed.ts';
 import {
   createCallbackRequest,
@@ -221,7 +221,7 @@ test('HTTPS to a plain HTTP server fails with tls_failed, and to a silent one wi
 
 /** Races connections with fake sockets, which the test connects or fails. */
 function startRace(...addresses: string[]) {
-  const clock = steppedClock(Date.now());
+  const clock = createSteppedClock(Date.now());
   const started: { readonly address: string; readonly socket: Socket; destroyed: boolean }[] = [];
   const results: { readonly socket: Socket | null; readonly errors: readonly string[] }[] = [];
   const openSocket = (address: string): Socket => {
@@ -309,7 +309,7 @@ async function startStalledTarget(t: TestContext) {
 
 test('a lost SYN to the first of two addresses delays the callback, but does not fail it', async (t) => {
   const target = await startStalledTarget(t);
-  const clock = steppedClock(Date.now());
+  const clock = createSteppedClock(Date.now());
   // No server listens at the second address.
   const addresses = ['127.0.0.1', '127.0.0.2'].map((address) => ({ address, family: 4 }));
   const sender = createTestSender(t, {

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { answerCallbacks } from '../../src/client/receive.ts';
 import { systemClock } from '../../src/clock.ts';
 import { Receivers } from '../../src/dispatch/receivers.ts';
-import { steppedClock } from '../node/stepped-clock.ts';
+import { createSteppedClock } from '../node/stepped-clock.ts';
 import { createCallbackRequest, createTestSender, sendAndWait } from './sending.ts';
 
 const NOT_STARTED_RESPONSE =
@@ -71,7 +71,7 @@ test('a callback that races with a worker’s shutdown goes to the next worker, 
 });
 
 test('a worker that sends heartbeats has until its deadline, and a silent one only until its timeout', async (t) => {
-  const clock = steppedClock(Date.now());
+  const clock = createSteppedClock(Date.now());
   const receivers = new Receivers(clock);
   const sender = createTestSender(t, { clock, receivers });
   const join = createJoiner(receivers);

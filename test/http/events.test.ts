@@ -7,8 +7,8 @@ import type { SchedulerNode } from '../../src/node/api.ts';
 import type { EventSubscription } from '../../src/node/events/event-reader.ts';
 import type { FeedEvent } from '../../src/node/events/feed-event.ts';
 import { createServerSentEventReader, type ServerSentEvent } from '../../src/server-sent-events.ts';
-import { by, create, withNode } from '../node/running-node.ts';
-import { steppedClock } from '../node/stepped-clock.ts';
+import { by, createTaskOn, withNode } from '../node/running-node.ts';
+import { createSteppedClock } from '../node/stepped-clock.ts';
 import { until } from '../whole/serving.ts';
 import { assertProblem, fieldsOf, type Serving, serving } from './serving.ts';
 
@@ -93,7 +93,7 @@ test('a browser gets its events compressed, and each as soon as it happens', asy
   const following = await follow('', { 'user-agent': 'Mozilla/5.0', 'accept-encoding': 'gzip' });
   assert.equal(following.response.headers.get('content-encoding'), 'gzip');
   for (const count of [1, 2]) {
-    await create(node);
+    await createTaskOn(node);
     assert.equal((await following.until(count)).length, count);
   }
   following.close();
@@ -103,7 +103,7 @@ test('what happens is told as it happens, with an id to go on behind; what is no
   const all = await follow('');
   assert.equal(all.response.headers.get('content-type'), 'text/event-stream; charset=utf-8');
   assert.equal(all.response.headers.get('cache-control'), 'no-store');
-  const taskId = await create(node, { name: 'nightly', tags: ['a'] });
+  const taskId = await createTaskOn(node, { name: 'nightly', tags: ['a'] });
   const [first] = await all.until(1);
   const data = JSON.parse(first?.data ?? '') as Readonly<Record<string, unknown>>;
   assert.deepEqual(
@@ -111,7 +111,7 @@ test('what happens is told as it happens, with an id to go on behind; what is no
     { kind: 'TaskCreated', id: first?.lastId, task: taskId, name: 'nightly', tags: ['a'], by: 'test' },
   );
   assert.match(String(data.at), /^20\d\d-/);
-  const other = await create(node, {});
+  const other = await createTaskOn(node, {});
   await node.submit({ type: 'PauseTask', taskId, version: null }, by);
   await node.submit({ type: 'CancelTask', taskId, version: null }, by);
   assert.deepEqual(kindsOf(await all.until(4)), ['TaskCreated', 'TaskCreated', 'TaskPaused', 'TaskCancelled']);
@@ -137,8 +137,8 @@ test('who is restricted to tags is told of tasks with one of them, in order, and
   const following = await follow('', await newToken({ name: 'mail', tags: ['mail'] }));
   const expected: string[] = [];
   for (let n = 0; n < 20; n += 1) {
-    await create(node, { name: 'hidden', tags: ['billing'] });
-    const taskId = await create(node, { tags: ['mail'] });
+    await createTaskOn(node, { name: 'hidden', tags: ['billing'] });
+    const taskId = await createTaskOn(node, { tags: ['mail'] });
     await node.submit({ type: 'PauseTask', taskId, version: null }, by);
     expected.push(taskId, taskId);
   }
@@ -155,13 +155,13 @@ test('who is restricted to tags is told of tasks with one of them, in order, and
 test('a stream ends when its token is revoked, and is told nothing of what comes after the answer', async () => {
   const following = await follow('', await newToken({ name: 'ci' }));
   await at.ask('DELETE', '/v1/tokens/ci', { headers: { authorization: `Bearer ${TOKEN}` } });
-  await create(node, { name: 'too late' });
+  await createTaskOn(node, { name: 'too late' });
   assert.equal((await following.rest()).at(-1)?.data, '{"kind":"end","reason":"token"}');
   assert.doesNotMatch(following.text(), /too late/);
 });
 
 test('a silent stream ends when its token expires', () => {
-  const clock = steppedClock(0);
+  const clock = createSteppedClock(0);
   let isGood = true;
   const written: string[] = [];
   const stream = new EventStream(
@@ -196,7 +196,7 @@ test('I11: nothing of a callback, and no key, is told', async () => {
     headers: { authorization: secret },
     body: `"${secret}"`,
   };
-  await create(node, { callback }, `${secret}-key`);
+  await createTaskOn(node, { callback }, `${secret}-key`);
   await following.until(1);
   assert.match(following.text(), /TaskCreated/);
   assert.doesNotMatch(following.text(), new RegExp(secret));
@@ -234,7 +234,7 @@ test('the metrics tell how many follow', async () => {
 });
 
 test('a reader that takes nothing is paused at once, goes on when it can, and is cut off in the end', () => {
-  const clock = steppedClock(0);
+  const clock = createSteppedClock(0);
   const calls: string[] = [];
   const subscription: EventSubscription = {
     id: 'place',
@@ -270,7 +270,7 @@ test('a reader that takes nothing is paused at once, goes on when it can, and is
 });
 
 test('a reader that has gone before its stream begins leaves nothing behind', () => {
-  const clock = steppedClock(0);
+  const clock = createSteppedClock(0);
   const calls: string[] = [];
   const stream = new EventStream(clock, () => true);
   stream.begin(

@@ -7,17 +7,17 @@ import type {
   SubmitOutcome,
 } from '../../src/node/api.ts';
 import type { QueueStats } from '../../src/node/due/queue-stats.ts';
-import { plannerWith, schedulePlanner } from '../../src/node/due/schedule-planner.ts';
+import { createCalendarPlanner, schedulePlanner } from '../../src/node/due/schedule-planner.ts';
 import { TargetHealth } from '../../src/node/due/target-health.ts';
-import { NO_FEED, NO_FEED_COUNTERS } from '../../src/node/events/event-feed.ts';
-import { keyTaken } from '../../src/node/key-holder.ts';
-import { Tracing } from '../../src/node/log/tracing.ts';
-import { judge } from '../../src/node/operations/judging-operations.ts';
+import { EMPTY_FEED_COUNTERS, UNAVAILABLE_FEED } from '../../src/node/events/event-feed.ts';
+import { keyTakenRefusal } from '../../src/node/key-holder.ts';
+import { Tracer } from '../../src/node/log/tracing.ts';
+import { validateOperation } from '../../src/node/operations/judging-operations.ts';
 import { createOverview } from '../../src/node/requests/overview.ts';
-import { rehearse } from '../../src/node/requests/rehearsing.ts';
-import { asOneOfMany, unchanged } from '../../src/node/requests/submitting.ts';
-import { retryTargets, seenTargets } from '../../src/node/requests/target-requests.ts';
-import { CheckingTokens } from '../../src/node/token-checks.ts';
+import { dryRunWrite } from '../../src/node/requests/rehearsing.ts';
+import { toBulkItemOutcome, unchangedOutcome } from '../../src/node/requests/submitting.ts';
+import { buildTargetList, retryTargets } from '../../src/node/requests/target-requests.ts';
+import { TokenAuthenticator } from '../../src/node/token-checks.ts';
 import { selectQueueMetrics } from '../../src/node/watching/queue-metrics.ts';
 import { Statistics } from '../../src/node/watching/statistics.ts';
 import type { InstanceId, NodeId } from '../../src/raft/types.ts';
@@ -63,15 +63,15 @@ const SERVING: NodeHealth = { state: 'serving', ready: true, reason: null };
 
 export function createFakeNode(clock = manualClock()): FakeNode {
   const state = new InMemoryEntities();
-  const planner = plannerWith({ ...schedulePlanner, tzdata: 'of this node' }, () => state.meta().calendars);
+  const planner = createCalendarPlanner({ ...schedulePlanner, tzdata: 'of this node' }, () => state.meta().calendars);
   const statistics = new Statistics(state);
   const submitted: Command[] = [];
   const targetHealth = new TargetHealth();
   const queues: QueueStats[] = [];
-  const tokens = new CheckingTokens({
+  const tokens = new TokenAuthenticator({
     meta: () => state.meta(),
     clock,
-    lease: { keep: () => true, acquire: async () => true },
+    lease: { renewIfNeeded: () => true, acquire: async () => true },
     confirm: async () => true,
   });
   let forced: SubmitOutcome | null = null;
@@ -112,7 +112,7 @@ export function createFakeNode(clock = manualClock()): FakeNode {
       const key = namespacedKeyOf(command.draft);
       const holder = key === null ? undefined : state.key(rowOfTaskKey(key))?.taskId;
       if (key !== null && holder !== undefined && state.task(holder)?.finishedAtMs === null)
-        return { outcome: 'refused', refusal: keyTaken(key, { taskId: holder }) };
+        return { outcome: 'refused', refusal: keyTakenRefusal(key, { taskId: holder }) };
       const decided = decideCreate(command, taskId, context, holder);
       if (!decided.ok) return { outcome: 'refused', refusal: decided.error };
       apply([decided.value]);
@@ -135,7 +135,7 @@ export function createFakeNode(clock = manualClock()): FakeNode {
       const created = decide({ type: 'CreateTask', draft: command.draft, idempotency: null }, by);
       return created.outcome === 'committed' ? { ...created, put: { result: 'created', changed: [] } } : created;
     }
-    if (judged.value.kind === 'unchanged') return unchanged(task);
+    if (judged.value.kind === 'unchanged') return unchangedOutcome(task);
     const { changes, changed } = judged.value;
     const done = decide({ type: 'UpdateTask', taskId: task.taskId, version: null, changes }, by);
     return done.outcome === 'committed' ? { ...done, put: { result: 'changed', changed } } : done;
@@ -201,16 +201,16 @@ export function createFakeNode(clock = manualClock()): FakeNode {
       return forced ?? decide(command, by);
     },
     async submitMany(commands, asked) {
-      return Promise.all(commands.map(async (command) => asOneOfMany(await this.submit(command, asked))));
+      return Promise.all(commands.map(async (command) => toBulkItemOutcome(await this.submit(command, asked))));
     },
     report: reportsOver({ executions: state.executions, taskOf, apply, nowMs: () => clock.nowMs() }),
-    rehearse: async (commands, { by }) =>
+    dryRun: async (commands, { by }) =>
       read(
         commands.map((command) => {
           const key = namespacedKeyOf(command.draft);
           const taskId = key === null ? undefined : state.key(rowOfTaskKey(key))?.taskId;
           const task = taskId === undefined ? undefined : state.task(taskId);
-          return rehearse(command, { task, past: null }, contextOf(by));
+          return dryRunWrite(command, { task, past: null }, contextOf(by));
         }),
       ),
     readTask: async (named, consistency) => {
@@ -265,11 +265,11 @@ export function createFakeNode(clock = manualClock()): FakeNode {
       const rows = found.slice(0, limit).map((one) => ({ task: taskOf(one.taskId), missed: one }));
       return read({ rows, through: found[limit - 1] ?? null }, consistency);
     },
-    seenExecutions(...about) {
+    listVisibleExecutions(...about) {
       return this.listExecutions(...about);
     },
     readExecution: async (taskId, run, consistency) => read(state.execution(taskId, run), consistency),
-    seenTasks: async (tasks, count, consistency) =>
+    readTaskViews: async (tasks, count, consistency) =>
       read(
         tasks.map((task) => {
           const numbers = Array.from({ length: Math.min(count, task.runCount) }, (_, at) => task.runCount - at);
@@ -280,7 +280,7 @@ export function createFakeNode(clock = manualClock()): FakeNode {
       ),
     async operate(operation, { by }, requestId) {
       const members = [{ nodeId: 'n1' as NodeId, instance: 'i1' as InstanceId, kind: 'voter' as const }];
-      const judged = judge(operation, {
+      const judged = validateOperation(operation, {
         self: 'n1',
         members,
         meta: state.meta(),
@@ -296,20 +296,20 @@ export function createFakeNode(clock = manualClock()): FakeNode {
       apply([{ requires: [], events: [{ type: 'OperationRequested', ...audit }, ...judged.events, ...ended], by }]);
       return { outcome: 'done', changed: true };
     },
-    async operateHere(operation, asked, requestId, work) {
+    async operateLocally(operation, asked, requestId, work) {
       const id = requestId ?? (`here/${operations}` as CommandId);
       const { outcome } = await this.operate(operation, asked, id);
       const { result, end } = await work();
       apply([{ requires: [], events: [{ type: 'OperationEnded', requestId: id, operation, end }], by: asked.by }]);
       return { audited: outcome === 'done', result };
     },
-    targets: async () => read(seenTargets(targetHealth.outages, state.meta(), {}, queues)),
+    targets: async () => read(buildTargetList(targetHealth.outages, state.meta(), {}, queues)),
     retryTarget: async (url) =>
       read(retryTargets({ retryTargets: (matches) => targetHealth.expedite(matches, clock.nowMs()) }, url)),
     compactLog: async () => null,
     backUp: async () => refused('a node in memory is not backed up'),
-    tracing: new Tracing('n1', clock),
-    feed: NO_FEED,
+    tracer: new Tracer('n1', clock),
+    feed: UNAVAILABLE_FEED,
     overview: createOverview(
       async (about, consistency) => read(await about(projection), consistency),
       projection,
@@ -318,7 +318,7 @@ export function createFakeNode(clock = manualClock()): FakeNode {
     ),
     planner,
     statistics: (window) => statistics.read(window, clock.nowMs()),
-    traceOf: async () => null,
+    readTrace: async () => null,
     tokens,
     calendars: () => ({ days: state.meta().calendars ?? {}, changing: [] }),
     healthChecks: () => state.meta().healthChecks ?? {},
@@ -370,8 +370,8 @@ const METRICS: NodeMetrics = {
   attempts: { succeeded: 4, failed: 1, error: 0, withheld: 0, lost: 0 },
   targetsDown: [{ target: 'https://api.example/a', waiting: 7 }],
   targets: [{ target: 'https://api.example', results: { succeeded: 4, failed: 1, error: 0 }, seconds: 0.5 }],
-  claimsInHand: 2,
-  claimsHeldAhead: 0,
+  activeClaims: 2,
+  preclaims: 0,
   requestsInFlight: 1,
   parked: 0,
   dueInMemory: 3,
@@ -393,5 +393,5 @@ const METRICS: NodeMetrics = {
   latenessSeconds: { buckets: [{ le: 0.01, count: 5 }], sum: 0.02, count: 5 },
   loopLagSeconds: { buckets: [{ le: 0.01, count: 7 }], sum: 0.01, count: 7 },
   transport: createTransportCounts(),
-  feed: NO_FEED_COUNTERS,
+  feed: EMPTY_FEED_COUNTERS,
 };

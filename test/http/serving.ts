@@ -46,17 +46,17 @@ const empty = (() => {
 
 /** The real guard, with the defaults of a node on loopback at port 8000. */
 const callbackRules: CallbackRules = {
-  refuseUrl(url) {
+  validateUrl(url) {
     const own = [{ host: '127.0.0.1', port: 8000 }];
     const rules = { allowLoopback: true, allow: empty, deny: empty, own, localAddresses: [] };
     const checked = checkCallbackUrl(url, rules);
     return checked.ok ? null : checked.error.message;
   },
-  refuseHeaders(headers) {
+  validateHeaders(headers) {
     const checked = checkCallbackHeaders(headers);
     return checked.ok ? [] : checked.error;
   },
-  refuseSignature: (name) => (name === 'absent' ? 'there is no secret "absent"' : null),
+  validateSignature: (name) => (name === 'absent' ? 'there is no secret "absent"' : null),
 };
 
 /** The only thing that can be changed in this process is its log level. */

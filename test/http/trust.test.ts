@@ -105,7 +105,7 @@ test('a task that has an odd URL from an older version can be changed without it
   const url = 'https://example.com/re\u200bport';
   const { callback } = task.definition;
   const odd = { ...task, definition: { ...task.definition, callback: { ...callback, url }, onFailure: { url } } };
-  const rules = { refuseUrl: () => null, refuseHeaders: () => [], refuseSignature: () => null };
+  const rules = { validateUrl: () => null, validateHeaders: () => [], validateSignature: () => null };
   for (const change of [{ method: 'PUT' }, { url }, { headers: { a: 'b' } }]) {
     const json = parseJsonBody(Buffer.from(JSON.stringify({ callback: change, on_failure: { format: 'chat' } })));
     const changes = json.ok ? draftChanges(json.value, odd, { timezone: 'UTC' }, rules) : json;

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../src/clock.ts';
-import { AnsweringAsks, AskingLeader } from '../../src/node/log/asking.ts';
+import { LeaderClient, LeaderRpcServer } from '../../src/node/log/asking.ts';
 import { Leadership } from '../../src/node/log/leadership.ts';
-import type { Answer, Ask, MeasuredNote, PeerNote } from '../../src/node/log/peer-notes.ts';
+import type { RpcMessage, RpcRequest, RpcResponse, SizedRpcMessage } from '../../src/node/log/peer-notes.ts';
 import type { MemberId, Term } from '../../src/raft/types.ts';
 import { type CommandId, refusal } from '../../src/tasks/command.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
@@ -11,138 +11,143 @@ import type { TaskId } from '../../src/tasks/task.ts';
 const n1 = 'n1/i1' as MemberId;
 const n2 = 'n2/i1' as MemberId;
 const n3 = 'n3/i1' as MemberId;
-const ask: Ask = { type: 'start', nodeId: 'n1', instance: 'i1', incarnation: 1 };
+const request: RpcRequest = { type: 'start', nodeId: 'n1', instance: 'i1', incarnation: 1 };
 const refused = {
   type: 'submitted',
   outcome: { outcome: 'refused', refusal: refusal('task_paused', 'it is paused already') },
-} as const satisfies Answer;
+} as const satisfies RpcResponse;
 const askId = 'n1/i1/1/1' as CommandId;
-const noteOf = (term: Term): Extract<PeerNote, { kind: 'ask' }> => ({ kind: 'ask', askId, ask, term });
+const requestMessage = (term: Term): Extract<RpcMessage, { kind: 'ask' }> => ({
+  kind: 'ask',
+  askId,
+  ask: request,
+  term,
+});
 
-/** A leader of term 2, and the messages that it sends. */
-function leaderOfTermTwo(answer: () => Promise<Answer>) {
-  const said: PeerNote[] = [];
+/** Creates the RPC server of a leader in term 2, and records the messages that it sends. */
+function leaderOfTermTwo(handle: () => Promise<RpcResponse>) {
+  const responses: RpcMessage[] = [];
   const leadership = new Leadership(systemClock, n2);
-  leadership.changed(n2, 2);
-  const answering = new AnsweringAsks({
+  leadership.setLeader(n2, 2);
+  const server = new LeaderRpcServer({
     leadership,
     clock: systemClock,
-    answer,
-    send: (_, { note }) => said.push(note),
+    handle,
+    send: (_, { note }) => responses.push(note),
     failed: assert.fail,
   });
-  return { answering, said, leadership };
+  return { server, responses, leadership };
 }
 
-test('a late copy of a question that was refused is refused again, and not carried out', async () => {
+test('the leader replays its cached rejection for a duplicate request instead of executing it', async () => {
   let decided = 0;
-  const { answering, said, leadership } = leaderOfTermTwo(async () => {
+  const { server, responses, leadership } = leaderOfTermTwo(async () => {
     decided += 1;
     return refused;
   });
-  leadership.termBegun();
-  answering.take(n1, noteOf(2));
+  leadership.onTermStarted();
+  server.handleRequest(n1, requestMessage(2));
   await new Promise((resolve) => setImmediate(resolve));
-  answering.take(n1, noteOf(2));
+  server.handleRequest(n1, requestMessage(2));
   assert.equal(decided, 1);
-  const answer = { kind: 'answer', askId, answer: refused, term: 2 };
-  assert.deepEqual(said, [answer, answer]);
+  const expected = { kind: 'answer', askId, answer: refused, term: 2 };
+  assert.deepEqual(responses, [expected, expected]);
 });
 
-test('a question to a leader whose term has not begun is answered when it has, and not sent back', async () => {
-  const { answering, said, leadership } = leaderOfTermTwo(async () => ({ type: 'taken' }));
-  answering.take(n1, noteOf(2));
-  answering.take(n3, { ...noteOf(2), askId: 'n3/i1/1/1' as CommandId });
+test('the leader defers a request until its term has started, and then responds', async () => {
+  const { server, responses, leadership } = leaderOfTermTwo(async () => ({ type: 'taken' }));
+  server.handleRequest(n1, requestMessage(2));
+  server.handleRequest(n3, { ...requestMessage(2), askId: 'n3/i1/1/1' as CommandId });
   await new Promise((resolve) => setImmediate(resolve));
-  assert.deepEqual(said, []);
-  leadership.termBegun();
+  assert.deepEqual(responses, []);
+  leadership.onTermStarted();
   await new Promise((resolve) => setImmediate(resolve));
   assert.deepEqual(
-    said,
+    responses,
     [askId, 'n3/i1/1/1'].map((id) => ({ kind: 'answer', askId: id, answer: { type: 'taken' }, term: 2 })),
   );
 });
 
-test('nor is it kept when another leads instead', async () => {
-  const { answering, said, leadership } = leaderOfTermTwo(assert.fail);
-  answering.take(n1, noteOf(2));
-  leadership.changed(n3, 3);
+test('a deferred request gets a not-leading response when another node becomes leader', async () => {
+  const { server, responses, leadership } = leaderOfTermTwo(assert.fail);
+  server.handleRequest(n1, requestMessage(2));
+  leadership.setLeader(n3, 3);
   await new Promise((resolve) => setImmediate(resolve));
-  assert.deepEqual(said, [{ kind: 'answer', askId, answer: { type: 'not-leading' }, term: 2 }]);
+  assert.deepEqual(responses, [{ kind: 'answer', askId, answer: { type: 'not-leading' }, term: 2 }]);
 });
 
-test('a copy that was meant for the leader of another term is not carried out', () => {
-  const { answering, said } = leaderOfTermTwo(assert.fail);
-  answering.take(n1, noteOf(1));
-  assert.deepEqual(said, [{ kind: 'answer', askId, answer: { type: 'not-leading' }, term: 1 }]);
+test('the leader does not execute a request that was addressed to another term', () => {
+  const { server, responses } = leaderOfTermTwo(assert.fail);
+  server.handleRequest(n1, requestMessage(1));
+  assert.deepEqual(responses, [{ kind: 'answer', askId, answer: { type: 'not-leading' }, term: 1 }]);
 });
 
-test('what a leader refuses holds no more once the next one was asked', async () => {
+test('the RPC client ignores the old leader’s rejection after resending to the new leader', async () => {
   const leadership = new Leadership(systemClock, n1);
-  const sent: MeasuredNote[] = [];
-  const asking = new AskingLeader(systemClock, leadership, (_, note) => sent.push(note));
-  leadership.changed(n2, 1);
+  const sent: SizedRpcMessage[] = [];
+  const client = new LeaderClient(systemClock, leadership, (_, note) => sent.push(note));
+  leadership.setLeader(n2, 1);
   let settled = false;
-  const outcome = asking.ask(askId, ask, 60_000).finally(() => {
+  const outcome = client.call(askId, request, 60_000).finally(() => {
     settled = true;
   });
-  leadership.changed(n3, 2);
-  asking.leaderChanged();
+  leadership.setLeader(n3, 2);
+  client.leaderChanged();
   assert.deepEqual(
     sent.map(({ note }) => note.kind === 'ask' && note.term),
     [1, 2],
   );
-  asking.answered({ kind: 'answer', askId, answer: refused, term: 1 });
+  client.handleResponse({ kind: 'answer', askId, answer: refused, term: 1 });
   await new Promise((resolve) => setImmediate(resolve));
   assert.ok(!settled);
-  asking.answered({ kind: 'answer', askId, answer: { type: 'taken' }, term: 2 });
-  assert.deepEqual(await outcome, { kind: 'answered', answer: { type: 'taken' }, before: true });
+  client.handleResponse({ kind: 'answer', askId, answer: { type: 'taken' }, term: 2 });
+  assert.deepEqual(await outcome, { kind: 'answered', response: { type: 'taken' }, sentToEarlierLeader: true });
 });
 
-test('whoever asks again under the same id while the first is under way hears the same, and nobody hangs', async () => {
+test('concurrent RPCs with the same id share one request and get the same response', async () => {
   const leadership = new Leadership(systemClock, n1);
-  const sent: MeasuredNote[] = [];
-  const asking = new AskingLeader(systemClock, leadership, (_, note) => sent.push(note));
-  leadership.changed(n2, 1);
-  const asked = [asking.ask(askId, ask, 60_000), asking.ask(askId, ask, 60_000)];
+  const sent: SizedRpcMessage[] = [];
+  const client = new LeaderClient(systemClock, leadership, (_, note) => sent.push(note));
+  leadership.setLeader(n2, 1);
+  const pending = [client.call(askId, request, 60_000), client.call(askId, request, 60_000)];
   assert.equal(sent.length, 1);
-  asking.answered({ kind: 'answer', askId, answer: { type: 'taken' }, term: 1 });
+  client.handleResponse({ kind: 'answer', askId, answer: { type: 'taken' }, term: 1 });
   const late = new Promise((resolve) => setImmediate(resolve, 'hangs'));
-  const answered = { kind: 'answered', answer: { type: 'taken' }, before: false };
-  assert.deepEqual(await Promise.race([Promise.all(asked), late]), [answered, answered]);
-  asking.stop();
+  const expected = { kind: 'answered', response: { type: 'taken' }, sentToEarlierLeader: false };
+  assert.deepEqual(await Promise.race([Promise.all(pending), late]), [expected, expected]);
+  client.stop();
 });
 
-test('many tasks are sent with one question only to a leader that says that it takes them', () => {
+test('the RPC client sends bulk requests only to a leader that advertises support for them', () => {
   const leadership = new Leadership(systemClock, n1);
-  const asking = new AskingLeader(systemClock, leadership, () => {});
-  leadership.changed(n2, 1);
-  asking.answered({ kind: 'answer', askId, answer: refused, term: 1 });
-  assert.ok(!asking.takesMany, 'earlier versions do not say so');
-  asking.answered({ kind: 'answer', askId, answer: { ...refused, takesMany: true }, term: 1 });
-  assert.ok(asking.takesMany);
-  leadership.changed(n3, 2);
-  assert.ok(!asking.takesMany, 'nothing is known of the next leader');
+  const client = new LeaderClient(systemClock, leadership, () => {});
+  leadership.setLeader(n2, 1);
+  client.handleResponse({ kind: 'answer', askId, answer: refused, term: 1 });
+  assert.ok(!client.supportsBulk, 'earlier versions do not advertise it');
+  client.handleResponse({ kind: 'answer', askId, answer: { ...refused, takesMany: true }, term: 1 });
+  assert.ok(client.supportsBulk);
+  leadership.setLeader(n3, 2);
+  assert.ok(!client.supportsBulk, 'nothing is known of the next leader');
 });
 
-test('a late copy of many tasks of which one was refused is answered as the first, and creates none', async () => {
+test('a duplicate of a partly rejected bulk request gets the cached response and is not executed', async () => {
   let decided = 0;
-  const some: Answer = {
+  const partialResult: RpcResponse = {
     type: 'submitted-many',
     outcomes: [{ outcome: 'committed', taskId: '7' as TaskId, created: true }, refused.outcome],
   };
-  const { answering, said, leadership } = leaderOfTermTwo(async () => {
+  const { server, responses, leadership } = leaderOfTermTwo(async () => {
     decided += 1;
-    return some;
+    return partialResult;
   });
-  leadership.termBegun();
+  leadership.onTermStarted();
   for (const _ of ['first', 'late copy']) {
-    answering.take(n1, { ...noteOf(2), ask: { type: 'submit-many', commands: [], by: 'test' } });
+    server.handleRequest(n1, { ...requestMessage(2), ask: { type: 'submit-many', commands: [], by: 'test' } });
     await new Promise((resolve) => setImmediate(resolve));
   }
   assert.equal(decided, 1);
   assert.deepEqual(
-    said.map((note) => note.kind === 'answer' && note.answer),
-    [some, some],
+    responses.map((note) => note.kind === 'answer' && note.answer),
+    [partialResult, partialResult],
   );
 });

@@ -6,7 +6,7 @@ import { draft } from '../tasks/scenario.ts';
 import { until } from '../whole/serving.ts';
 import { type ClusterNode, type MemoryCluster, startMemoryCluster } from './memory-cluster.ts';
 
-/** Steps that many tests of a whole cluster need. */
+/** Shared steps for tests that run an in-memory cluster. */
 export const by = { by: 'test' };
 
 export async function withCluster(
@@ -15,7 +15,7 @@ export async function withCluster(
 ): Promise<void> {
   const cluster = startMemoryCluster(['n1', 'n2', 'n3'], systemClock, lookAheadMs);
   try {
-    await ready(cluster);
+    await waitUntilClusterReady(cluster);
     await work(cluster);
     assert.deepEqual(cluster.failures, []);
   } finally {
@@ -23,7 +23,7 @@ export async function withCluster(
   }
 }
 
-export const ready = (cluster: MemoryCluster): Promise<void> =>
+export const waitUntilClusterReady = (cluster: MemoryCluster): Promise<void> =>
   until(
     () => cluster.leader() !== undefined && cluster.nodes().every(({ node }) => node.health().ready),
     () => JSON.stringify(cluster.nodes().map(({ node }) => node.health())),
@@ -40,10 +40,10 @@ export const followerOf = (cluster: MemoryCluster): ClusterNode => {
   return follower;
 };
 
-export const create = ({ node }: ClusterNode, schedule: string): Promise<SubmitOutcome> =>
+export const submitCreateTask = ({ node }: ClusterNode, schedule: string): Promise<SubmitOutcome> =>
   node.submit({ type: 'CreateTask', draft: draft({ schedule }), idempotency: null }, by);
 
-export function taskIdOf(outcome: SubmitOutcome): TaskId {
+export function committedTaskIdOf(outcome: SubmitOutcome): TaskId {
   assert.equal(outcome.outcome, 'committed', JSON.stringify(outcome));
   return outcome.outcome === 'committed' ? outcome.task.taskId : ('' as TaskId);
 }

@@ -9,16 +9,16 @@ import type { PeerBatch } from '../../src/transport/transport.ts';
 const n1 = memberId('n1' as never, 'i' as never);
 const n2 = memberId('n2' as never, 'i' as never);
 
-const append = (commitIndex: number, isNews: boolean): Message => ({
+const append = (commitIndex: number, isCommitOnly: boolean): Message => ({
   from: n1,
   to: n2,
   term: 1,
   type: 'append',
   prevIndex: commitIndex,
   prevTerm: 1,
-  entries: isNews ? [] : [{ index: commitIndex + 1, term: 1, kind: 'events', data: '{}' }],
+  entries: isCommitOnly ? [] : [{ index: commitIndex + 1, term: 1, kind: 'events', data: '{}' }],
   commitIndex,
-  ...(isNews ? { quiet: true } : {}),
+  ...(isCommitOnly ? { quiet: true } : {}),
 });
 const heartbeat: Message = {
   from: n1,
@@ -31,10 +31,10 @@ const heartbeat: Message = {
   logLost: false,
 };
 
-/** The test decides when a turn passes for these peers. */
-function peers() {
+/** Creates a `Peers` instance whose event loop turns are driven by the test. */
+function createPeers() {
   const sent: (readonly Message[])[] = [];
-  let later: (() => void)[] = [];
+  let scheduled: (() => void)[] = [];
   const transport = {
     listen() {},
     counts: createTransportCounts,
@@ -43,49 +43,49 @@ function peers() {
   const own = new Peers({
     transport: transport as never,
     clock: {
-      nextTurn: (run: () => void) => later.push(run),
+      nextTurn: (run: () => void) => scheduled.push(run),
       ownMs: () => 0,
       nowMs: () => 0,
       monotonicMs: () => 0,
     } as never,
     take() {},
-    noted() {},
-    hailed() {},
+    onMessage() {},
+    onDiscovery() {},
     dropped: (_from, cause) => assert.fail(cause),
   });
   const turn = (): void => {
-    const now = later;
-    later = [];
+    const now = scheduled;
+    scheduled = [];
     for (const run of now) run();
   };
   return { own, sent, turn };
 }
 
-test('how far is committed is told by itself only where somebody has to act on it, and only the latest word of it', () => {
-  const { own, sent, turn } = peers();
+test('a commit-only message is sent alone only on demand, and only with the latest commit index', () => {
+  const { own, sent, turn } = createPeers();
   own.sendRaft([append(4, true)]);
   own.sendRaft([append(5, true)]);
   for (let turns = 0; turns < 3; turns += 1) turn();
   assert.deepEqual(sent, [], 'it waits for the next message');
-  own.tellNews();
+  own.flushCommitNotifications();
   turn();
-  assert.deepEqual(sent, [], 'the answers that a commit brings go first');
+  assert.deepEqual(sent, [], 'responses to the committed requests go first');
   turn();
   assert.deepEqual(sent, [[append(5, true)]]);
   turn();
   assert.equal(sent.length, 1);
 });
 
-test('entries that carry it make it needless', () => {
-  const { own, sent, turn } = peers();
+test('a pending commit-only message is dropped when an append carries the same commit index', () => {
+  const { own, sent, turn } = createPeers();
   own.sendRaft([append(4, true)]);
   own.sendRaft([append(4, false)]);
   for (let turns = 0; turns < 3; turns += 1) turn();
   assert.deepEqual(sent, [[append(4, false)]]);
 });
 
-test('what does not carry it takes it along', () => {
-  const { own, sent, turn } = peers();
+test('a pending commit-only message is piggybacked on a message that lacks its commit index', () => {
+  const { own, sent, turn } = createPeers();
   own.sendRaft([append(4, true)]);
   own.sendRaft([heartbeat]);
   for (let turns = 0; turns < 3; turns += 1) turn();
@@ -96,6 +96,6 @@ test('what does not carry it takes it along', () => {
   assert.deepEqual(
     sent.slice(1),
     [[append(5, true), append(4, false)]],
-    'an older word does not stand for a newer one',
+    'an older commit index does not supersede a newer one',
   );
 });

@@ -3,68 +3,68 @@ import { LOOK_AHEAD_MS } from '../../src/node/limits.ts';
 import { createRandom } from '../../src/sim/random.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import { draft } from '../tasks/scenario.ts';
-import { by, leaderOf, taskIdOf } from './cluster-steps.ts';
+import { by, committedTaskIdOf, leaderOf } from './cluster-steps.ts';
 import { countStatements } from './counted-state.ts';
 import { type MemoryCluster, startMemoryCluster } from './memory-cluster.ts';
-import { steppedClock } from './stepped-clock.ts';
+import { createSteppedClock } from './stepped-clock.ts';
 
 /**
- * What a creation and a run cost a cluster, averaged over a thousand. Time passes with the turns of the event loop, so
- * the counts are the same on every machine.
+ * The cost of one task creation or run to a cluster, averaged over a thousand operations. Time advances with event loop
+ * iterations, so the counts are the same on every machine.
  */
-export interface Cost {
+export interface OperationCost {
   /** Messages between the nodes. */
   readonly messages: number;
   readonly messageBytes: number;
   readonly leaderTurns: number;
-  /** Of all nodes. */
+  /** The turns of all nodes together. */
   readonly turns: number;
   readonly fsyncs: number;
-  /** Counted on one node. So are the statements with which it keeps its state. */
+  /** Log bytes and SQL statements are counted on one node. */
   readonly logBytes: number;
   readonly statements: number;
 }
 
-export interface Costs {
-  /** From one client that waits for each answer. */
-  readonly creations: Cost;
-  /** From 64 clients at once. */
-  readonly sharedCreations: Cost;
-  readonly runs: Cost;
+export interface ClusterCosts {
+  /** Creations by one client that waits for each response. */
+  readonly creations: OperationCost;
+  /** Creations by 64 concurrent clients. */
+  readonly sharedCreations: OperationCost;
+  readonly runs: OperationCost;
 }
 
-const COUNTED = 1_000;
+const OPERATIONS = 1_000;
 const CLIENTS = 64;
-const RUN_EVERY_MS = 2;
+const RUN_INTERVAL_MS = 2;
 const LOOP_TURN_MS = 0.1;
-/** The length of a turn while nothing is measured. */
+/** The simulated duration of a turn while nothing is being measured. */
 const LONG_TURN_MS = 2;
-/** Until an answer reaches its client and the client's next request reaches the node. */
-const CLIENT_MS = 0.5;
+/** The client round trip: the time from a response until the client's next request reaches the node. */
+const CLIENT_ROUND_TRIP_MS = 0.5;
 const START_MS = Date.UTC(2027, 0, 1);
 const YEARLY = '0 0 1 1 *';
 
-export async function costsOf(nodes: number): Promise<Costs> {
-  const clock = steppedClock(START_MS);
+export async function measureClusterCosts(nodes: number): Promise<ClusterCosts> {
+  const clock = createSteppedClock(START_MS);
   const random = createRandom(1, 'counts');
   const names = Array.from({ length: nodes }, (_, at) => `n${at + 1}`);
   const reproducible = { random: () => random.next(), writesAfterSends: true };
   const cluster = startMemoryCluster(names, clock, LOOK_AHEAD_MS, ENTRY_VERSION, ENTRY_VERSION, reproducible);
 
-  async function passUntil(isOver: () => boolean, turnMs = LOOP_TURN_MS): Promise<void> {
-    while (!isOver()) {
-      await new Promise((turned) => setImmediate(turned));
+  async function passUntil(isDone: () => boolean, turnMs = LOOP_TURN_MS): Promise<void> {
+    while (!isDone()) {
+      await new Promise((resolve) => setImmediate(resolve));
       clock.pass(turnMs);
     }
   }
-  const restUntil = (atMs: number): Promise<void> => passUntil(() => clock.nowMs() >= atMs, LONG_TURN_MS);
-  async function during<T>(work: Promise<T>): Promise<T> {
-    let isOver = false;
+  const idleUntil = (atMs: number): Promise<void> => passUntil(() => clock.nowMs() >= atMs, LONG_TURN_MS);
+  async function advanceWhile<T>(work: Promise<T>): Promise<T> {
+    let isDone = false;
     const end = (): void => {
-      isOver = true;
+      isDone = true;
     };
     work.then(end, end);
-    await passUntil(() => isOver);
+    await passUntil(() => isDone);
     return work;
   }
 
@@ -72,14 +72,14 @@ export async function costsOf(nodes: number): Promise<Costs> {
     const { node } = leaderOf(cluster);
     let nth = 0;
     const client = async (): Promise<void> => {
-      while (nth < COUNTED) {
+      while (nth < OPERATIONS) {
         const command = { type: 'CreateTask', draft: draft({ schedule: schedule(nth) }), idempotency: null } as const;
         nth += 1;
-        taskIdOf(await node.submit(command, by));
-        await new Promise<void>((goOn) => clock.setTimer(CLIENT_MS, goOn));
+        committedTaskIdOf(await node.submit(command, by));
+        await new Promise<void>((resolve) => clock.setTimer(CLIENT_ROUND_TRIP_MS, resolve));
       }
     };
-    await during(Promise.all(Array.from({ length: clients }, client)));
+    await advanceWhile(Promise.all(Array.from({ length: clients }, client)));
   }
 
   const measured: { readonly from: Totals; readonly to: Totals }[] = [];
@@ -91,27 +91,28 @@ export async function costsOf(nodes: number): Promise<Costs> {
 
   try {
     await passUntil(() => cluster.leader() !== undefined && cluster.nodes().every(({ node }) => node.health().ready));
-    await restUntil(clock.nowMs() + 1_000);
+    await idleUntil(clock.nowMs() + 1_000);
     await measure(() => create(1, () => YEARLY));
     await measure(() => create(CLIENTS, () => YEARLY));
     const firstMs = clock.nowMs() + 3 * LOOK_AHEAD_MS;
-    await create(CLIENTS, (nth) => new Date(firstMs + nth * RUN_EVERY_MS).toISOString());
-    await restUntil(firstMs - LOOK_AHEAD_MS - RUN_EVERY_MS);
-    const endMs = firstMs + (COUNTED + 10) * RUN_EVERY_MS;
+    await create(CLIENTS, (nth) => new Date(firstMs + nth * RUN_INTERVAL_MS).toISOString());
+    await idleUntil(firstMs - LOOK_AHEAD_MS - RUN_INTERVAL_MS);
+    const endMs = firstMs + (OPERATIONS + 10) * RUN_INTERVAL_MS;
     await measure(() => passUntil(() => clock.nowMs() >= endMs));
-    if (cluster.sent.length !== COUNTED) throw new Error(`${cluster.sent.length} of ${COUNTED} callbacks were sent`);
+    if (cluster.sent.length !== OPERATIONS)
+      throw new Error(`${cluster.sent.length} of ${OPERATIONS} callbacks were sent`);
     const statements = await countStatements(
       leaderOf(cluster).entries(),
       measured.flatMap(({ from, to }) => [from.entries, to.entries]),
     );
     const [creations, sharedCreations, runs] = measured.map(({ from, to }) => costOf(from, to, statements));
-    return { creations, sharedCreations, runs } as Costs;
+    return { creations, sharedCreations, runs } as ClusterCosts;
   } finally {
-    await during(cluster.stop());
+    await advanceWhile(cluster.stop());
   }
 }
 
-interface Totals extends Omit<Cost, 'statements'> {
+interface Totals extends Omit<OperationCost, 'statements'> {
   readonly entries: number;
 }
 
@@ -130,12 +131,12 @@ function totalsOf(cluster: MemoryCluster): Totals {
   };
 }
 
-const costOf = (from: Totals, to: Totals, statements: ReadonlyMap<number, number>): Cost => ({
-  messages: (to.messages - from.messages) / COUNTED,
-  messageBytes: (to.messageBytes - from.messageBytes) / COUNTED,
-  leaderTurns: (to.leaderTurns - from.leaderTurns) / COUNTED,
-  turns: (to.turns - from.turns) / COUNTED,
-  fsyncs: (to.fsyncs - from.fsyncs) / COUNTED,
-  logBytes: (to.logBytes - from.logBytes) / COUNTED,
-  statements: ((statements.get(to.entries) ?? 0) - (statements.get(from.entries) ?? 0)) / COUNTED,
+const costOf = (from: Totals, to: Totals, statements: ReadonlyMap<number, number>): OperationCost => ({
+  messages: (to.messages - from.messages) / OPERATIONS,
+  messageBytes: (to.messageBytes - from.messageBytes) / OPERATIONS,
+  leaderTurns: (to.leaderTurns - from.leaderTurns) / OPERATIONS,
+  turns: (to.turns - from.turns) / OPERATIONS,
+  fsyncs: (to.fsyncs - from.fsyncs) / OPERATIONS,
+  logBytes: (to.logBytes - from.logBytes) / OPERATIONS,
+  statements: ((statements.get(to.entries) ?? 0) - (statements.get(from.entries) ?? 0)) / OPERATIONS,
 });

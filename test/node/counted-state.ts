@@ -11,24 +11,24 @@ import { openProjection } from '../../src/store/state/sqlite-projection.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
 import { applyEntry, entityRefsOf } from '../../src/tasks/entry.ts';
 import { decodeEntry } from '../../src/tasks/entry-text.ts';
-import { steppedClock } from './stepped-clock.ts';
+import { createSteppedClock } from './stepped-clock.ts';
 
 /**
- * Counts the SQL statements that a node needs to keep its state while it follows a log. Returns the sum up to each of
- * the given indexes. The state is flushed there, and otherwise as often as on a running node, but by the time in the
- * log.
+ * Counts the SQL statements that a node executes to maintain its state while it applies a log. Returns the cumulative
+ * count at each of the given indexes. The state is flushed at those indexes, and otherwise as often as on a running
+ * node, measured in log time.
  */
 export async function countStatements(
   entries: readonly string[],
-  places: readonly number[],
+  indexes: readonly number[],
 ): Promise<ReadonlyMap<number, number>> {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-statements-'));
   mkdirSync(dirname(groupPaths(directory).state), { recursive: true });
-  const counting = countRuns();
+  const counter = startStatementCounter();
   const projection = await openProjection({
     directory,
-    clock: steppedClock(0),
-    thread: inThisThread(),
+    clock: createSteppedClock(0),
+    thread: createInlineThread(),
     flushAtEntities: Number.POSITIVE_INFINITY,
   });
   const counts = new Map<number, number>();
@@ -38,10 +38,10 @@ export async function countStatements(
       const decoded = decodeEntry(data);
       if (!decoded.ok) throw new Error(decoded.error);
       const content = decoded.value;
-      if (places.includes(at) || content.atMs - flushedAtMs > FLUSH_AFTER_MS) {
+      if (indexes.includes(at) || content.atMs - flushedAtMs > FLUSH_AFTER_MS) {
         await projection.flush();
         flushedAtMs = content.atMs;
-        counts.set(at, counting.runs);
+        counts.set(at, counter.runs);
       }
       const needs = entityRefsOf(content);
       while (projection.findMissing(needs).length > 0) await projection.load(needs);
@@ -49,16 +49,16 @@ export async function countStatements(
       projection.markApplied(at + 1, data);
     }
     await projection.flush();
-    return counts.set(entries.length, counting.runs);
+    return counts.set(entries.length, counter.runs);
   } finally {
     await projection.close();
-    counting.stop();
+    counter.stop();
     removeOwn(directory);
   }
 }
 
 /** Counts every SQL statement of this process, in any database. */
-function countRuns(): { readonly runs: number; stop(): void } {
+function startStatementCounter(): { readonly runs: number; stop(): void } {
   const database = new Database(':memory:');
   const statement = Object.getPrototypeOf(database.prepare('SELECT 1')) as Record<string, unknown>;
   database.close();
@@ -80,16 +80,16 @@ function countRuns(): { readonly runs: number; stop(): void } {
   };
 }
 
-function inThisThread(): ProjectionThread {
+function createInlineThread(): ProjectionThread {
   return {
     open(path) {
       const { port1, port2 } = new MessageChannel();
       serveProjection(port2);
       port1.postMessage({ path });
       const channel: ProjectionChannel = {
-        on: (_event, heard) => port1.on('message', heard),
-        once(event, heard) {
-          if (event === 'exit') port1.once('close', () => (heard as (code: number) => void)(0));
+        on: (_event, listener) => port1.on('message', listener),
+        once(event, listener) {
+          if (event === 'exit') port1.once('close', () => (listener as (code: number) => void)(0));
           return channel;
         },
         postMessage: (message) => port1.postMessage(message),

@@ -23,11 +23,11 @@ import type { TaskId } from '../../src/tasks/task.ts';
 import { isThorough } from '../thorough.ts';
 import { until } from '../whole/serving.ts';
 import { openSink, type Sink } from '../whole/sink.ts';
-import { by, create, nodeOn } from './running-node.ts';
+import { by, createTaskOn, startReadyNode } from './running-node.ts';
 
 /**
- * A worn disk changes one byte while the node is stopped. Whichever byte it is, every task is sent at its time. If all
- * copies of one task are damaged, every other task is.
+ * In these tests, the disk corrupts one byte while the node is stopped. Whichever byte it is, every task is sent on
+ * time. If all copies of one task are corrupt, every other task is still sent.
  */
 const DUE_MS = Date.UTC(2027, 0, 1);
 const TASKS = 12;
@@ -37,26 +37,28 @@ function clockFrom(nowMs: number): Clock {
   return { ...systemClock, nowMs: () => systemClock.nowMs() + offsetMs };
 }
 
-describe('one byte of the state is damaged', () => {
+describe('startup with one corrupt byte in the state', () => {
   const root = mkdtempSync(join(tmpdir(), 'xcron-damaged-'));
   let sink: Sink;
   let ids: readonly TaskId[] = [];
-  /** One directory has its whole log. In the other, the log was compacted after half of the tasks. */
+  /** One directory has its complete log. In the other, the log was compacted after half of the tasks. */
   const directories = { whole: join(root, 'whole'), compacted: join(root, 'compacted') };
 
   before(async () => {
     sink = await openSink();
     for (const [name, directory] of Object.entries(directories)) {
-      const node = await nodeOn(directory, [], clockFrom(DUE_MS - 3_600_000));
-      const made: TaskId[] = [];
+      const node = await startReadyNode(directory, [], clockFrom(DUE_MS - 3_600_000));
+      const created: TaskId[] = [];
       for (let nth = 0; nth < TASKS; nth += 1) {
         if (nth === TASKS / 2 && name === 'compacted') assert.equal(await node.compactLog(), null);
         const callback = { url: `${sink.url}/${name}/${nth}`, method: 'POST', headers: {}, body: `"${nth}"` } as const;
         const named = nth % 3 === 0 ? { name: `Task ${nth}`, tags: ['a'] } : {};
-        made.push(await create(node, { ...named, schedule: nth % 2 === 0 ? '0 0 1 1 *' : String(DUE_MS), callback }));
+        created.push(
+          await createTaskOn(node, { ...named, schedule: nth % 2 === 0 ? '0 0 1 1 *' : String(DUE_MS), callback }),
+        );
       }
       await node.stop();
-      if (name === 'compacted') ids = made;
+      if (name === 'compacted') ids = created;
     }
   });
   after(async () => {
@@ -72,9 +74,9 @@ describe('one byte of the state is damaged', () => {
         .map(({ path }) => path),
     );
 
-  async function startedOn(directory: string, work: (node: SchedulerNode) => Promise<void>): Promise<void> {
+  async function withStartedNode(directory: string, work: (node: SchedulerNode) => Promise<void>): Promise<void> {
     const failures: Error[] = [];
-    const node = await nodeOn(directory, failures, clockFrom(DUE_MS - 300));
+    const node = await startReadyNode(directory, failures, clockFrom(DUE_MS - 300));
     try {
       await work(node);
       assert.deepEqual(failures, []);
@@ -88,51 +90,52 @@ describe('one byte of the state is damaged', () => {
       found.isDirectory() ? [found.name] : [],
     );
 
-  /** Bytes of the header, and then some all over the file: tables, indexes and free pages. */
-  const places = (bytes: number): readonly number[] => [
+  /** Offsets in the header, and then offsets throughout the file: tables, indexes and free pages. */
+  const offsetsFor = (bytes: number): readonly number[] => [
     ...[18, 30, 47, 60, 105],
     ...Array.from({ length: 7 }, (_, nth) => Math.floor((bytes * (nth + 0.6)) / 7)),
   ];
 
   for (const name of ['whole', 'compacted'] as const)
-    test(`with the log ${name}: every task is sent`, async () => {
+    test(`every task is sent despite a corrupt byte in state.db, with the log ${name}`, async () => {
       const { length } = readFileSync(groupPaths(directories[name]).state);
-      // `npm run verify` damages each of these places. With a whole log, all damage is repaired in the same way, so fewer places are enough.
-      const every = isThorough ? 1 : name === 'compacted' ? 4 : 8;
-      for (const place of places(length).filter((_, nth) => nth % every === 0)) {
+      // `npm run verify` corrupts each of these offsets. With a complete log, all corruption is repaired in the same
+      // way, so fewer offsets are enough.
+      const stride = isThorough ? 1 : name === 'compacted' ? 4 : 8;
+      for (const offset of offsetsFor(length).filter((_, nth) => nth % stride === 0)) {
         const directory = join(root, 'spoiled');
         cpSync(directories[name], directory, { recursive: true });
         const { state } = groupPaths(directory);
         const bytes = readFileSync(state);
-        bytes[place] = (bytes[place] ?? 0) ^ 0x04;
+        bytes[offset] = (bytes[offset] ?? 0) ^ 0x04;
         writeFileSync(state, bytes);
         const from = sink.received.length;
-        await startedOn(directory, () =>
+        await withStartedNode(directory, () =>
           until(
             () => sentOf(name, from).size === TASKS,
-            () => `byte ${place} of ${length}: ${sentOf(name, from).size} of ${TASKS} were sent`,
+            () => `byte ${offset} of ${length}: ${sentOf(name, from).size} of ${TASKS} were sent`,
           ),
         );
         removeOwn(directory);
       }
     });
 
-  test('what a kill left in the midst of a mend is gone after the next start, and nothing else', async () => {
+  test('startup removes the temporary directory of an interrupted repair, and nothing else', async () => {
     const directory = join(root, 'killed');
     cpSync(directories.whole, directory, { recursive: true });
-    const { directory: within, repairDirPrefix } = groupPaths(directory);
+    const { directory: groupDirectory, repairDirPrefix } = groupPaths(directory);
     const own = mkdtempSync(repairDirPrefix);
     writeFileSync(join(own, 'rows-0'), 'a');
     const others = ['mending-by-hand', 'mending-a.b.c.', 'mending', 'notes'];
-    for (const name of others) mkdirSync(join(within, name));
-    symlinkSync(join(within, 'notes'), `${repairDirPrefix}abcdef`);
-    writeFileSync(join(within, 'notes', 'mine'), 'b');
-    await startedOn(directory, async () => undefined);
+    for (const name of others) mkdirSync(join(groupDirectory, name));
+    symlinkSync(join(groupDirectory, 'notes'), `${repairDirPrefix}abcdef`);
+    writeFileSync(join(groupDirectory, 'notes', 'mine'), 'b');
+    await withStartedNode(directory, async () => undefined);
     assert.deepEqual([...foldersIn(directory)].toSorted(), others.toSorted());
     assert.ok(existsSync(join(`${repairDirPrefix}abcdef`, 'mine')));
   });
 
-  test('found by the check, mended by the command that it leads to', async () => {
+  test('store check finds a corrupt definition, and store rebuild repairs it', async () => {
     const directory = join(root, 'checked');
     cpSync(directories.compacted, directory, { recursive: true });
     const { state } = groupPaths(directory);
@@ -143,7 +146,7 @@ describe('one byte of the state is damaged', () => {
     assert.match(JSON.stringify(report.corruptions), new RegExp(`projection-unreadable.*definition ${ids[3]}`));
     assert.equal((await rebuildState(directory)).from, 'snapshot');
     const from = sink.received.length;
-    await startedOn(directory, () =>
+    await withStartedNode(directory, () =>
       until(
         () => sentOf('compacted', from).size === TASKS,
         () => `${sentOf('compacted', from).size} were sent`,
@@ -152,7 +155,7 @@ describe('one byte of the state is damaged', () => {
     assert.equal(checkStore(directory).kind, 'whole');
   });
 
-  test('the same task in every copy, and a state that cannot be opened: a start, or a rebuild, brings all others', async () => {
+  test('with one task corrupt in every copy and an unopenable state, startup recovers all other tasks', async () => {
     const directory = join(root, 'unreadable');
     cpSync(directories.compacted, directory, { recursive: true });
     const { state, snapshot, lostTasks } = groupPaths(directory);
@@ -160,7 +163,7 @@ describe('one byte of the state is damaged', () => {
       writeFileSync(file, readFileSync(file, 'latin1').replaceAll('/compacted/3"', '/compacted/x"'), 'latin1');
     writeFileSync(state, readFileSync(state, 'latin1').replace('SQLite', 'sqlite'), 'latin1');
     const from = sink.received.length;
-    await startedOn(directory, () =>
+    await withStartedNode(directory, () =>
       until(
         () => sentOf('compacted', from).size === TASKS - 1,
         () => `${sentOf('compacted', from).size} were sent`,
@@ -169,7 +172,7 @@ describe('one byte of the state is damaged', () => {
     assert.match(readFileSync(lostTasks, 'utf8'), new RegExp(`^${ids[3]} "task 3"\n$`));
   });
 
-  test('the only copy does not tell its entry: nothing is put in its place', async () => {
+  test('rebuild and startup fail without changes if the only state has lost its applied index', async () => {
     const directory = join(root, 'without-entry');
     cpSync(directories.compacted, directory, { recursive: true });
     const { state, snapshot } = groupPaths(directory);
@@ -181,11 +184,14 @@ describe('one byte of the state is damaged', () => {
     bytes.fill(0, page * pageBytes, (page + 1) * pageBytes);
     writeFileSync(state, bytes);
     await assert.rejects(rebuildState(directory), { name: 'StorageRefused', code: 'damaged' });
-    await assert.rejects(nodeOn(directory, [], clockFrom(DUE_MS - 300)), { name: 'StorageRefused', code: 'damaged' });
+    await assert.rejects(startReadyNode(directory, [], clockFrom(DUE_MS - 300)), {
+      name: 'StorageRefused',
+      code: 'damaged',
+    });
     assert.ok(readFileSync(state).equals(bytes));
   });
 
-  test('the same task in every copy: all others are sent, and it is named until that was read', async () => {
+  test('a task that is corrupt in every copy is dropped with a warning, and all other tasks are sent', async () => {
     const directory = join(root, 'in-every-copy');
     cpSync(directories.compacted, directory, { recursive: true });
     const { state, snapshot, lostTasks } = groupPaths(directory);
@@ -196,25 +202,25 @@ describe('one byte of the state is damaged', () => {
     }
     const lost = ids[3] as TaskId;
     const from = sink.received.length;
-    await startedOn(directory, async (node) => {
+    await withStartedNode(directory, async (node) => {
       await until(
         () => sentOf('compacted', from).size === TASKS - 1,
         () => `${sentOf('compacted', from).size} were sent`,
       );
-      const warned = (): string => (node.health().warnings ?? []).join();
+      const warningsText = (): string => (node.health().warnings ?? []).join();
       assert.ok(node.health().ready);
-      assert.match(warned(), new RegExp(`${lost}.*task 3.*${lostTasks}`));
+      assert.match(warningsText(), new RegExp(`${lost}.*task 3.*${lostTasks}`));
       assert.deepEqual(await node.readTask(lost), { ok: true, value: undefined });
       const listed = await node.listTasks({}, null, 100);
       assert.equal(listed.ok && listed.value.length, TASKS - 1);
-      // Everything that makes a copy of the state still works.
+      // All operations that copy the state still work.
       assert.equal(await node.compactLog(), null);
       assert.ok((await node.backUp()).ok);
       assert.ok((await node.submit({ type: 'PauseTask', taskId: ids[4] as TaskId, version: null }, by)).outcome);
       rmSync(lostTasks);
-      assert.equal(warned(), '');
+      assert.equal(warningsText(), '');
     });
     assert.deepEqual(foldersIn(directory), []);
-    assert.ok(readFileSync(`${state}.damaged`, 'latin1').includes('/compacted/x"'), 'what is left of it stays');
+    assert.ok(readFileSync(`${state}.damaged`, 'latin1').includes('/compacted/x"'), 'the corrupt file is kept');
   });
 });

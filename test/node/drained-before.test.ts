@@ -7,15 +7,18 @@ import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import type { NodeId } from '../../src/raft/types.ts';
 import { forceNewCluster } from '../../src/store/repair/force-new-cluster.ts';
 import { restoreStore } from '../../src/store/repair/store-restore.ts';
-import { by, nodeOn } from './running-node.ts';
+import { by, startReadyNode } from './running-node.ts';
 
-test('a node that was drained sends again once it is alone by a restore or by force, and stays drained by a restart', async () => {
+test('a restore or force-new-cluster clears the drained flag of a node, and a restart does not', async () => {
   const path = mkdtempSync(join(tmpdir(), 'xcron-node-'));
   const [first, restored] = [join(path, 'first'), join(path, 'restored')];
   const drain = { type: 'drain-node', nodeId: 'n1', acceptNoSender: true } as const;
-  /** Returns whether the node was drained when it became ready, and drains it. */
-  const drainedOn = async (directory: string): Promise<{ readonly drained: boolean | undefined; file: string }> => {
-    const node = await nodeOn(directory);
+  /**
+   * Starts a node, then drains it and backs it up. Returns the backup file, and whether the node was already drained at
+   * startup.
+   */
+  const startAndDrain = async (directory: string): Promise<{ readonly drained: boolean | undefined; file: string }> => {
+    const node = await startReadyNode(directory);
     try {
       const drained = node.status().members[0]?.drained;
       assert.equal((await node.operate(drain, by, null)).outcome, 'done');
@@ -26,13 +29,13 @@ test('a node that was drained sends again once it is alone by a restore or by fo
       await node.stop();
     }
   };
-  const { file } = await drainedOn(first);
-  assert.equal((await drainedOn(first)).drained, true);
+  const { file } = await startAndDrain(first);
+  assert.equal((await startAndDrain(first)).drained, true);
   assert.ok((await restoreStore(file, restored, 'n1' as NodeId)).ok);
   assert.ok(forceNewCluster(first, true).ok);
   for (const directory of [restored, first]) {
-    assert.equal((await drainedOn(directory)).drained, false, directory);
-    assert.equal((await drainedOn(directory)).drained, true, 'drained since');
+    assert.equal((await startAndDrain(directory)).drained, false, directory);
+    assert.equal((await startAndDrain(directory)).drained, true, 'drained since');
   }
   removeOwn(path);
 });

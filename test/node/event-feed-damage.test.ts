@@ -6,39 +6,42 @@ import { after, test } from 'node:test';
 import Database from 'better-sqlite3';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import type { SchedulerNode } from '../../src/node/api.ts';
-import type { EventsAfter } from '../../src/node/events/event-feed.ts';
+import type { EventStartPosition } from '../../src/node/events/event-feed.ts';
 import type { FeedEvent } from '../../src/node/events/feed-event.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
 import { until } from '../whole/serving.ts';
-import { create, nodeOn } from './running-node.ts';
+import { createTaskOn, startReadyNode } from './running-node.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'xcron-feed-'));
 after(() => removeOwn(directory));
 
-/** Damages a row of the log that is in the state already. Only readers of old events still need it. */
-function rot(index: number): void {
+/** Corrupts a log row that the state already contains. Only subscribers to old events still read it. */
+function corruptRow(index: number): void {
   const database = new Database(groupPaths(directory).log);
   database.prepare("UPDATE entries SET data = data || ' ' WHERE idx = ?").run(index);
   database.close();
 }
 
-function read(node: SchedulerNode, from: EventsAfter): { readonly events: FeedEvent[]; readonly ended: string[] } {
+function subscribe(
+  node: SchedulerNode,
+  from: EventStartPosition,
+): { readonly events: FeedEvent[]; readonly ended: string[] } {
   const events: FeedEvent[] = [];
   const ended: string[] = [];
   const subscribed = node.feed.subscribe(from, {
     wants: () => true,
-    events: (told) => void events.push(...told),
+    events: (batch) => void events.push(...batch),
     gap: () => {},
-    ended: (why) => void ended.push(why),
+    ended: (reason) => void ended.push(reason),
   });
   assert.ok(subscribed.ok);
   return { events, ended };
 }
 
-test('a damaged row that only readers come by ends them, and neither the node nor its next start', async () => {
-  let node = await nodeOn(directory);
-  const all = read(node, 'oldest');
-  for (let made = 0; made < 5; made += 1) await create(node, {});
+test('a corrupt log row ends the subscriptions that reach it, but the node keeps running and restarts', async () => {
+  let node = await startReadyNode(directory);
+  const all = subscribe(node, 'oldest');
+  for (let count = 0; count < 5; count += 1) await createTaskOn(node, {});
   await until(
     () => all.events.filter(({ kind }) => kind === 'TaskCreated').length === 5,
     () => `${all.events.length} events`,
@@ -47,27 +50,27 @@ test('a damaged row that only readers come by ends them, and neither the node no
   const second = all.events.filter(({ kind }) => kind === 'TaskCreated')[1];
   assert.ok(second);
   const index = Number.parseInt(second.id.split('-')[2] ?? '', 36);
-  rot(index);
+  corruptRow(index);
 
-  node = await nodeOn(directory);
-  // One reader begins at the damaged row, and the other one reaches it on its way.
-  const readers = [read(node, { id: second.id }), read(node, 'oldest')];
+  node = await startReadyNode(directory);
+  // One subscription starts at the corrupt row, and the other reaches it later.
+  const readers = [subscribe(node, { id: second.id }), subscribe(node, 'oldest')];
   await until(
     () => readers.every(({ ended }) => ended.length === 1),
     () => JSON.stringify(readers.map(({ ended }) => ended)),
   );
-  const taskId = await create(node, {});
+  const taskId = await createTaskOn(node, {});
   assert.ok(node.health().ready);
   await node.stop();
 
-  node = await nodeOn(directory);
+  node = await startReadyNode(directory);
   const found = await node.readTask(taskId);
   assert.ok(found.ok && found.value !== undefined);
-  const told = read(node, 'oldest');
-  await create(node, {});
+  const subscription = subscribe(node, 'oldest');
+  await createTaskOn(node, {});
   await until(
-    () => told.events.length > 0,
-    () => `${told.ended}`,
+    () => subscription.events.length > 0,
+    () => `${subscription.ended}`,
   );
   await node.stop();
 });

@@ -11,13 +11,20 @@ import {
 import type { ClusterOperation } from '../../src/tasks/operation.ts';
 import { draft } from '../tasks/scenario.ts';
 import { until } from '../whole/serving.ts';
-import { by, create, followerOf, leaderOf, ready, taskIdOf } from './cluster-steps.ts';
+import {
+  by,
+  committedTaskIdOf,
+  followerOf,
+  leaderOf,
+  submitCreateTask,
+  waitUntilClusterReady,
+} from './cluster-steps.ts';
 import { type MemoryCluster, startMemoryCluster } from './memory-cluster.ts';
 
 async function withClusterOfLevel(level: number, work: (cluster: MemoryCluster) => Promise<void>): Promise<void> {
   const cluster = startMemoryCluster(['n1', 'n2', 'n3'], systemClock, 0, level);
   try {
-    await ready(cluster);
+    await waitUntilClusterReady(cluster);
     await work(cluster);
     assert.deepEqual(cluster.failures, []);
   } finally {
@@ -25,18 +32,18 @@ async function withClusterOfLevel(level: number, work: (cluster: MemoryCluster) 
   }
 }
 
-/** Events that members before version 8 cannot read. */
-const NEWER = ['TasksLookedThrough', 'LeaderElected', 'ClockJumped'];
+/** Event types that members older than version 8 cannot read. */
+const NEWER_EVENT_TYPES = ['TasksLookedThrough', 'LeaderElected', 'ClockJumped'];
 
-test('in a cluster with an older member, nothing is written that it cannot read', () =>
+test('a cluster with an older member writes no entries that the member cannot read', () =>
   withClusterOfLevel(FIRST_RELEASED_ENTRY_VERSION, async (cluster) => {
-    const taskId = taskIdOf(await create(followerOf(cluster), '* * * * * *'));
-    taskIdOf(await create(leaderOf(cluster), '0 0 1 1 *'));
+    const taskId = committedTaskIdOf(await submitCreateTask(followerOf(cluster), '* * * * * *'));
+    committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '0 0 1 1 *'));
     await until(
       () => cluster.sent.length > 2,
       () => 'it does not fire',
     );
-    taskIdOf(await followerOf(cluster).node.submit({ type: 'PauseTask', taskId, version: null }, by));
+    committedTaskIdOf(await followerOf(cluster).node.submit({ type: 'PauseTask', taskId, version: null }, by));
     const drain = { type: 'drain-node', nodeId: 'n1', acceptNoSender: false } as const;
     assert.equal((await followerOf(cluster).node.operate(drain, by, null)).outcome, 'done');
     const token = { type: 'create-token', name: 'ci', hash: 'h', role: 'viewer' } as const;
@@ -49,14 +56,14 @@ test('in a cluster with an older member, nothing is written that it cannot read'
       const { v, pairs } = JSON.parse(text) as EntryContent;
       assert.equal(v, FIRST_RELEASED_ENTRY_VERSION);
       for (const event of pairs.flatMap(({ events = [] }: Partial<LogDecision>) => events))
-        assert.ok(!NEWER.includes(event.type), event.type);
+        assert.ok(!NEWER_EVENT_TYPES.includes(event.type), event.type);
     }
   }));
 
-test('what an older leader would not understand is refused before it is asked', () =>
+test('a follower rejects operations above the feature level without contacting the leader', () =>
   withClusterOfLevel(FIRST_RELEASED_ENTRY_VERSION, async (cluster) => {
     const follower = followerOf(cluster);
-    // An older leader does not answer such questions. This one does not even get them.
+    // An older leader would not respond to such requests. This leader does not even receive them.
     cluster.network.cut(follower.self, leaderOf(cluster).self);
     const later: readonly ClusterOperation[] = [
       { type: 'set-limit', name: 'mail', limit: { concurrency: 1 } },
@@ -79,7 +86,7 @@ test('what an older leader would not understand is refused before it is asked', 
     cluster.network.heal();
   }));
 
-test('no target gets a concurrency of its own while a member runs version 8', () =>
+test('setting a target concurrency is rejected while a member runs version 8', () =>
   withClusterOfLevel(RUNS_LEVEL, async (cluster) => {
     const operation = { type: 'set-target', target: 'http://a', concurrency: 400 } as const;
     const outcome = await leaderOf(cluster).node.operate(operation, by, null);
@@ -92,7 +99,7 @@ const SET_HEALTH_CHECK = {
   healthCheck: { prefix: 'http://a/b', url: 'http://a/up' },
 } as const;
 
-test('at feature level 9, health checks are refused and the features of version 9 work', () =>
+test('at feature level 9, health checks are rejected and the features of version 9 work', () =>
   withClusterOfLevel(HEALTH_CHECKS_LEVEL - 1, async (cluster) => {
     for (const { node } of [leaderOf(cluster), followerOf(cluster)]) {
       const outcome = await node.operate(SET_HEALTH_CHECK, by, null);
@@ -102,7 +109,7 @@ test('at feature level 9, health checks are refused and the features of version 
     const concurrency = { type: 'set-target', target: 'http://a', concurrency: 400 } as const;
     assert.equal((await node.operate(concurrency, by, null)).outcome, 'done');
     const namespaced = { ...draft({ schedule: '0 0 1 1 *' }), key: 'report', namespace: 'shop' };
-    taskIdOf(await node.submit({ type: 'PutTask', draft: namespaced, version: null }, by));
+    committedTaskIdOf(await node.submit({ type: 'PutTask', draft: namespaced, version: null }, by));
   }));
 
 test('a follower of a new cluster accepts a health check as soon as the feature level is known', async () => {
@@ -119,15 +126,15 @@ test('a follower of a new cluster accepts a health check as soon as the feature 
   }
 });
 
-test('a new cluster takes keys at once, before its leader has heard what the others can read', async () => {
+test('a new cluster accepts task keys before its leader knows the feature level of the other members', async () => {
   const cluster = startMemoryCluster(['n1', 'n2', 'n3'], systemClock, 0, ENTRY_VERSION, 1);
   try {
     await until(
       () => cluster.leader() !== undefined,
-      () => 'nobody leads',
+      () => 'there is no leader',
     );
     const named = { ...draft({ schedule: '0 0 1 1 *' }), key: 'report' };
-    taskIdOf(await leaderOf(cluster).node.submit({ type: 'PutTask', draft: named, version: null }, by));
+    committedTaskIdOf(await leaderOf(cluster).node.submit({ type: 'PutTask', draft: named, version: null }, by));
   } finally {
     await cluster.stop();
   }

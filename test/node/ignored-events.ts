@@ -1,32 +1,32 @@
 import type { NodeEvents } from '../../src/node/node-parts.ts';
 
-/** For nodes to whose events nobody listens. */
-export const IGNORED_EVENTS: Omit<NodeEvents, 'dropped' | 'failed'> = {
-  lifeChanged: () => {},
+/** No-op event handlers, for tests that do not observe node events. */
+export const IGNORED_EVENTS: Omit<NodeEvents, 'messageDropped' | 'failed'> = {
+  healthChanged: () => {},
   roleChanged: () => {},
-  settled: () => {},
+  claimsReclaimed: () => {},
   queueBehind: () => {},
   targetsChanged: () => {},
-  heartbeat: () => {},
+  watchdogPingChanged: () => {},
   clockJumped: () => {},
-  clockImpossible: () => {},
+  clockImplausible: () => {},
   replanned: () => {},
   compactionPostponed: () => {},
-  mending: () => {},
+  stateRepair: () => {},
   fetchingState: () => {},
-  logRegained: () => {},
-  operating: () => {},
-  operated: () => {},
-  takenIn: () => {},
+  logSalvaged: () => {},
+  operationStarted: () => {},
+  operationFinished: () => {},
+  memberAdmitted: () => {},
   membersChanged: () => {},
-  notTakenIn: () => {},
-  otherProcess: () => {},
+  joinRejected: () => {},
+  duplicateProcessDetected: () => {},
   fencingFailed: () => {},
 };
 
-/** Listens to a node, and only keeps its failures. */
-export const unheard = (failures: Error[]): NodeEvents => ({
+/** Returns event handlers that record failures and ignore all other events. */
+export const collectFailures = (failures: Error[]): NodeEvents => ({
   ...IGNORED_EVENTS,
-  dropped: (from, cause) => failures.push(new Error(`${from}: ${cause}`)),
+  messageDropped: (from, cause) => failures.push(new Error(`${from}: ${cause}`)),
   failed: (_kind, error) => failures.push(error),
 });

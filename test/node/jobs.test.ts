@@ -5,13 +5,16 @@ import type { TaskDraft } from '../../src/tasks/command.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { draft } from '../tasks/scenario.ts';
 import { until } from '../whole/serving.ts';
-import { by, followerOf, leaderOf, ready, taskIdOf, withCluster } from './cluster-steps.ts';
+import { by, committedTaskIdOf, followerOf, leaderOf, waitUntilClusterReady, withCluster } from './cluster-steps.ts';
 import type { MemoryCluster } from './memory-cluster.ts';
 
-/** Tests of runs whose targets report how they end. In this cluster, every target answers with a 2xx status. */
+/**
+ * Tests of asynchronous jobs, whose targets report their own completion. In this cluster, every target responds with a
+ * 2xx status.
+ */
 const createJob = async ({ node }: { readonly node: Node }, changes: Partial<TaskDraft> = {}): Promise<TaskId> => {
   const job = draft({ schedule: new Date().toISOString(), completion: 'report', ...changes });
-  return taskIdOf(await node.submit({ type: 'CreateTask', draft: job, idempotency: null }, by));
+  return committedTaskIdOf(await node.submit({ type: 'CreateTask', draft: job, idempotency: null }, by));
 };
 
 const report = (node: Node, { request }: MemoryCluster['sent'][number], status: 'running' | 'succeeded' | 'failed') =>
@@ -25,26 +28,26 @@ const stateOf = async (cluster: MemoryCluster, taskId: TaskId): Promise<string |
 const sentTo = (cluster: MemoryCluster, taskId: TaskId) =>
   cluster.sent.filter(({ request }) => request.taskId === taskId);
 
-const untilState = (cluster: MemoryCluster, taskId: TaskId, state: string): Promise<void> =>
+const waitForState = (cluster: MemoryCluster, taskId: TaskId, state: string): Promise<void> =>
   until(
     async () => cluster.leader() !== undefined && (await stateOf(cluster, taskId)) === state,
     () => `run 1 is not ${state}`,
   );
 
-test('a run survives its node and two leaders, and every node takes the report of its end', async () => {
+test('a running job survives two failovers, and every node accepts its completion report', async () => {
   await withCluster(async (cluster) => {
     const taskId = await createJob(followerOf(cluster));
-    await untilState(cluster, taskId, 'running');
+    await waitForState(cluster, taskId, 'running');
     const [sent] = sentTo(cluster, taskId);
     assert.ok(sent !== undefined);
     for (let killed = 0; killed < 2; killed += 1) {
       const { nodeId } = leaderOf(cluster);
       leaderOf(cluster).kill();
-      await ready(cluster);
-      const told = await report(followerOf(cluster).node, sent, 'running');
-      assert.equal(told.outcome, 'taken', JSON.stringify(told));
+      await waitUntilClusterReady(cluster);
+      const result = await report(followerOf(cluster).node, sent, 'running');
+      assert.equal(result.outcome, 'taken', JSON.stringify(result));
       cluster.restart(nodeId);
-      await ready(cluster);
+      await waitUntilClusterReady(cluster);
     }
     const forged = { ...sent, request: { ...sent.request, report: { url: null, token: `1.1.${'a'.repeat(43)}` } } };
     for (const { node } of cluster.nodes()) assert.equal((await report(node, forged, 'succeeded')).outcome, 'forged');
@@ -55,29 +58,29 @@ test('a run survives its node and two leaders, and every node takes the report o
   });
 });
 
-test('a limit counts a run until it is reported to have ended, also after a change of leader', async () => {
+test('a concurrency limit counts a job until its completion is reported, also after a failover', async () => {
   await withCluster(async (cluster) => {
     const limit = { type: 'set-limit', name: 'one', limit: { concurrency: 1 } } as const;
     assert.equal((await leaderOf(cluster).node.operate(limit, by, null)).outcome, 'done');
     const first = await createJob(leaderOf(cluster), { limit: 'one' });
-    await untilState(cluster, first, 'running');
+    await waitForState(cluster, first, 'running');
     const { nodeId } = leaderOf(cluster);
     leaderOf(cluster).kill();
-    await ready(cluster);
+    await waitUntilClusterReady(cluster);
     cluster.restart(nodeId);
-    await ready(cluster);
+    await waitUntilClusterReady(cluster);
     const second = await createJob(leaderOf(cluster), { limit: 'one' });
     const other = await createJob(leaderOf(cluster));
-    await untilState(cluster, other, 'running');
+    await waitForState(cluster, other, 'running');
     assert.equal(sentTo(cluster, second).length, 0);
     const [sent] = sentTo(cluster, first);
     assert.ok(sent !== undefined);
     await report(followerOf(cluster).node, sent, 'succeeded');
-    await untilState(cluster, second, 'running');
+    await waitForState(cluster, second, 'running');
   });
 });
 
-test('a run of a limit is replaced by the next one of its task', async () => {
+test('with overlap replace, the next run cancels a running job that holds the limit’s only slot', async () => {
   await withCluster(async (cluster) => {
     const limit = { type: 'set-limit', name: 'one', limit: { concurrency: 1 } } as const;
     await leaderOf(cluster).node.operate(limit, by, null);
@@ -90,7 +93,7 @@ test('a run of a limit is replaced by the next one of its task', async () => {
   });
 });
 
-test('a target that is silent is called again, and its first report comes too late then', async () => {
+test('a job that misses its deadline is retried, and the first attempt’s report is then late', async () => {
   await withCluster(async (cluster) => {
     const retry = { attempts: 5, backoffMs: 10, backoffMaxMs: 10 };
     const taskId = await createJob(leaderOf(cluster), { deadlineMs: 1_000, retry });
@@ -105,10 +108,10 @@ test('a target that is silent is called again, and its first report comes too la
   });
 });
 
-test('progress that is reported all the time is written now and then', async () => {
+test('frequent progress reports are rate limited to one log entry', async () => {
   await withCluster(async (cluster) => {
     const taskId = await createJob(leaderOf(cluster));
-    await untilState(cluster, taskId, 'running');
+    await waitForState(cluster, taskId, 'running');
     const [sent] = sentTo(cluster, taskId);
     assert.ok(sent !== undefined);
     for (let times = 0; times < 50; times += 1)

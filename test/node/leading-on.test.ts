@@ -2,24 +2,33 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { until } from '../whole/serving.ts';
-import { by, create, followerOf, leaderOf, ready, taskIdOf, withCluster } from './cluster-steps.ts';
+import {
+  by,
+  committedTaskIdOf,
+  followerOf,
+  leaderOf,
+  submitCreateTask,
+  waitUntilClusterReady,
+  withCluster,
+} from './cluster-steps.ts';
 import { startMemoryCluster } from './memory-cluster.ts';
 
-test('a transfer that comes to nothing: what fell due meanwhile fires, every second of it (I7)', () =>
+test('no due time is missed during a leadership transfer that times out (I7)', () =>
   withCluster(async (cluster) => {
     const leader = leaderOf(cluster);
     const target = followerOf(cluster);
-    const taskId = taskIdOf(await create(leader, '* * * * * *'));
+    const taskId = committedTaskIdOf(await submitCreateTask(leader, '* * * * * *'));
     const seconds = (id: TaskId): readonly number[] =>
       cluster.sent.filter(({ request }) => request.taskId === id).map(({ request }) => request.scheduledAtMs);
     await until(
       () => seconds(taskId).length >= 1,
       () => 'it does not fire',
     );
-    // On a busy machine the leader may not have heard the target lately. Then it refuses, and has to be asked again.
+    // On a busy machine, the leader may have had no recent contact with the transferee. It then rejects the transfer,
+    // which must be retried.
     await until(
       async () => {
-        // So that a due time falls into the pause.
+        // Starts late in a second, so that a due time falls within the transfer.
         if (Date.now() % 1_000 <= 700) return false;
         cluster.network.cut(leader.self, target.self);
         const { kind } = await leader.node.transferTo(target.nodeId);
@@ -34,21 +43,20 @@ test('a transfer that comes to nothing: what fell due meanwhile fires, every sec
       () => seconds(taskId).length >= before + 3,
       () => `it fired ${seconds(taskId).length - before} times since`,
     );
-    // Two nodes that do not hear each other may both send a callback that was claimed ahead. Both then have the same
-    // id.
+    // Two partitioned nodes may both send a preclaimed callback. Both requests then have the same id.
     const fired = [...new Set(seconds(taskId))].sort();
     const [first = 0] = fired;
     for (const [at, second] of fired.entries()) assert.equal(second, first + at * 1_000);
   }));
 
-test('a node whose disk failed reads nothing old for anybody while the others go on, and holds no lease', async () => {
+test('a follower whose disk has failed rejects reads instead of serving stale state', async () => {
   const cluster = startMemoryCluster(['n1', 'n2', 'n3']);
   try {
-    await ready(cluster);
-    const taskId = taskIdOf(await create(leaderOf(cluster), '0 0 1 1 *'));
+    await waitUntilClusterReady(cluster);
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '0 0 1 1 *'));
     const failing = followerOf(cluster);
     failing.node.fail(new Error('no space left on device'));
-    taskIdOf(await leaderOf(cluster).node.submit({ type: 'PauseTask', taskId, version: null }, by));
+    committedTaskIdOf(await leaderOf(cluster).node.submit({ type: 'PauseTask', taskId, version: null }, by));
     const read = await failing.node.readTask(taskId);
     assert.deepEqual(read.ok ? read.value?.state : read.reason, 'storage_failed');
     assert.equal(cluster.failures.length, 1);
@@ -57,10 +65,10 @@ test('a node whose disk failed reads nothing old for anybody while the others go
   }
 });
 
-test('a bug is told as one: nobody is to look at a disk that is well', async () => {
+test('a node that fails with a bug reports halted, not a storage failure', async () => {
   const cluster = startMemoryCluster(['n1']);
   try {
-    await ready(cluster);
+    await waitUntilClusterReady(cluster);
     const { node } = leaderOf(cluster);
     node.fail(new TypeError('undefined is not a function'));
     assert.equal(node.health().state, 'halted');
@@ -69,13 +77,13 @@ test('a bug is told as one: nobody is to look at a disk that is well', async () 
   }
 });
 
-test('a node alone whose disk fails before it leads again shows no state that is behind what it acknowledged', async () => {
+test('a single node whose disk fails before it becomes leader again rejects reads', async () => {
   const cluster = startMemoryCluster(['n1']);
   try {
-    await ready(cluster);
-    const taskId = taskIdOf(await create(leaderOf(cluster), '0 0 1 1 *'));
+    await waitUntilClusterReady(cluster);
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '0 0 1 1 *'));
     leaderOf(cluster).kill();
-    cluster.disksHang();
+    cluster.hangDisks();
     const { node } = cluster.restart('n1');
     node.fail(new Error('no space left on device'));
     const read = await node.readTask(taskId);
@@ -85,12 +93,12 @@ test('a node alone whose disk fails before it leads again shows no state that is
   }
 });
 
-test('a node alone whose disk fails while it leads goes on showing what it acknowledged', async () => {
+test('a single node whose disk fails while it is leader still serves acknowledged state', async () => {
   const cluster = startMemoryCluster(['n1']);
   try {
-    await ready(cluster);
+    await waitUntilClusterReady(cluster);
     const { node } = leaderOf(cluster);
-    const taskId = taskIdOf(await create(leaderOf(cluster), '0 0 1 1 *'));
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '0 0 1 1 *'));
     node.fail(new Error('no space left on device'));
     const read = await node.readTask(taskId);
     assert.deepEqual(read.ok ? read.value?.state : read.reason, 'scheduled');
@@ -99,10 +107,10 @@ test('a node alone whose disk fails while it leads goes on showing what it ackno
   }
 });
 
-test('a node that stops leaves nobody waiting, whatever could not be committed any more', async () => {
+test('stopping a node resolves a pending membership change as unknown and rejects new ones', async () => {
   const cluster = startMemoryCluster(['n1', 'n2', 'n3']);
   try {
-    await ready(cluster);
+    await waitUntilClusterReady(cluster);
     const { node, self } = leaderOf(cluster);
     const { nodeId } = followerOf(cluster);
     for (const other of cluster.nodes()) cluster.network.cut(self, other.self);
@@ -115,7 +123,7 @@ test('a node that stops leaves nobody waiting, whatever could not be committed a
   }
 });
 
-test('a node that is no member any more is not ready', () =>
+test('a node that has been removed from the cluster is not ready', () =>
   withCluster(async (cluster) => {
     const removed = followerOf(cluster);
     assert.deepEqual(await leaderOf(cluster).node.changeMembers({ type: 'remove', nodeId: removed.nodeId }), {

@@ -6,41 +6,41 @@ import { FINISHED_TASK_RETENTION_MS } from '../../src/tasks/limits.ts';
 import { draft } from '../tasks/scenario.ts';
 import { until } from '../whole/serving.ts';
 import { openSink } from '../whole/sink.ts';
-import { by, create, hurriedHousekeeping, shiftedClock, withNode } from './running-node.ts';
+import { by, createShiftableClock, createTaskOn, withFastHousekeeping, withNode } from './running-node.ts';
 
 const DAY_MS = 86_400_000;
 
-/** What an application does at each start. */
+/** Upserts the task with key `k`, as an application does at each startup. */
 async function put(node: SchedulerNode, changes: Partial<TaskDraft>) {
-  const asked = { ...draft(changes), key: 'k' };
-  const outcome = await node.submit({ type: 'PutTask', draft: asked, version: null }, by);
+  const keyed = { ...draft(changes), key: 'k' };
+  const outcome = await node.submit({ type: 'PutTask', draft: keyed, version: null }, by);
   if (outcome.outcome !== 'committed') return outcome.outcome === 'refused' ? outcome.refusal.code : outcome.outcome;
   const { state, isOver, finishedAtMs, runCount } = outcome.task;
   return { result: outcome.put?.result, state, isOver, finishedAtMs, runCount };
 }
 
-test('an instant that passed more than a week ago is over, on a node that never had the task', async () => {
+test('a put for an instant more than a week ago reports the task as finished without creating it', async () => {
   await withNode(async (node) => {
-    const passed = (days: number): string =>
+    const daysAgo = (days: number): string =>
       new Date(Math.floor(Date.now() / 1_000) * 1_000 - days * DAY_MS).toISOString();
-    const over = { result: 'unchanged', state: 'completed', isOver: true, runCount: 0 };
-    const schedule = passed(12);
-    assert.deepEqual(await put(node, { schedule }), { ...over, finishedAtMs: Date.parse(schedule) });
+    const finished = { result: 'unchanged', state: 'completed', isOver: true, runCount: 0 };
+    const schedule = daysAgo(12);
+    assert.deepEqual(await put(node, { schedule }), { ...finished, finishedAtMs: Date.parse(schedule) });
     const endsAtMs = Date.parse(schedule);
-    assert.deepEqual(await put(node, { schedule: '@daily', endsAtMs }), { ...over, finishedAtMs: endsAtMs });
+    assert.deepEqual(await put(node, { schedule: '@daily', endsAtMs }), { ...finished, finishedAtMs: endsAtMs });
     const command = { type: 'PutTask', draft: { ...draft({ schedule }), key: 'k' }, version: null } as const;
-    const rehearsed = await node.rehearse([command], by);
-    assert.ok(rehearsed.ok && rehearsed.value[0]?.ok);
-    assert.deepEqual(rehearsed.value[0].value, { result: 'unchanged', changed: [], isOver: true });
-    // A time that has passed lately may be a mistake.
-    assert.equal(await put(node, { schedule: passed(2) }), 'instant_past');
-    await create(node, { key: 'k' });
-    assert.equal(await put(node, { schedule }), 'instant_past', 'a living task has the key');
+    const dryRunResult = await node.dryRun([command], by);
+    assert.ok(dryRunResult.ok && dryRunResult.value[0]?.ok);
+    assert.deepEqual(dryRunResult.value[0].value, { result: 'unchanged', changed: [], isOver: true });
+    // A time in the recent past may be a mistake, so it is rejected.
+    assert.equal(await put(node, { schedule: daysAgo(2) }), 'instant_past');
+    await createTaskOn(node, { key: 'k' });
+    assert.equal(await put(node, { schedule }), 'instant_past', 'an active task has the key');
   });
 });
 
-test('a task that has had all its runs does not begin anew after it is removed, and may have more of them', async () => {
-  const clock = hurriedHousekeeping(shiftedClock());
+test('a put does not restart a purged task that used up maxRuns, unless maxRuns is raised', async () => {
+  const clock = withFastHousekeeping(createShiftableClock());
   const sink = await openSink();
   const callback = { url: sink.url, method: 'POST', headers: {}, body: null } as const;
   const task = { schedule: '* * * * * *', maxRuns: 2, callback };
@@ -57,8 +57,8 @@ test('a task that has had all its runs does not begin anew after it is removed, 
         () => `${sink.received.length} runs`,
       );
       clock.pass(FINISHED_TASK_RETENTION_MS + 60_000);
-      // Ages are measured by the time in the log, which only moves on with a new entry.
-      await create(node, { schedule: '@yearly', callback });
+      // Retention uses log time, which advances only with a new entry.
+      await createTaskOn(node, { schedule: '@yearly', callback });
       await until(
         async () => (await taskOf('k')) === undefined,
         () => 'it is still kept',

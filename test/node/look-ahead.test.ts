@@ -1,26 +1,26 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { SeenTask } from '../../src/node/api.ts';
+import type { TaskView } from '../../src/node/api.ts';
 import type { FeedEvent } from '../../src/node/events/feed-event.ts';
 import { LOOK_AHEAD_MAX_MS } from '../../src/node/limits.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { until } from '../whole/serving.ts';
-import { by, create, followerOf, leaderOf, taskIdOf, withCluster } from './cluster-steps.ts';
+import { by, committedTaskIdOf, followerOf, leaderOf, submitCreateTask, withCluster } from './cluster-steps.ts';
 import type { ClusterNode, MemoryCluster } from './memory-cluster.ts';
 
-/** Three nodes that claim runs as far ahead as they may. */
+/** Runs `work` with three nodes that use the maximum look-ahead. */
 const withLookAhead = (work: (cluster: MemoryCluster) => Promise<void>): Promise<void> =>
   withCluster(work, LOOK_AHEAD_MAX_MS);
 
 const inMs = (ms: number): string => new Date(Date.now() + ms).toISOString();
 const YEARLY = '0 0 1 1 *';
 
-/** The execution in the state of this node, which need not be the leader. */
+/** Reads an execution from the local state of a node, which need not be the leader. */
 const executionOf = ({ state }: ClusterNode, taskId: TaskId, run = 1): Promise<Execution | undefined> =>
   state.readExecution(taskId, run);
 
-async function claimed(cluster: MemoryCluster, taskId: TaskId): Promise<Execution> {
+async function waitForPreclaim(cluster: MemoryCluster, taskId: TaskId): Promise<Execution> {
   let execution: Execution | undefined;
   await until(
     async () => {
@@ -34,7 +34,7 @@ async function claimed(cluster: MemoryCluster, taskId: TaskId): Promise<Executio
   return execution;
 }
 
-const endsAs = (cluster: MemoryCluster, taskId: TaskId, state: Execution['state'], run = 1): Promise<void> =>
+const waitForState = (cluster: MemoryCluster, taskId: TaskId, state: Execution['state'], run = 1): Promise<void> =>
   until(
     async () => (await executionOf(leaderOf(cluster), taskId, run))?.state === state,
     async () => JSON.stringify(await executionOf(leaderOf(cluster), taskId, run)),
@@ -43,21 +43,21 @@ const endsAs = (cluster: MemoryCluster, taskId: TaskId, state: Execution['state'
 const sentOf = (cluster: MemoryCluster, taskId: TaskId) =>
   cluster.sent.filter(({ request }) => request.taskId === taskId);
 
-test('a fire is with another node than the leader before it is due, and leaves at its time', () =>
+test('a run is preclaimed for a follower before it is due, and is sent once at its due time', () =>
   withLookAhead(async (cluster) => {
-    const taskId = taskIdOf(await create(followerOf(cluster), inMs(2_000)));
-    const { attempts, scheduledAtMs } = await claimed(cluster, taskId);
+    const taskId = committedTaskIdOf(await submitCreateTask(followerOf(cluster), inMs(2_000)));
+    const { attempts, scheduledAtMs } = await waitForPreclaim(cluster, taskId);
     assert.notEqual(attempts[0]?.nodeId, leaderOf(cluster).nodeId);
-    await endsAs(cluster, taskId, 'succeeded');
+    await waitForState(cluster, taskId, 'succeeded');
     const [sent] = sentOf(cluster, taskId);
     assert.equal(sent?.nodeId, attempts[0]?.nodeId);
     assert.ok((sent?.atMs ?? 0) >= scheduledAtMs);
     assert.equal(sentOf(cluster, taskId).length, 1);
   }));
 
-test('a leader is killed: what others hold leaves under the claims that it made, and no second is missed', () =>
+test('preclaimed runs are still sent after the leader is killed, and no due time is missed', () =>
   withLookAhead(async (cluster) => {
-    const taskId = taskIdOf(await create(followerOf(cluster), '* * * * * *'));
+    const taskId = committedTaskIdOf(await submitCreateTask(followerOf(cluster), '* * * * * *'));
     await until(
       () => cluster.sent.length >= 1,
       () => 'it does not fire',
@@ -74,49 +74,53 @@ test('a leader is killed: what others hold leaves under the claims that it made,
     for (const [at, second] of seconds.entries()) assert.equal(second, (seconds[0] ?? 0) + at * 1_000);
   }));
 
-test('a node that held one is killed: another sends it, under the same id', () =>
+test('when the holder of a preclaim is killed, another node sends the run with the same id', () =>
   withLookAhead(async (cluster) => {
-    const taskId = taskIdOf(await create(leaderOf(cluster), inMs(2_500)));
-    const { attempts, executionId } = await claimed(cluster, taskId);
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_500)));
+    const { attempts, executionId } = await waitForPreclaim(cluster, taskId);
     cluster
       .nodes()
       .find(({ nodeId }) => nodeId === attempts[0]?.nodeId)
       ?.kill();
-    await endsAs(cluster, taskId, 'succeeded');
+    await waitForState(cluster, taskId, 'succeeded');
     assert.deepEqual([...new Set(sentOf(cluster, taskId).map(({ request }) => request.executionId))], [executionId]);
   }));
 
-test('a task is given another schedule: what is held for the old one ends as cancelled, and is not sent', () =>
+test('changing the schedule cancels a preclaimed run, which is then not sent', () =>
   withLookAhead(async (cluster) => {
-    const taskId = taskIdOf(await create(leaderOf(cluster), inMs(2_000)));
-    const { scheduledAtMs } = await claimed(cluster, taskId);
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_000)));
+    const { scheduledAtMs } = await waitForPreclaim(cluster, taskId);
     const changes = { schedule: YEARLY };
-    taskIdOf(await followerOf(cluster).node.submit({ type: 'UpdateTask', taskId, version: null, changes }, by));
+    committedTaskIdOf(
+      await followerOf(cluster).node.submit({ type: 'UpdateTask', taskId, version: null, changes }, by),
+    );
     assert.ok(Date.now() < scheduledAtMs, 'this machine is too slow for the test to show anything');
-    await endsAs(cluster, taskId, 'cancelled');
-    const later = taskIdOf(await create(leaderOf(cluster), new Date(scheduledAtMs + 300).toISOString()));
-    await endsAs(cluster, later, 'succeeded');
+    await waitForState(cluster, taskId, 'cancelled');
+    const later = committedTaskIdOf(
+      await submitCreateTask(leaderOf(cluster), new Date(scheduledAtMs + 300).toISOString()),
+    );
+    await waitForState(cluster, later, 'succeeded');
     assert.deepEqual(sentOf(cluster, taskId), []);
   }));
 
-test('a pause gives back what is held; resumed before its time, it is sent at its time, by the new version', () =>
+test('a pause releases a preclaim, and after a resume the run is sent on time as a new attempt', () =>
   withLookAhead(async (cluster) => {
-    const taskId = taskIdOf(await create(leaderOf(cluster), inMs(2_500)));
-    const { scheduledAtMs } = await claimed(cluster, taskId);
-    taskIdOf(await followerOf(cluster).node.submit({ type: 'PauseTask', taskId, version: null }, by));
-    await endsAs(cluster, taskId, 'waiting');
-    taskIdOf(await followerOf(cluster).node.submit({ type: 'ResumeTask', taskId, version: null }, by));
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_500)));
+    const { scheduledAtMs } = await waitForPreclaim(cluster, taskId);
+    committedTaskIdOf(await followerOf(cluster).node.submit({ type: 'PauseTask', taskId, version: null }, by));
+    await waitForState(cluster, taskId, 'waiting');
+    committedTaskIdOf(await followerOf(cluster).node.submit({ type: 'ResumeTask', taskId, version: null }, by));
     assert.ok(Date.now() < scheduledAtMs, 'this machine is too slow for the test to show anything');
-    await endsAs(cluster, taskId, 'succeeded');
+    await waitForState(cluster, taskId, 'succeeded');
     const [sent] = sentOf(cluster, taskId);
     assert.ok((sent?.atMs ?? 0) >= scheduledAtMs);
     assert.equal(sent?.request.attempt, 2);
   }));
 
-test('a pause of all scheduling silences what is held as well (I6)', () =>
+test('pausing all scheduling also stops preclaimed runs (I6)', () =>
   withLookAhead(async (cluster) => {
-    const taskId = taskIdOf(await create(leaderOf(cluster), inMs(2_000)));
-    const { scheduledAtMs } = await claimed(cluster, taskId);
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_000)));
+    const { scheduledAtMs } = await waitForPreclaim(cluster, taskId);
     const { node } = followerOf(cluster);
     assert.deepEqual(await node.operate({ type: 'pause-scheduling' }, by, null), { outcome: 'done', changed: true });
     const paused = cluster.sent.length;
@@ -126,38 +130,38 @@ test('a pause of all scheduling silences what is held as well (I6)', () =>
     );
     assert.equal(cluster.sent.length, paused);
     await node.operate({ type: 'resume-scheduling' }, by, null);
-    await endsAs(cluster, taskId, 'succeeded');
+    await waitForState(cluster, taskId, 'succeeded');
   }));
 
-test('a node that is told to stop gives back what it holds at once, and another sends it at its time', () =>
+test('a stopping node releases its preclaims immediately, and another node sends them', () =>
   withLookAhead(async (cluster) => {
-    const taskId = taskIdOf(await create(leaderOf(cluster), inMs(2_500)));
-    const { attempts, scheduledAtMs } = await claimed(cluster, taskId);
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_500)));
+    const { attempts, scheduledAtMs } = await waitForPreclaim(cluster, taskId);
     const holder = cluster.nodes().find(({ nodeId }) => nodeId === attempts[0]?.nodeId);
     await holder?.node.stop();
-    assert.ok(Date.now() < scheduledAtMs, 'it waited for the time of what it held');
+    assert.ok(Date.now() < scheduledAtMs, 'the node waited for the due time of its preclaim');
     holder?.kill();
-    await endsAs(cluster, taskId, 'succeeded');
+    await waitForState(cluster, taskId, 'succeeded');
     assert.deepEqual(
       sentOf(cluster, taskId).map(({ nodeId }) => nodeId === holder?.nodeId),
       [false],
     );
   }));
 
-/** What clients of a follower see: the task, its runs, and what is in progress. */
-async function seen(cluster: MemoryCluster, taskId: TaskId) {
+/** Returns a client's view through a follower: the task, its runs, and the runs in progress. */
+async function readClientView(cluster: MemoryCluster, taskId: TaskId) {
   const { node } = followerOf(cluster);
   const task = await node.readTask(taskId);
   assert.ok(task.ok && task.value !== undefined);
   const [tasks, listed, one, running, soonest] = await Promise.all([
-    node.seenTasks([task.value], 5),
-    node.seenExecutions(taskId, null, 5),
+    node.readTaskViews([task.value], 5),
+    node.listVisibleExecutions(taskId, null, 5),
     node.readExecution(taskId, 1),
     node.overview.running(5),
     node.overview.soonest({}, null, 5),
   ]);
   assert.ok(tasks.ok && listed.ok && one.ok && running.ok && soonest.ok);
-  const [{ task: shown, runs }] = tasks.value as [SeenTask];
+  const [{ task: shown, runs }] = tasks.value as [TaskView];
   return {
     nextAtMs: shown.nextAtMs,
     counts: [shown.runCount, shown.openRuns.length, runs.length, listed.value?.length],
@@ -167,47 +171,47 @@ async function seen(cluster: MemoryCluster, taskId: TaskId) {
   };
 }
 
-test('nobody sees a run before its time; from then on it is under way', () =>
+test('a preclaimed run is invisible to clients until its due time, and in flight afterwards', () =>
   withLookAhead(async (cluster) => {
-    const told: FeedEvent[] = [];
+    const received: FeedEvent[] = [];
     const { feed } = followerOf(cluster).node;
     const reader = {
       wants: () => true,
       gap() {},
       ended() {},
-      events: (events: readonly FeedEvent[]) => told.push(...events),
+      events: (events: readonly FeedEvent[]) => received.push(...events),
     };
     assert.ok(feed.subscribe('now', reader).ok);
-    cluster.targetsAnswer(null);
-    const taskId = taskIdOf(await create(leaderOf(cluster), inMs(2_500)));
-    const { scheduledAtMs } = await claimed(cluster, taskId);
-    const before = await seen(cluster, taskId);
+    cluster.setTargetStatus(null);
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_500)));
+    const { scheduledAtMs } = await waitForPreclaim(cluster, taskId);
+    const before = await readClientView(cluster, taskId);
     assert.ok(Date.now() < scheduledAtMs, 'this machine is too slow for the test to show anything');
     const counts = [0, 0, 0, 0];
     assert.deepEqual(before, { nextAtMs: scheduledAtMs, counts, isFound: false, running: 0, next: [taskId] });
-    const kinds = (): string[] => told.filter((event) => event.taskId === taskId).map(({ kind }) => kind);
+    const kinds = (): string[] => received.filter((event) => event.taskId === taskId).map(({ kind }) => kind);
     assert.deepEqual(kinds(), ['TaskCreated']);
     await until(
       () => sentOf(cluster, taskId).length === 1 && kinds().length === 2,
       () => JSON.stringify(kinds()),
     );
     assert.deepEqual(kinds(), ['TaskCreated', 'ExecutionClaimed']);
-    assert.equal(JSON.parse(told.at(-1)?.text ?? '').at, new Date(scheduledAtMs).toISOString());
-    const after = await seen(cluster, taskId);
+    assert.equal(JSON.parse(received.at(-1)?.text ?? '').at, new Date(scheduledAtMs).toISOString());
+    const after = await readClientView(cluster, taskId);
     assert.deepEqual(after, { nextAtMs: null, counts: [1, 1, 1, 1], isFound: true, running: 1, next: [] });
   }));
 
-test('a task that is deleted just before its time has never run', () =>
+test('a task that is cancelled while its run is preclaimed shows no run and sends nothing', () =>
   withLookAhead(async (cluster) => {
-    const taskId = taskIdOf(await create(leaderOf(cluster), inMs(2_000)));
-    const { scheduledAtMs } = await claimed(cluster, taskId);
-    taskIdOf(await followerOf(cluster).node.submit({ type: 'CancelTask', taskId, version: null }, by));
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_000)));
+    const { scheduledAtMs } = await waitForPreclaim(cluster, taskId);
+    committedTaskIdOf(await followerOf(cluster).node.submit({ type: 'CancelTask', taskId, version: null }, by));
     assert.ok(Date.now() < scheduledAtMs, 'this machine is too slow for the test to show anything');
     await until(
       () => Date.now() > scheduledAtMs,
       () => 'time stands still',
     );
-    const { counts, isFound } = await seen(cluster, taskId);
+    const { counts, isFound } = await readClientView(cluster, taskId);
     assert.deepEqual({ counts, isFound }, { counts: [0, 0, 0, 0], isFound: false });
     assert.deepEqual(sentOf(cluster, taskId), []);
   }));

@@ -3,7 +3,7 @@ import type { CallbackOutcome, CallbackRequest } from '../../src/dispatch/callba
 import type { Sender } from '../../src/dispatch/sender.ts';
 import { schedulePlanner } from '../../src/node/due/schedule-planner.ts';
 import { LOOK_AHEAD_MS } from '../../src/node/limits.ts';
-import { type LogWriter, writeAfterSends } from '../../src/node/log/disk-work.ts';
+import { createDeferredLogWriter, type LogWriter } from '../../src/node/log/disk-work.ts';
 import { Node } from '../../src/node/node.ts';
 import { configurationsOf } from '../../src/node/open-stores.ts';
 import {
@@ -28,14 +28,12 @@ import {
   type MemorySnapshotDisk,
 } from '../sim/memory/memory-snapshot-store.ts';
 import { createMemoryNetwork, type MemoryNetwork } from '../transport/memory-network.ts';
-import { unheard } from './ignored-events.ts';
+import { collectFailures } from './ignored-events.ts';
 
-/**
- * Three nodes in this process, with disks in memory and a network that can be cut. Callbacks are recorded and not sent.
- */
-export interface Sent {
+/** A callback that the in-memory cluster recorded instead of sending. */
+export interface SentCallback {
   readonly nodeId: string;
-  /** When the callback was sent, by the clock of this process. */
+  /** The send time, by the clock of this process. */
   readonly atMs: number;
   readonly request: CallbackRequest;
 }
@@ -44,58 +42,56 @@ export interface ClusterNode {
   readonly nodeId: NodeId;
   readonly self: MemberId;
   readonly node: Node;
-  /** The state as this node has applied it, which is more than its clients can see. */
+  /** The node's applied state, which includes data that clients cannot see. */
   readonly state: Projection;
-  /** The index of the last entry that its log no longer has. */
-  logBegins(): number;
-  isWhole(): boolean;
-  /** The events of tasks in its log. */
-  /** The entries with such events, as they are in the log. */
+  /** The index of the last compacted entry. */
+  logBaseIndex(): number;
+  isLogComplete(): boolean;
+  /** The serialized entries of kind `events` in the node's log. */
   entries(): readonly string[];
-  /** Ends the node at once, like a killed process. */
+  /** Stops the node abruptly, like a killed process. */
   kill(): void;
 }
 
 export interface MemoryCluster {
   readonly network: MemoryNetwork;
-  readonly sent: readonly Sent[];
-  /** From now on, targets answer with this status. With null, they accept requests but do not answer them. */
-  targetsAnswer(status: number | null | ((request: CallbackRequest) => number)): void;
-  /** A node that stops now finds callbacks that do not end, until the returned function is called. */
-  callbacksGoOn(): () => void;
+  readonly sent: readonly SentCallback[];
+  /** Sets the status with which targets respond from now on. With null, they accept requests but never respond. */
+  setTargetStatus(status: number | null | ((request: CallbackRequest) => number)): void;
+  /** Keeps callbacks in flight, so that a stopping node waits for them, until the returned function is called. */
+  holdCallbacksOpen(): () => void;
   readonly failures: readonly Error[];
   nodes(): readonly ClusterNode[];
   leader(): ClusterNode | undefined;
   restart(nodeId: string): ClusterNode;
-  /** From their next start on, disks accept writes but never confirm them. */
-  disksHang(): void;
+  /** Makes disks accept writes but never confirm them, from each node's next start. */
+  hangDisks(): void;
   /** Removes the last entries from the log of a stopped node. */
   loseTail(nodeId: string, entries: number): void;
-  /**
-   * Starts a node with an empty disk, either a new one or one that was wiped. It still has to be added to the members.
-   */
+  /** Starts a node with an empty disk, either new or wiped. The node must still be added to the membership. */
   startEmpty(nodeId: string, instance: string): ClusterNode;
-  /** Nodes that start from now on use this planner for due times. */
-  goBy(planner: SchedulePlanner): void;
-  /** From now on, every node removes what it no longer needs from its log at its next housekeeping. */
-  compactFromNowOn(): void;
+  /** Sets the schedule planner for nodes that start from now on. */
+  usePlanner(planner: SchedulePlanner): void;
+  /** Enables log compaction at every node's next housekeeping. */
+  enableCompaction(): void;
   stop(): Promise<void>;
 }
 
 const clusterId = 'c1' as ClusterId;
 
-/** For tests in which a run must cost the same on every machine. */
-export interface Reproducible {
+/** Options for tests whose costs must be the same on every machine. */
+export interface DeterminismOptions {
   readonly random: () => number;
-  /** Writes begin when the messages of the same turn have left, as with NATS. */
+  /** Whether log writes start only after the messages of the same turn have been sent, as with NATS. */
   readonly writesAfterSends: boolean;
-  /** Delivers a message. If it is left out, that is one turn of the event loop later. */
+  /** Schedules the delivery of a message. The default is the next event loop iteration. */
   readonly deliver?: (run: () => void) => void;
 }
 
 /**
- * `featureLevel` is the highest level that the nodes can read. `knownLevel` is what a new leader believes that to be.
- * `tookMs` is how long a target takes to answer.
+ * Starts a cluster in this process, with in-memory disks and a network that can be partitioned. Callbacks are recorded
+ * instead of sent. `featureLevel` is the highest level that the nodes can read, and `knownLevel` is the level that a
+ * new leader assumes. `latencyMs` is the response time of a target.
  */
 export function startMemoryCluster(
   names: readonly string[],
@@ -103,14 +99,14 @@ export function startMemoryCluster(
   lookAheadMs = LOOK_AHEAD_MS,
   featureLevel: number = ENTRY_VERSION,
   knownLevel: number = featureLevel,
-  { random, writesAfterSends, deliver, maxInFlight }: Reproducible & { readonly maxInFlight?: number } = {
+  { random, writesAfterSends, deliver, maxInFlight }: DeterminismOptions & { readonly maxInFlight?: number } = {
     random: Math.random,
     writesAfterSends: false,
   },
-  tookMs: (request: CallbackRequest) => number = () => 0,
+  latencyMs: (request: CallbackRequest) => number = () => 0,
 ): MemoryCluster {
   const network = createMemoryNetwork(deliver);
-  const sent: Sent[] = [];
+  const sent: SentCallback[] = [];
   const failures: Error[] = [];
   const members = names.map((name) => ({ nodeId: name as NodeId, instance: `i-${name}` as InstanceId }));
   const configuration: Configuration = {
@@ -126,12 +122,12 @@ export function startMemoryCluster(
   let planner: SchedulePlanner = schedulePlanner;
   let compacting = false;
   let hanging = false;
-  let answering: (request: CallbackRequest) => number | null = () => 200;
+  let statusFor: (request: CallbackRequest) => number | null = () => 200;
   let ended: Promise<void> = Promise.resolve();
   const instances = new Map<string, InstanceId>();
 
-  function start(nodeId: NodeId, instance: InstanceId, founding: boolean): ClusterNode {
-    // Otherwise nobody would stop the one before, and the process of the test would never end.
+  function start(nodeId: NodeId, instance: InstanceId, isBootstrap: boolean): ClusterNode {
+    // A second instance would leave the first one running, and the test process would never exit.
     const before = running.get(nodeId)?.node.health().state ?? 'stopped';
     if (before !== 'stopped') throw new Error(`${nodeId} still runs: kill it first`);
     instances.set(nodeId, instance);
@@ -149,7 +145,7 @@ export function startMemoryCluster(
     const projection = openMemoryProjection({ disk: disk.state });
     const log = openMemoryLogStore(disk.log, { onLostTail: 'recover', state: projection });
     projection.attachLog(log);
-    if (founding && log.lastIndex === 0) {
+    if (isBootstrap && log.lastIndex === 0) {
       log.persist({ entries: [{ index: 1, term: 0, kind: 'configuration', data: JSON.stringify(configuration) }] });
     }
     const snapshots = createMemorySnapshotStore({
@@ -161,7 +157,7 @@ export function startMemoryCluster(
     });
     const self = memberId(nodeId, instance);
     let dead = false;
-    const alive: Clock = {
+    const killableClock: Clock = {
       ...clock,
       setTimer: (delayMs, run) =>
         clock.setTimer(delayMs, () => {
@@ -173,12 +169,12 @@ export function startMemoryCluster(
         }),
     };
     const joined = network.join(self, disk.starts);
-    const transport = writesAfterSends ? leavingLater(joined) : joined;
-    const writeAtOnce: LogWriter = (write, durable) => {
+    const transport = writesAfterSends ? withDeferredSends(joined) : joined;
+    const writeSynchronously: LogWriter = (write, durable) => {
       log.persist(write);
       durable();
     };
-    const writer = writesAfterSends ? writeAfterSends(log, transport) : writeAtOnce;
+    const writer = writesAfterSends ? createDeferredLogWriter(log, transport) : writeSynchronously;
     const node = new Node({
       identity: { clusterId, nodeId, instance, incarnation: disk.starts as Incarnation },
       configurations: configurationsOf(log),
@@ -191,19 +187,19 @@ export function startMemoryCluster(
       projection,
       snapshots,
       transport,
-      sender: recordingSender(
+      sender: createRecordingSender(
         nodeId,
         sent,
-        (request) => answering(request),
+        (request) => statusFor(request),
         () => ended,
-        alive,
-        tookMs,
+        killableClock,
+        latencyMs,
       ),
       planner,
-      clock: alive,
+      clock: killableClock,
       random,
       httpUrl: null,
-      events: unheard(failures),
+      events: collectFailures(failures),
       compact: async (bounds) => {
         if (!compacting) return null;
         await projection.flush();
@@ -216,10 +212,10 @@ export function startMemoryCluster(
       },
       backUp: async () => refused('a disk in memory is not backed up'),
       group: 0,
-      startAbove: (incarnation) => {
+      setIncarnationFloor: (incarnation) => {
         disk.starts = Math.max(disk.starts, incarnation);
       },
-      closed: () => {},
+      onClosed: () => {},
     });
     node.start();
     const one: ClusterNode = {
@@ -227,8 +223,8 @@ export function startMemoryCluster(
       self,
       node,
       state: projection,
-      logBegins: () => log.base.index,
-      isWhole: () => !log.lostTail,
+      logBaseIndex: () => log.base.index,
+      isLogComplete: () => !log.lostTail,
       entries: () =>
         log
           .read(log.base.index + 1, Number.POSITIVE_INFINITY)
@@ -247,10 +243,10 @@ export function startMemoryCluster(
   return {
     network,
     sent,
-    targetsAnswer(status) {
-      answering = typeof status === 'function' ? status : () => status;
+    setTargetStatus(status) {
+      statusFor = typeof status === 'function' ? status : () => status;
     },
-    callbacksGoOn() {
+    holdCallbacksOpen() {
       const { promise, resolve } = Promise.withResolvers<void>();
       ended = promise;
       return resolve;
@@ -261,7 +257,7 @@ export function startMemoryCluster(
     restart(nodeId) {
       return start(nodeId as NodeId, instances.get(nodeId) as InstanceId, false);
     },
-    disksHang() {
+    hangDisks() {
       hanging = true;
     },
     loseTail(nodeId, entries) {
@@ -271,10 +267,10 @@ export function startMemoryCluster(
       disks.delete(nodeId);
       return start(nodeId as NodeId, instance as InstanceId, false);
     },
-    goBy(given) {
+    usePlanner(given) {
       planner = given;
     },
-    compactFromNowOn() {
+    enableCompaction() {
       compacting = true;
     },
     async stop() {
@@ -283,31 +279,31 @@ export function startMemoryCluster(
   };
 }
 
-/** Messages leave with the next turn of the event loop. */
-function leavingLater(transport: Transport): Transport {
-  let leaving: Promise<void> | null = null;
+/** Wraps a transport so that messages count as sent only in the next event loop iteration. */
+function withDeferredSends(transport: Transport): Transport {
+  let pendingSend: Promise<void> | null = null;
   return {
     ...transport,
     send(to, batch) {
       transport.send(to, batch);
-      leaving ??= new Promise((left) =>
+      pendingSend ??= new Promise((resolve) =>
         setImmediate(() => {
-          leaving = null;
-          left();
+          pendingSend = null;
+          resolve();
         }),
       );
     },
-    whenWritten: () => leaving,
+    whenWritten: () => pendingSend,
   };
 }
 
-function recordingSender(
+function createRecordingSender(
   nodeId: string,
-  sent: Sent[],
-  answering: (request: CallbackRequest) => number | null,
+  sent: SentCallback[],
+  statusFor: (request: CallbackRequest) => number | null,
   ended: () => Promise<void>,
   clock: Clock,
-  tookMs: (request: CallbackRequest) => number,
+  latencyMs: (request: CallbackRequest) => number,
 ): Sender {
   let closed = false;
   const counts = { sending: 0, waiting: 0, targets: 0, connections: 0, idleConnections: 0 };
@@ -327,7 +323,7 @@ function recordingSender(
           return;
         }
         sent.push({ nodeId, atMs: nowMs, request });
-        const status = answering(request);
+        const status = statusFor(request);
         if (status === null) return;
         const outcome: CallbackOutcome = {
           kind: 'response',
@@ -337,9 +333,9 @@ function recordingSender(
           startedAtMs: nowMs,
           endedAtMs: nowMs,
         };
-        const takesMs = tookMs(request);
-        if (takesMs === 0) settled(outcome);
-        else clock.setTimer(takesMs, () => settled({ ...outcome, endedAtMs: clock.nowMs() }));
+        const delayMs = latencyMs(request);
+        if (delayMs === 0) settled(outcome);
+        else clock.setTimer(delayMs, () => settled({ ...outcome, endedAtMs: clock.nowMs() }));
       });
     },
     // No request of this sender fails before it is sent.

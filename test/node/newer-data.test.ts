@@ -15,37 +15,37 @@ import { parseChecksummedJson, toChecksummedJson } from '../../src/store/sealed-
 import { NEWER_DATA_REMEDY, STORE_FORMAT } from '../../src/store/store-format.ts';
 import { identityPaths } from '../../src/store/store-layout.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
-import { nodeOn } from './running-node.ts';
+import { startReadyNode } from './running-node.ts';
 
-/** How this build refuses the data of a later one. */
+/** Tests that this build rejects data from a newer xcron version. */
 
-async function directoryOf(t: TestContext, featureLevel: number): Promise<string> {
+async function createDataDirectory(t: TestContext, featureLevel: number): Promise<string> {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-newer-'));
   t.after(() => removeOwn(directory));
-  const node = await nodeOn(directory, [], undefined, { featureLevel });
+  const node = await startReadyNode(directory, [], undefined, { featureLevel });
   await node.stop();
   return directory;
 }
 
-test('a directory of a later version is refused at the start, with what to do', async (t) => {
-  const directory = await directoryOf(t, ENTRY_VERSION + 1);
+test('startup rejects a data directory of a newer version with a remedy', async (t) => {
+  const directory = await createDataDirectory(t, ENTRY_VERSION + 1);
   const refusal = { name: 'StorageRefused', code: 'format', remedy: NEWER_DATA_REMEDY };
   const known = `this xcron knows up to ${STORE_FORMAT}`;
-  await assert.rejects(nodeOn(directory), {
+  await assert.rejects(startReadyNode(directory), {
     ...refusal,
     message: `${directory} has format ${STORE_FORMAT + 1}; ${known}`,
   });
-  // Somebody has put back an older copy of the file `identity`.
+  // Simulates an operator restoring an older copy of the `identity` file.
   const found = readFileSync(identityPaths(directory)[0], 'utf8');
   writeIdentity(directory, { ...(parseChecksummedJson(found) as unknown as IdentityRecord), format: STORE_FORMAT });
-  await assert.rejects(nodeOn(directory), {
+  await assert.rejects(startReadyNode(directory), {
     ...refusal,
     message: `the log in ${directory} has entries of version ${ENTRY_VERSION + 1}; this xcron only reads up to version ${ENTRY_VERSION}`,
   });
 });
 
-test('a backup of a later version is not restored, and its tasks are not rescued without what is new', async (t) => {
-  const directory = await directoryOf(t, ENTRY_VERSION);
+test('restore and rescue reject a backup of a newer version', async (t) => {
+  const directory = await createDataDirectory(t, ENTRY_VERSION);
   const file = join(directory, 'backup');
   assert.ok((await backupStore(directory, file, 0, () => {})).ok);
   const database = new Database(file);
@@ -61,8 +61,8 @@ test('a backup of a later version is not restored, and its tasks are not rescued
   );
 });
 
-test('a backup that meets an entry of a later version names it', async (t) => {
-  const directory = await directoryOf(t, ENTRY_VERSION);
+test('a backup fails and names the entry if the log has one of a newer version', async (t) => {
+  const directory = await createDataDirectory(t, ENTRY_VERSION);
   const opened = openDataDirectory(directory, 'n1' as NodeId);
   const log = openLogStore(opened, {});
   const index = log.lastIndex + 1;

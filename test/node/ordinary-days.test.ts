@@ -8,7 +8,7 @@ import { DEFAULT_RETRY, FINISHED_TASK_RETENTION_MS } from '../../src/tasks/limit
 import type { Task, TaskId } from '../../src/tasks/task.ts';
 import { until } from '../whole/serving.ts';
 import { openSink } from '../whole/sink.ts';
-import { by, create, hurriedHousekeeping, shiftedClock, withNode } from './running-node.ts';
+import { by, createShiftableClock, createTaskOn, withFastHousekeeping, withNode } from './running-node.ts';
 
 const MINUTE_MS = 60_000;
 
@@ -24,26 +24,27 @@ async function runOf(node: SchedulerNode, taskId: TaskId, run: number): Promise<
   return outcome.value;
 }
 
-test('one-shots live through a deploy of 20 seconds, a restart of 3 minutes, and 10 minutes of trouble', async () => {
-  const clock = shiftedClock();
-  const beginMs = clock.nowMs();
-  // Something in front of the application answers while it is away.
-  const awayMs = { '/deploy': 20_000, '/restart': 3 * MINUTE_MS, '/trouble': 10 * MINUTE_MS };
-  const away = ({ path }: { readonly path: string }) => clock.nowMs() - beginMs < awayMs[path as keyof typeof awayMs];
-  const sink = await openSink((received) => ({ status: away(received) ? 503 : 200, delayMs: 0 }));
+test('one-shot tasks succeed after target outages of 20 seconds, 3 minutes and 10 minutes', async () => {
+  const clock = createShiftableClock();
+  const startMs = clock.nowMs();
+  // A proxy in front of the application responds with 503 while the application is down.
+  const downtimeMs = { '/deploy': 20_000, '/restart': 3 * MINUTE_MS, '/trouble': 10 * MINUTE_MS };
+  const isDown = ({ path }: { readonly path: string }) =>
+    clock.nowMs() - startMs < downtimeMs[path as keyof typeof downtimeMs];
+  const sink = await openSink((received) => ({ status: isDown(received) ? 503 : 200, delayMs: 0 }));
   try {
     await withNode(async (node) => {
-      const schedule = String(Math.floor(beginMs / 1_000));
+      const schedule = String(Math.floor(startMs / 1_000));
       const taskIds: TaskId[] = [];
-      for (const path of Object.keys(awayMs)) {
+      for (const path of Object.keys(downtimeMs)) {
         const callback = { url: `${sink.url}${path}`, method: 'POST', headers: {}, body: null } as const;
-        taskIds.push(await create(node, { schedule, callback, retry: DEFAULT_RETRY }));
+        taskIds.push(await createTaskOn(node, { schedule, callback, retry: DEFAULT_RETRY }));
       }
       await until(
         async () => {
           const runs = await Promise.all(taskIds.map((taskId) => runOf(node, taskId, 1)));
           const open = runs.filter((run) => run === undefined || run.endedAtMs === null);
-          // They wait for their target, which is tried again after some seconds.
+          // The runs wait for their target, which is probed again after a few seconds.
           if (open.length > 0) clock.pass(1_000);
           return open.length === 0;
         },
@@ -56,8 +57,8 @@ test('one-shots live through a deploy of 20 seconds, a restart of 3 minutes, and
   }
 });
 
-test('a finished task that is run again is kept as long as that run is open, and seven days more', async () => {
-  const clock = hurriedHousekeeping(shiftedClock());
+test('a finished task that is run again is retained while that run is open, and seven days longer', async () => {
+  const clock = withFastHousekeeping(createShiftableClock());
   let status = 200;
   const sink = await openSink(() => ({ status, delayMs: 0 }));
   const callback = { url: sink.url, method: 'POST', headers: {}, body: null } as const;
@@ -65,10 +66,10 @@ test('a finished task that is run again is kept as long as that run is open, and
   try {
     await withNode(async (node) => {
       const schedule = () => String(Math.floor(clock.nowMs() / 1_000));
-      const ended = async (taskId: TaskId) => (await read(node, taskId))?.state === 'completed';
-      const taskId = await create(node, { schedule: schedule(), callback, retry });
+      const isCompleted = async (taskId: TaskId) => (await read(node, taskId))?.state === 'completed';
+      const taskId = await createTaskOn(node, { schedule: schedule(), callback, retry });
       await until(
-        () => ended(taskId),
+        () => isCompleted(taskId),
         () => 'it has not fired',
       );
       status = 503;
@@ -77,13 +78,13 @@ test('a finished task that is run again is kept as long as that run is open, and
         async () => (await runOf(node, taskId, 2))?.state === 'waiting',
         () => 'it was not sent',
       );
-      // All scheduling is paused, so that the run stays open for longer than finished tasks are kept.
+      // Pauses all scheduling, so that the run stays open for longer than the retention period.
       await node.operate({ type: 'pause-scheduling' }, by, null);
-      const other = await create(node, { schedule: schedule(), callback });
+      const other = await createTaskOn(node, { schedule: schedule(), callback });
       assert.equal((await node.submit({ type: 'CancelTask', taskId: other, version: null }, by)).outcome, 'committed');
       clock.pass(FINISHED_TASK_RETENTION_MS + MINUTE_MS);
-      // Ages are measured by the time in the log, which only moves on with a new entry.
-      await create(node, { schedule: '@yearly', callback });
+      // Retention uses log time, which advances only with a new entry.
+      await createTaskOn(node, { schedule: '@yearly', callback });
       await until(
         async () => (await read(node, other)) === undefined,
         () => 'nothing is removed',
@@ -92,15 +93,15 @@ test('a finished task that is run again is kept as long as that run is open, and
       status = 200;
       await node.operate({ type: 'resume-scheduling' }, by, null);
       await until(
-        () => ended(taskId),
+        () => isCompleted(taskId),
         () => 'the run has not ended',
       );
       assert.equal((await runOf(node, taskId, 2))?.state, 'succeeded');
       clock.pass(FINISHED_TASK_RETENTION_MS + MINUTE_MS);
-      await create(node, { schedule: '@yearly', callback });
+      await createTaskOn(node, { schedule: '@yearly', callback });
       await until(
         async () => (await read(node, taskId)) === undefined,
-        () => 'it is kept for good',
+        () => 'the task is never purged',
       );
     }, clock);
   } finally {
@@ -108,29 +109,29 @@ test('a finished task that is run again is kept as long as that run is open, and
   }
 });
 
-test('a target has as long to answer as its task says', async () => {
-  const never = createServer(() => {});
-  await new Promise<void>((listening) => never.listen(0, '127.0.0.1', listening));
-  const { port } = never.address() as AddressInfo;
+test('a callback times out after the timeout of its own task', async () => {
+  const unresponsive = createServer(() => {});
+  await new Promise<void>((listening) => unresponsive.listen(0, '127.0.0.1', listening));
+  const { port } = unresponsive.address() as AddressInfo;
   const callback = { url: `http://127.0.0.1:${port}/`, method: 'POST', headers: {}, body: null } as const;
   try {
     await withNode(async (node) => {
       const schedule = String(Math.floor(Date.now() / 1_000));
       const retry = { attempts: 1, backoffMs: 0, backoffMaxMs: 0 };
-      const patient = await create(node, { schedule, callback, retry });
-      const brief = await create(node, { schedule, callback, retry, timeoutMs: 200 });
+      const defaultTimeout = await createTaskOn(node, { schedule, callback, retry });
+      const shortTimeout = await createTaskOn(node, { schedule, callback, retry, timeoutMs: 200 });
       await until(
-        async () => (await runOf(node, brief, 1))?.state === 'failed',
+        async () => (await runOf(node, shortTimeout, 1))?.state === 'failed',
         () => 'it waits',
       );
-      const [attempt] = (await runOf(node, brief, 1))?.attempts ?? [];
+      const [attempt] = (await runOf(node, shortTimeout, 1))?.attempts ?? [];
       assert.match(attempt?.excerpt ?? '', /200 ms/);
-      assert.equal((await runOf(node, patient, 1))?.state, 'attempting');
-      // Otherwise the node would wait for it when it stops.
-      never.closeAllConnections();
+      assert.equal((await runOf(node, defaultTimeout, 1))?.state, 'attempting');
+      // Otherwise the node's shutdown would wait for the open request.
+      unresponsive.closeAllConnections();
     });
   } finally {
-    never.closeAllConnections();
-    never.close();
+    unresponsive.closeAllConnections();
+    unresponsive.close();
   }
 });

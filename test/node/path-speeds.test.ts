@@ -3,28 +3,32 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { PathSpeeds, SLOW_REQUEST_MS, TRACKED_PATHS_MAX } from '../../src/dispatch/target-places.ts';
-import { TARGET_CLAIMS_MAX, TARGET_LINE_MAX } from '../../src/node/limits.ts';
+import { TARGET_CLAIMS_MAX, TARGET_QUEUE_MAX } from '../../src/node/limits.ts';
 import { until } from '../whole/serving.ts';
-import { create, withNode } from './running-node.ts';
+import { createTaskOn, withNode } from './running-node.ts';
 
-test('a path is slow until it answers in time, and quick for a while after that, whatever its query', () => {
+test('a path uses the slow lane until it responds quickly, then counts as fast for a while', () => {
   const speeds = new PathSpeeds();
-  const linesOf = (nowMs: number) =>
+  const lanesAt = (nowMs: number) =>
     ['/report', '/report?of=2', '/'].map((path) => speeds.laneOf('http://a', `http://a${path}`, nowMs));
-  assert.deepEqual(linesOf(0), [undefined, undefined, undefined]);
+  assert.deepEqual(lanesAt(0), [undefined, undefined, undefined]);
   speeds.record('http://a', 'http://a/report?of=1', SLOW_REQUEST_MS, 0);
-  assert.deepEqual(linesOf(0), ['slow paths', 'slow paths', undefined]);
+  assert.deepEqual(lanesAt(0), ['slow paths', 'slow paths', undefined]);
   speeds.record('http://a', 'http://a/report?of=3', SLOW_REQUEST_MS - 1, 1_000);
-  assert.deepEqual(linesOf(1_000), [undefined, undefined, 'other paths']);
-  assert.equal(speeds.laneOf('http://b', 'http://b/', 1_000), undefined, 'no other path needs its places');
+  assert.deepEqual(lanesAt(1_000), [undefined, undefined, 'other paths']);
+  assert.equal(speeds.laneOf('http://b', 'http://b/', 1_000), undefined, 'no other path needs its slots');
   speeds.record('http://a', 'http://a/', 0, 11_000);
-  assert.deepEqual(linesOf(13_000), [undefined, undefined, undefined], 'beside slow paths, it stays quick for longer');
+  assert.deepEqual(
+    lanesAt(13_000),
+    [undefined, undefined, undefined],
+    'next to slow paths, it counts as fast for longer',
+  );
   speeds.record('http://a', 'http://a/', 0, 61_000);
-  assert.deepEqual(linesOf(61_000), ['other paths', 'other paths', undefined], 'it may hang by now');
+  assert.deepEqual(lanesAt(61_000), ['other paths', 'other paths', undefined], 'it may hang by now');
 });
 
-test('the paths that were called last are remembered, however many there were before', () => {
-  for (const [tookMs, known] of [
+test('path speed tracking keeps the most recently used paths and evicts the oldest', () => {
+  for (const [tookMs, expectedLane] of [
     [0, undefined],
     [SLOW_REQUEST_MS, 'slow paths'],
   ] as const) {
@@ -36,7 +40,7 @@ test('the paths that were called last are remembered, however many there were be
     speeds.record('http://a', 'http://a/quick', 0, 1_000);
     assert.deepEqual(
       ['/first', '/again', '/new'].map((path) => speeds.laneOf('http://a', `http://a${path}`, 1_000)),
-      ['other paths', known, known],
+      ['other paths', expectedLane, expectedLane],
     );
   }
 });
@@ -45,40 +49,40 @@ for (const [paths, pathOf] of [
   ['one path that hangs', () => '/hangs'],
   ['paths that hang', (at: number) => `/hangs/${at}`],
 ] as const)
-  test(`hundreds of tasks that call ${paths} leave places to a path of their host that was quick a moment ago`, async () => {
+  test(`hundreds of tasks that call ${paths} leave slots for a recently fast path on the same host`, async () => {
     let hung = 0;
-    let calm = 0;
+    let fastCalls = 0;
     let isOpen = false;
     const server = createServer((request, response) => {
       request.resume();
-      if (request.url === '/calm') calm += 1;
+      if (request.url === '/calm') fastCalls += 1;
       else hung += 1;
       if (request.url === '/calm' || isOpen) response.end();
     });
     await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening));
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
     const callback = (path: string) => ({ url: `${url}${path}`, method: 'POST', headers: {}, body: null }) as const;
-    const afterMore = (count: number): Promise<void> => {
-      const from = calm;
+    const waitForFastCalls = (count: number): Promise<void> => {
+      const from = fastCalls;
       return until(
-        () => calm >= from + count,
-        () => `${hung} hang, and ${calm - from} of ${count} were answered since`,
+        () => fastCalls >= from + count,
+        () => `${hung} hang, and ${fastCalls - from} of ${count} have completed since`,
       );
     };
     try {
       await withNode(async (node) => {
-        await create(node, { schedule: '* * * * * *', callback: callback('/calm') });
-        await afterMore(1);
+        await createTaskOn(node, { schedule: '* * * * * *', callback: callback('/calm') });
+        await waitForFastCalls(1);
         const hangs = { schedule: String(Date.now()), timeoutMs: 600_000 };
-        const tasks = Array.from({ length: 2 * (TARGET_CLAIMS_MAX + TARGET_LINE_MAX) }, (_, at) =>
-          create(node, { ...hangs, callback: callback(pathOf(at)) }),
+        const tasks = Array.from({ length: 2 * (TARGET_CLAIMS_MAX + TARGET_QUEUE_MAX) }, (_, at) =>
+          createTaskOn(node, { ...hangs, callback: callback(pathOf(at)) }),
         );
         await Promise.all(tasks);
         await until(
           () => hung >= TARGET_CLAIMS_MAX / 2,
           () => `${hung} hang`,
         );
-        await afterMore(3);
+        await waitForFastCalls(3);
         isOpen = true;
         server.closeAllConnections();
       });

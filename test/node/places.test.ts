@@ -5,20 +5,20 @@ import type { CallbackOutcome } from '../../src/dispatch/callback.ts';
 import type { Sender } from '../../src/dispatch/sender.ts';
 import { schedulePlanner } from '../../src/node/due/schedule-planner.ts';
 import { Scheduler } from '../../src/node/due/scheduler.ts';
-import type { Senders } from '../../src/node/due/senders.ts';
+import type { SenderPool } from '../../src/node/due/senders.ts';
 import type { Replica } from '../../src/node/log/replica.ts';
-import { Sending } from '../../src/node/sending/sending.ts';
+import { Dispatcher } from '../../src/node/sending/sending.ts';
 import type { Projection } from '../../src/store/state/projection.ts';
 import { Scenario, START_MS } from '../tasks/scenario.ts';
-import { healthyTargets } from './due/healthy-targets.ts';
-import { ANSWERED } from './sending-over.ts';
+import { createHealthyTargetDeps } from './due/healthy-targets.ts';
+import { OK_RESPONSE } from './sending-over.ts';
 
 /**
- * The leader counts the open callbacks of each target. When it sends a callback itself, its own sender reports that the
- * place is free again.
+ * The leader counts the in-flight callbacks of each target. When the leader sends a callback itself, its own sender
+ * reports that the slot is free again.
  */
 
-test('a place is free though its request was over before this node led, and its task was cancelled before the log said so', async (t) => {
+test('a slot is released if its request ended before the election and its task is cancelled before the report', async (t) => {
   const scenario = new Scenario().create();
   scenario.at(scenario.task.nextAtMs ?? 0);
   assert.ok(scenario.claim() !== null);
@@ -33,23 +33,23 @@ test('a place is free though its request was over before this node led, and its 
   } as unknown as Projection;
   const replica = { core: { transfer: null, role: { context: { term: 1 } } }, wake() {} } as unknown as Replica;
   const shared = { projection, replica, clock: systemClock, self, failed: (error: Error) => assert.fail(error) };
-  const senders = (): Senders => ({}) as unknown as Senders;
+  const senders = (): SenderPool => ({}) as unknown as SenderPool;
   const scheduler = new Scheduler({
     ...shared,
     planner: schedulePlanner,
     identity: { clusterId: 'c1' } as never,
     lookAheadMs: 0,
-    ...healthyTargets(),
+    ...createHealthyTargetDeps(),
     senders,
   });
-  t.after(() => scheduler.end());
+  t.after(() => scheduler.stop());
   let settle = (_outcome: CallbackOutcome): void => assert.fail('nothing was sent');
-  let leaderAnswers = (): void => {};
-  const sending = new Sending({
+  let acknowledgeReport = (): void => {};
+  const sending = new Dispatcher({
     ...shared,
     identity: { clusterId: 'c1' } as never,
-    lease: { isHeld: true, keep: () => true, acquire: async () => true },
-    health: healthyTargets().health,
+    lease: { isHeld: true, renewIfNeeded: () => true, acquire: async () => true },
+    health: createHealthyTargetDeps().health,
     planner: schedulePlanner,
     sender: {
       send: (...[, , settled]: Parameters<Sender['send']>) => {
@@ -60,28 +60,28 @@ test('a place is free though its request was over before this node led, and its 
     } as unknown as Sender,
     report: () =>
       new Promise((resolve) => {
-        leaderAnswers = () => resolve(true);
+        acknowledgeReport = () => resolve(true);
       }),
-    ended: (...about) => scheduler.ended(...about),
+    onRequestEnded: (...args) => scheduler.onRequestEnded(...args),
   });
   const apply = (from: number): void => {
     for (const entry of scenario.entries.slice(from)) {
       const results = entry.pairs.map(() => ({ applied: true }) as const);
-      scheduler.applied(entry, results);
-      sending.applied(entry, results);
+      scheduler.onApplied(entry, results);
+      sending.onApplied(entry, results);
     }
   };
   apply(scenario.entries.length - 1);
-  sending.turned();
-  settle(ANSWERED);
-  scheduler.count();
+  sending.afterTurn();
+  settle(OK_RESPONSE);
+  scheduler.startCounting();
   scheduler.adopt(scenario.task, scenario.run(1));
-  scheduler.begin();
+  scheduler.start();
   assert.equal(scheduler.openClaims, 1);
   const before = scenario.entries.length;
   assert.equal(scenario.when({ type: 'CancelTask', version: null }), null);
   apply(before);
-  leaderAnswers();
+  acknowledgeReport();
   await sending.idle();
   assert.equal(scheduler.openClaims, 0);
 });

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { Queue } from '../../src/node/queues.ts';
 
-test('what comes out is what an array would give, whatever goes in between', () => {
+test('a queue behaves like an array for any sequence of push and shift', () => {
   fc.assert(
     fc.property(fc.array(fc.option(fc.nat(), { nil: 'shift' as const }), { maxLength: 200 }), (steps) => {
       const queue = new Queue<number>();

@@ -1,92 +1,99 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { SubmitOutcome } from '../../src/node/api.ts';
-import { UNANSWERED_MS_MAX } from '../../src/node/limits.ts';
+import { LEADER_CONTACT_TIMEOUT_MS } from '../../src/node/limits.ts';
 import type { InstanceId, NodeId } from '../../src/raft/types.ts';
 import { draft } from '../tasks/scenario.ts';
-import { by, create, followerOf, leaderOf } from './cluster-steps.ts';
+import { by, followerOf, leaderOf, submitCreateTask } from './cluster-steps.ts';
 import type { ClusterNode } from './memory-cluster.ts';
-import { steppedCluster } from './stepped-cluster.ts';
+import { startSteppedCluster } from './stepped-cluster.ts';
 
-/** A node that says ready is of use: a leader answers it, and it has what was acknowledged before it came back. */
+/**
+ * A ready node must be usable: a leader responds to it, and it has applied everything that was acknowledged before it
+ * restarted.
+ */
 
-async function inSteps(work: (world: ReturnType<typeof steppedCluster>) => Promise<void>): Promise<void> {
-  const world = steppedCluster();
+async function withSteppedCluster(
+  work: (fixture: ReturnType<typeof startSteppedCluster>) => Promise<void>,
+): Promise<void> {
+  const fixture = startSteppedCluster();
   try {
-    await world.allReady();
-    await work(world);
-    assert.deepEqual(world.cluster.failures, []);
+    await fixture.waitUntilAllReady();
+    await work(fixture);
+    assert.deepEqual(fixture.cluster.failures, []);
   } finally {
-    await world.stop();
+    await fixture.stop();
   }
 }
 
 const reasonOf = ({ node }: ClusterNode): string => String(node.health().reason);
 
-test('a node that missed much is ready when it has applied what was committed when it came back', () =>
-  inSteps(async ({ cluster, passUntil }) => {
+test('a lagging node becomes ready once it has applied everything committed before its restart', () =>
+  withSteppedCluster(async ({ cluster, passUntil }) => {
     const { nodeId, kill } = followerOf(cluster);
     kill();
     const leader = leaderOf(cluster);
-    let made = 0;
+    let created = 0;
     const callback = { ...draft().callback, body: JSON.stringify('x'.repeat(100_000)) };
     for (let nth = 0; nth < 100; nth += 1) {
       const command = { type: 'CreateTask', draft: draft({ schedule: '0 0 1 1 *', callback }), idempotency: null };
       void leader.node.submit(command as Parameters<typeof leader.node.submit>[0], by).then(({ outcome }) => {
-        if (outcome === 'committed') made += 1;
+        if (outcome === 'committed') created += 1;
       });
     }
     await passUntil(
-      () => made === 100,
-      () => `${made} tasks were created`,
+      () => created === 100,
+      () => `${created} tasks were created`,
     );
     const { commitIndex } = leader.node.status();
-    const back = cluster.restart(nodeId);
-    const said = new Set<string>();
+    const restarted = cluster.restart(nodeId);
+    const reasons = new Set<string>();
     await passUntil(
       () => {
-        said.add(reasonOf(back));
-        return back.node.health().ready;
+        reasons.add(reasonOf(restarted));
+        return restarted.node.health().ready;
       },
-      () => reasonOf(back),
+      () => reasonOf(restarted),
     );
-    assert.ok(back.state.appliedIndex >= commitIndex, `${back.state.appliedIndex} of ${commitIndex}`);
-    const words = new RegExp(`^catching up with the leader ${leader.nodeId}: \\d+ of ${commitIndex} entries applied$`);
+    assert.ok(restarted.state.appliedIndex >= commitIndex, `${restarted.state.appliedIndex} of ${commitIndex}`);
+    const pattern = new RegExp(
+      `^catching up with the leader ${leader.nodeId}: \\d+ of ${commitIndex} entries applied$`,
+    );
     assert.ok(
-      [...said].some((reason) => words.test(reason)),
-      [...said].join('\n'),
+      [...reasons].some((reason) => pattern.test(reason)),
+      [...reasons].join('\n'),
     );
   }));
 
-test('a node that no leader hears is not ready, says so, and refuses writes at once', () =>
-  inSteps(async ({ cluster, pass, passUntil }) => {
-    const mute = followerOf(cluster);
+test('a node that cannot reach the leader becomes not ready, reports why, and rejects writes at once', () =>
+  withSteppedCluster(async ({ cluster, pass, passUntil }) => {
+    const isolated = followerOf(cluster);
     const leader = leaderOf(cluster);
-    for (const other of cluster.nodes()) cluster.network.cut(mute.self, other.self);
-    await pass(UNANSWERED_MS_MAX / 2);
-    assert.ok(mute.node.health().ready, 'some seconds are no reason');
-    await pass(UNANSWERED_MS_MAX);
+    for (const other of cluster.nodes()) cluster.network.cut(isolated.self, other.self);
+    await pass(LEADER_CONTACT_TIMEOUT_MS / 2);
+    assert.ok(isolated.node.health().ready, 'a few seconds are tolerated');
+    await pass(LEADER_CONTACT_TIMEOUT_MS);
     assert.match(
-      reasonOf(mute),
+      reasonOf(isolated),
       new RegExp(
         `^no leader has answered this node for \\d s, though it hears ${leader.nodeId}: check .* publish to NATS`,
       ),
     );
     let outcome: SubmitOutcome | null = null;
-    void create(mute, '0 0 1 1 *').then((answer) => {
-      outcome = answer;
+    void submitCreateTask(isolated, '0 0 1 1 *').then((response) => {
+      outcome = response;
     });
     await pass(1);
     assert.deepEqual(outcome, { outcome: 'unavailable', reason: 'no_leader', retryAfterMs: 1_000 });
     cluster.network.heal();
     await passUntil(
-      () => mute.node.health().ready,
-      () => reasonOf(mute),
+      () => isolated.node.health().ready,
+      () => reasonOf(isolated),
     );
   }));
 
-test('nodes stay ready while another leader is elected, and not without a majority', () =>
-  inSteps(async ({ cluster, pass, passUntil }) => {
+test('nodes stay ready during a leader election, but not without a quorum', () =>
+  withSteppedCluster(async ({ cluster, pass, passUntil }) => {
     const before = leaderOf(cluster);
     before.kill();
     const areReady = (): boolean => cluster.nodes().every(({ node }) => node.health().ready);
@@ -95,18 +102,18 @@ test('nodes stay ready while another leader is elected, and not without a majori
         assert.ok(areReady(), cluster.nodes().map(reasonOf).join('\n'));
         return cluster.leader() !== undefined;
       },
-      () => 'nobody leads',
+      () => 'there is no leader',
     );
-    await pass(UNANSWERED_MS_MAX);
+    await pass(LEADER_CONTACT_TIMEOUT_MS);
     assert.ok(areReady());
     followerOf(cluster).kill();
-    const [alone = assert.fail()] = cluster.nodes();
-    await pass(UNANSWERED_MS_MAX + 1_000);
-    assert.match(reasonOf(alone), /^waiting for a leader: 2 of the voters n1, n2, n3 are needed/);
+    const [survivor = assert.fail()] = cluster.nodes();
+    await pass(LEADER_CONTACT_TIMEOUT_MS + 1_000);
+    assert.match(reasonOf(survivor), /^waiting for a leader: 2 of the voters n1, n2, n3 are needed/);
   }));
 
-test('a worker is ready while a leader answers it, and not for long after that', () =>
-  inSteps(async ({ cluster, pass, passUntil }) => {
+test('a worker is ready while the leader responds, and becomes not ready soon after that stops', () =>
+  withSteppedCluster(async ({ cluster, pass, passUntil }) => {
     const member = { nodeId: 'n4' as NodeId, instance: 'i4' as InstanceId, kind: 'worker' } as const;
     void leaderOf(cluster).node.changeMembers({ type: 'add', member });
     const worker = cluster.startEmpty('n4', 'i4');
@@ -118,7 +125,7 @@ test('a worker is ready while a leader answers it, and not for long after that',
       cluster.network.cut(worker.self, other.self);
       cluster.network.cut(other.self, worker.self);
     }
-    await pass(UNANSWERED_MS_MAX + 1_000);
+    await pass(LEADER_CONTACT_TIMEOUT_MS + 1_000);
     assert.match(
       reasonOf(worker),
       /^waiting for a leader: 2 of the voters n1, n2, n3 are needed, and none of the others/,

@@ -5,21 +5,21 @@ import { join } from 'node:path';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { type Clock, systemClock } from '../../src/clock.ts';
 import type { SchedulerNode } from '../../src/node/api.ts';
-import { HOUSEKEEPING_EVERY_MS } from '../../src/node/limits.ts';
+import { HOUSEKEEPING_INTERVAL_MS } from '../../src/node/limits.ts';
 import { createCallbackGuard } from '../../src/node/sending/callback-guard.ts';
 import { type StartNodeOptions, startNode } from '../../src/node/start-node.ts';
 import type { TaskDraft } from '../../src/tasks/command.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { draft } from '../tasks/scenario.ts';
 import { until } from '../whole/serving.ts';
-import { unheard } from './ignored-events.ts';
+import { collectFailures } from './ignored-events.ts';
 
 /** Starts a node in this process. Resolves when it is ready. */
-export async function nodeOn(
+export async function startReadyNode(
   directory: string,
   failures: Error[] = [],
   clock?: Clock,
-  more: Partial<StartNodeOptions> = {},
+  options: Partial<StartNodeOptions> = {},
 ): Promise<SchedulerNode> {
   const { guard } = createCallbackGuard({ allowLoopback: true, allow: [], deny: [], ownAddresses: () => [] });
   const node = await startNode({
@@ -30,8 +30,8 @@ export async function nodeOn(
     httpUrl: () => null,
     peering: null,
     ...(clock === undefined ? {} : { clock }),
-    events: unheard(failures),
-    ...more,
+    events: collectFailures(failures),
+    ...options,
   });
   try {
     await until(
@@ -45,16 +45,16 @@ export async function nodeOn(
   }
 }
 
-/** Runs `work` with a node on a directory of its own. Fails if the node does. */
+/** Runs `work` with a node in a temporary directory. Fails if the node reports a failure. */
 export async function withNode(
   work: (node: SchedulerNode, failures: Error[]) => Promise<void>,
   clock?: Clock,
-  more: Partial<StartNodeOptions> = {},
+  options: Partial<StartNodeOptions> = {},
 ): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-node-'));
   const failures: Error[] = [];
   try {
-    const node = await nodeOn(directory, failures, clock, more);
+    const node = await startReadyNode(directory, failures, clock, options);
     try {
       await work(node, failures);
       assert.deepEqual(failures, []);
@@ -68,7 +68,7 @@ export async function withNode(
 
 export const by = { by: 'test' };
 
-export async function create(
+export async function createTaskOn(
   node: SchedulerNode,
   changes: Partial<TaskDraft>,
   key: string | null = null,
@@ -79,25 +79,25 @@ export async function create(
   return outcome.task.taskId;
 }
 
-/** With this clock, housekeeping runs each time when the node checks whether it is due. */
-export const hurriedHousekeeping = <T extends Clock>(clock: T): T => ({
+/** Wraps a clock so that the housekeeping timer fires after 50 ms instead of its normal interval. */
+export const withFastHousekeeping = <T extends Clock>(clock: T): T => ({
   ...clock,
-  setTimer: (delayMs, run) => clock.setTimer(delayMs === HOUSEKEEPING_EVERY_MS ? 50 : delayMs, run),
+  setTimer: (delayMs, run) => clock.setTimer(delayMs === HOUSEKEEPING_INTERVAL_MS ? 50 : delayMs, run),
 });
 
-/** A clock whose time the test moves. Its timers are real. */
-export function shiftedClock(): Clock & { shift(ms: number): void; pass(ms: number): void } {
+/** Creates a clock whose time the test can move. Its timers are real. */
+export function createShiftableClock(): Clock & { shift(ms: number): void; pass(ms: number): void } {
   let offsetMs = 0;
   let passedMs = 0;
   return {
     ...systemClock,
     nowMs: () => systemClock.nowMs() + offsetMs,
     monotonicMs: () => systemClock.monotonicMs() + passedMs,
-    /** Moves only the wall clock, as when somebody sets it. */
+    /** Steps only the wall clock, as when an operator sets the time. */
     shift(ms) {
       offsetMs += ms;
     },
-    /** Lets time pass on both clocks. */
+    /** Advances both the wall clock and the monotonic clock. */
     pass(ms) {
       offsetMs += ms;
       passedMs += ms;

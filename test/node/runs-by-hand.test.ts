@@ -4,18 +4,18 @@ import { LOOK_AHEAD_MAX_MS } from '../../src/node/limits.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
 import { draft } from '../tasks/scenario.ts';
 import { until } from '../whole/serving.ts';
-import { by, create, followerOf, leaderOf, taskIdOf, withCluster } from './cluster-steps.ts';
+import { by, committedTaskIdOf, followerOf, leaderOf, submitCreateTask, withCluster } from './cluster-steps.ts';
 import type { MemoryCluster } from './memory-cluster.ts';
 
 const HOUR_MS = 3_600_000;
 const thisHourMs = () => Math.floor(Date.now() / HOUR_MS) * HOUR_MS;
 
-async function read(cluster: MemoryCluster, taskId: TaskId): Promise<Task> {
+async function readTask(cluster: MemoryCluster, taskId: TaskId): Promise<Task> {
   let task: Task | undefined;
   await until(
     async () => {
-      const told = await followerOf(cluster).node.readTask(taskId);
-      task = told.ok ? told.value : undefined;
+      const result = await followerOf(cluster).node.readTask(taskId);
+      task = result.ok ? result.value : undefined;
       return task !== undefined;
     },
     () => 'the task cannot be read',
@@ -28,27 +28,29 @@ const sentOf = (cluster: MemoryCluster, taskId: TaskId): readonly number[] =>
   cluster.sent.filter(({ request }) => request.taskId === taskId).map(({ request }) => request.scheduledAtMs);
 
 for (const overlap of ['allow', 'queue'] as const) {
-  test(`a backfill (overlap ${overlap}) goes on after the leader was killed, and runs each time`, () =>
+  test(`a backfill (overlap ${overlap}) continues after a leader failover and runs every due time`, () =>
     withCluster(async (cluster) => {
       const command = {
         type: 'CreateTask',
         draft: draft({ schedule: '@hourly', overlap }),
         idempotency: null,
       } as const;
-      const taskId = taskIdOf(await leaderOf(cluster).node.submit(command, by));
+      const taskId = committedTaskIdOf(await leaderOf(cluster).node.submit(command, by));
       const [fromMs, throughMs] = [thisHourMs() - 300 * HOUR_MS, thisHourMs() - HOUR_MS];
       const range = { sinceMs: fromMs, spans: [{ fromMs, throughMs }], replannedAtMs: null, again: false };
-      taskIdOf(await followerOf(cluster).node.submit({ type: 'BackfillTask', taskId, version: null, ...range }, by));
+      committedTaskIdOf(
+        await followerOf(cluster).node.submit({ type: 'BackfillTask', taskId, version: null, ...range }, by),
+      );
       await until(
         () => sentOf(cluster, taskId).length > 50,
         () => `${sentOf(cluster, taskId).length} were sent`,
       );
       leaderOf(cluster).kill();
       await until(
-        async () => cluster.leader() !== undefined && (await read(cluster, taskId)).openRuns.length === 0,
+        async () => cluster.leader() !== undefined && (await readTask(cluster, taskId)).openRuns.length === 0,
         () => `${sentOf(cluster, taskId).length} were sent`,
       );
-      // The usual run of the next hour may have come in the meantime.
+      // The regular run of the next hour may have been sent in the meantime.
       const times = [...new Set(sentOf(cluster, taskId))]
         .filter((atMs) => atMs <= throughMs)
         .sort((one, other) => one - other);
@@ -56,23 +58,23 @@ for (const overlap of ['allow', 'queue'] as const) {
         times,
         Array.from({ length: 300 }, (_, at) => fromMs + at * HOUR_MS),
       );
-      const { backfills, backfilled } = await read(cluster, taskId);
+      const { backfills, backfilled } = await readTask(cluster, taskId);
       assert.deepEqual([backfills, backfilled], [undefined, [{ fromMs, throughMs }]]);
     }));
 }
 
-test('a run that another node holds already is skipped, and is not sent', () =>
+test('skipping a run that another node has preclaimed prevents it from being sent', () =>
   withCluster(async (cluster) => {
     const dueAtMs = Date.now() + 2_500;
-    const taskId = taskIdOf(await create(leaderOf(cluster), new Date(dueAtMs).toISOString()));
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), new Date(dueAtMs).toISOString()));
     await until(
-      async () => (await read(cluster, taskId)).openRuns.length === 1,
+      async () => (await readTask(cluster, taskId)).openRuns.length === 1,
       () => 'it is not claimed ahead of its time',
     );
-    taskIdOf(await followerOf(cluster).node.submit({ type: 'SkipRun', taskId, version: null, dueAtMs }, by));
+    committedTaskIdOf(await followerOf(cluster).node.submit({ type: 'SkipRun', taskId, version: null, dueAtMs }, by));
     assert.ok(Date.now() < dueAtMs, 'this machine is too slow for the test to show anything');
-    assert.equal((await read(cluster, taskId)).state, 'completed');
-    const later = taskIdOf(await create(leaderOf(cluster), new Date(dueAtMs + 300).toISOString()));
+    assert.equal((await readTask(cluster, taskId)).state, 'completed');
+    const later = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), new Date(dueAtMs + 300).toISOString()));
     await until(
       () => sentOf(cluster, later).length > 0,
       () => 'the later one was not sent',
@@ -80,9 +82,9 @@ test('a run that another node holds already is skipped, and is not sent', () =>
     assert.deepEqual(sentOf(cluster, taskId), []);
   }, LOOK_AHEAD_MAX_MS));
 
-test('a run with a key happens once, whichever nodes are asked, and has its own body', () =>
+test('a manual run with an idempotency key executes once across all nodes, with its own body', () =>
   withCluster(async (cluster) => {
-    const taskId = taskIdOf(await create(leaderOf(cluster), '@yearly'));
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '@yearly'));
     const idempotency = { key: 'once', fingerprint: 'f' };
     const run = {
       type: 'RunTask',
@@ -92,8 +94,8 @@ test('a run with a key happens once, whichever nodes are asked, and has its own 
       idempotency,
     } as const;
     const outcomes = await Promise.all(cluster.nodes().map(({ node }) => node.submit(run, by)));
-    for (const outcome of outcomes) taskIdOf(outcome);
-    assert.equal((await read(cluster, taskId)).runCount, 1);
+    for (const outcome of outcomes) committedTaskIdOf(outcome);
+    assert.equal((await readTask(cluster, taskId)).runCount, 1);
     await until(
       () => sentOf(cluster, taskId).length > 0,
       () => 'it was not sent',

@@ -5,99 +5,99 @@ import type { Lease } from '../../src/node/sending/sending.ts';
 import { replanAfterBackwardStep } from '../../src/tasks/replan.ts';
 import { Scenario, START_MS } from '../tasks/scenario.ts';
 import { until } from '../whole/serving.ts';
-import { type SendingOver, sendingOver } from './sending-over.ts';
-import { type SteppedClock, steppedClock } from './stepped-clock.ts';
+import { createDispatcherHarness, type DispatcherHarness } from './sending-over.ts';
+import { createSteppedClock, type SteppedClock } from './stepped-clock.ts';
 
 const AHEAD_MS = 2_000;
 const withheld = { kind: 'withheld', changed: true } as const;
 
-interface Holding extends SendingOver {
+interface PreclaimFixture extends DispatcherHarness {
   readonly scenario: Scenario;
   readonly clock: SteppedClock;
-  /** Gives the new decisions of the scenario to the node, as the log does. */
-  tell(): void;
+  /** Applies the scenario's new entries to the node, as the log would. */
+  applyNewEntries(): void;
 }
 
-/** A node that holds the next two runs of a task that fires every second. */
-function holdingTwo(lease?: Lease): Holding {
+/** Creates a node that has preclaimed the next two runs of a task that fires every second. */
+function createNodeWithTwoPreclaims(lease?: Lease): PreclaimFixture {
   const scenario = new Scenario().create({ schedule: '* * * * * *' });
-  const clock = steppedClock(START_MS);
-  const over = sendingOver(scenario, clock, lease);
-  let told = 0;
-  const tell = (): void => {
-    for (const entry of scenario.entries.slice(told)) over.sending.applied(entry, [{ applied: true }]);
-    told = scenario.entries.length;
-    over.sending.turned();
+  const clock = createSteppedClock(START_MS);
+  const harness = createDispatcherHarness(scenario, clock, lease);
+  let appliedCount = 0;
+  const applyNewEntries = (): void => {
+    for (const entry of scenario.entries.slice(appliedCount)) harness.sending.onApplied(entry, [{ applied: true }]);
+    appliedCount = scenario.entries.length;
+    harness.sending.afterTurn();
   };
   while (scenario.claim(AHEAD_MS) !== null);
-  tell();
-  assert.equal(over.sending.heldAhead, 2);
-  return { ...over, scenario, clock, tell };
+  applyNewEntries();
+  assert.equal(harness.sending.preclaimCount, 2);
+  return { ...harness, scenario, clock, applyNewEntries };
 }
 
-const timesOf = ({ given }: Holding): number[] => given.map(({ request }) => request.scheduledAtMs - START_MS);
+const timesOf = ({ sends }: PreclaimFixture): number[] => sends.map(({ request }) => request.scheduledAtMs - START_MS);
 
-test('a claim ahead of its time is given to the sender at its time, and not before', () => {
-  const holding = holdingTwo();
-  holding.clock.pass(999);
-  assert.deepEqual(timesOf(holding), []);
-  holding.clock.pass(1);
-  assert.deepEqual(timesOf(holding), [1_000]);
-  assert.equal(holding.given[0]?.mayStillSend(), true);
-  holding.clock.pass(1_000);
-  assert.deepEqual(timesOf(holding), [1_000, 2_000]);
+test('the dispatcher passes a preclaim to the sender at its due time and not before', () => {
+  const fixture = createNodeWithTwoPreclaims();
+  fixture.clock.pass(999);
+  assert.deepEqual(timesOf(fixture), []);
+  fixture.clock.pass(1);
+  assert.deepEqual(timesOf(fixture), [1_000]);
+  assert.equal(fixture.sends[0]?.mayStillSend(), true);
+  fixture.clock.pass(1_000);
+  assert.deepEqual(timesOf(fixture), [1_000, 2_000]);
 });
 
-test('its lease is asked for while it waits, and tested when it leaves (I6)', async () => {
-  let asked = 0;
+test('the dispatcher acquires the send lease while a preclaim waits, and checks it when sending (I6)', async () => {
+  let acquisitions = 0;
   let isHeld = false;
   const acquire = async (): Promise<boolean> => {
-    asked += 1;
+    acquisitions += 1;
     return isHeld;
   };
-  const holding = holdingTwo({
+  const fixture = createNodeWithTwoPreclaims({
     get isHeld() {
       return isHeld;
     },
-    keep: () => isHeld,
+    renewIfNeeded: () => isHeld,
     acquire,
   });
-  assert.equal(asked, 2);
+  assert.equal(acquisitions, 2);
   isHeld = true;
-  holding.clock.pass(1_000);
+  fixture.clock.pass(1_000);
   isHeld = false;
-  assert.equal(holding.given[0]?.mayStillSend(), false, 'a leader that this node does not hear may have cancelled it');
+  assert.equal(fixture.sends[0]?.mayStillSend(), false, 'an unreachable leader may have cancelled the run');
 });
 
-test('a change of its task, a pause of all scheduling, or a snapshot: it is given back before its time', async () => {
-  const ends: readonly ((holding: Holding) => void)[] = [
+test('a task change, a scheduling pause or a snapshot releases preclaims before their due time', async () => {
+  const triggers: readonly ((fixture: PreclaimFixture) => void)[] = [
     ({ scenario }) => scenario.when({ type: 'PauseTask', version: null }),
     ({ scenario }) => scenario.when({ type: 'UpdateTask', version: null, changes: { name: 'x' } }),
     ({ scenario }) => scenario.apply({ requires: [], events: [{ type: 'SchedulingPaused' }], by: 'test' }),
-    ({ sending }) => sending.replaced(),
-    ({ sending }) => sending.giveBackAhead(false),
+    ({ sending }) => sending.onSnapshotInstalled(),
+    ({ sending }) => sending.returnUnsentClaims(false),
   ];
-  for (const end of ends) {
-    const holding = holdingTwo();
-    end(holding);
-    holding.tell();
-    assert.equal(holding.sending.heldAhead, 0);
+  for (const trigger of triggers) {
+    const fixture = createNodeWithTwoPreclaims();
+    trigger(fixture);
+    fixture.applyNewEntries();
+    assert.equal(fixture.sending.preclaimCount, 0);
     await until(
-      () => holding.reports.length === 2,
-      () => `${holding.reports.length} are reported`,
+      () => fixture.reports.length === 2,
+      () => `${fixture.reports.length} are reported`,
     );
     assert.deepEqual(
-      holding.reports.map(({ outcome }) => outcome),
+      fixture.reports.map(({ outcome }) => outcome),
       [withheld, withheld],
     );
-    assert.equal(holding.scenario.run(2).nextAttemptAtMs, START_MS + 2_000);
-    holding.clock.pass(10_000);
-    assert.deepEqual(timesOf(holding), []);
+    assert.equal(fixture.scenario.run(2).nextAttemptAtMs, START_MS + 2_000);
+    fixture.clock.pass(10_000);
+    assert.deepEqual(timesOf(fixture), []);
   }
 });
 
-test('what is cancelled, withdrawn or settled by others waits no more, and nothing is reported of it', async () => {
-  const ends: readonly ((scenario: Scenario) => void)[] = [
+test('a preclaim that is cancelled, rescheduled or reclaimed is dropped without a report', async () => {
+  const triggers: readonly ((scenario: Scenario) => void)[] = [
     (scenario) => scenario.when({ type: 'CancelTask', version: null }),
     (scenario) => scenario.when({ type: 'UpdateTask', version: null, changes: { schedule: '0 0 1 1 *' } }),
     (scenario) => {
@@ -105,31 +105,31 @@ test('what is cancelled, withdrawn or settled by others waits no more, and nothi
       scenario.outcome(2, { kind: 'lost' });
     },
   ];
-  for (const end of ends) {
-    const holding = holdingTwo();
-    end(holding.scenario);
-    holding.tell();
+  for (const trigger of triggers) {
+    const fixture = createNodeWithTwoPreclaims();
+    trigger(fixture.scenario);
+    fixture.applyNewEntries();
     await until(
-      () => holding.sending.inHand === 0,
-      () => 'it is in hand for ever',
+      () => fixture.sending.inFlightCount === 0,
+      () => 'the claim stays in flight',
     );
-    assert.deepEqual(holding.reports, []);
-    holding.clock.pass(10_000);
-    assert.deepEqual(timesOf(holding), []);
+    assert.deepEqual(fixture.reports, []);
+    fixture.clock.pass(10_000);
+    assert.deepEqual(timesOf(fixture), []);
   }
 });
 
-test('clocks were set back while its node was frozen: what was due by the wrong one is sent at once, and once', async () => {
-  const holding = holdingTwo();
-  const { scenario, clock, sending } = holding;
-  // By the wrong clock, the first of the two runs falls due, and the second does not.
+test('after a backward clock step, a preclaim that was due by the old clock is sent immediately, once', async () => {
+  const fixture = createNodeWithTwoPreclaims();
+  const { scenario, clock, sending } = fixture;
+  // By the wrong clock, the first of the two runs is due and the second is not.
   const fromMs = START_MS + 1_500;
   const toMs = fromMs - 3_600_000;
   clock.jump(toMs - START_MS);
   scenario.apply({ requires: [], events: [{ type: 'ClockJumped', fromMs, toMs }], by: 'clock' });
   scenario.at(toMs);
-  holding.tell();
-  assert.deepEqual(timesOf(holding), []);
+  fixture.applyNewEntries();
+  assert.deepEqual(timesOf(fixture), []);
   const { setBack } = scenario.state.meta();
   assert.ok(setBack !== undefined);
   const pair = replanAfterBackwardStep(
@@ -141,35 +141,35 @@ test('clocks were set back while its node was frozen: what was due by the wrong 
   );
   assert.ok(pair !== null);
   scenario.apply(pair);
-  holding.tell();
-  assert.deepEqual(timesOf(holding), [1_000]);
-  assert.equal(sending.heldAhead, 0);
+  fixture.applyNewEntries();
+  assert.deepEqual(timesOf(fixture), [1_000]);
+  assert.equal(sending.preclaimCount, 0);
   clock.pass(3_700_000);
-  assert.deepEqual(timesOf(holding), [1_000]);
+  assert.deepEqual(timesOf(fixture), [1_000]);
 });
 
-test('a node that is to end gives back after a second what still waits in line, unless nobody else could send it', () => {
-  for (const isAlone of [false, true]) {
-    const holding = holdingTwo();
-    holding.clock.pass(1_000);
-    assert.equal(holding.given.length, 1);
-    holding.sending.giveBackAhead(isAlone);
-    holding.clock.pass(999);
-    assert.equal(holding.withheld.length, 0);
-    holding.clock.pass(1);
-    assert.equal(holding.withheld.includes(holding.given[0]?.request.key ?? ''), !isAlone);
+test('a stopping node releases queued callbacks after one second, unless it is the only sender', () => {
+  for (const isOnlySender of [false, true]) {
+    const fixture = createNodeWithTwoPreclaims();
+    fixture.clock.pass(1_000);
+    assert.equal(fixture.sends.length, 1);
+    fixture.sending.returnUnsentClaims(isOnlySender);
+    fixture.clock.pass(999);
+    assert.equal(fixture.withheld.length, 0);
+    fixture.clock.pass(1);
+    assert.equal(fixture.withheld.includes(fixture.sends[0]?.request.key ?? ''), !isOnlySender);
   }
 });
 
-test('a node that is to end holds nothing that comes later either', async () => {
-  const holding = holdingTwo();
-  holding.sending.giveBackAhead(false);
-  holding.scenario.at(START_MS + 1_000);
-  holding.scenario.claim(AHEAD_MS);
-  holding.tell();
-  assert.equal(holding.sending.heldAhead, 0);
+test('a stopping node also releases preclaims that arrive later', async () => {
+  const fixture = createNodeWithTwoPreclaims();
+  fixture.sending.returnUnsentClaims(false);
+  fixture.scenario.at(START_MS + 1_000);
+  fixture.scenario.claim(AHEAD_MS);
+  fixture.applyNewEntries();
+  assert.equal(fixture.sending.preclaimCount, 0);
   await until(
-    () => holding.reports.length === 3,
-    () => `${holding.reports.length} are reported`,
+    () => fixture.reports.length === 3,
+    () => `${fixture.reports.length} are reported`,
   );
 });

@@ -5,30 +5,30 @@ import type { Sender } from '../../src/dispatch/sender.ts';
 import { schedulePlanner } from '../../src/node/due/schedule-planner.ts';
 import type { AttemptReport } from '../../src/node/log/peer-notes.ts';
 import type { Replica } from '../../src/node/log/replica.ts';
-import { type Lease, Sending } from '../../src/node/sending/sending.ts';
+import { Dispatcher, type Lease } from '../../src/node/sending/sending.ts';
 import type { Projection, RunRef } from '../../src/store/state/projection.ts';
 import { type Scenario, START_MS } from '../tasks/scenario.ts';
-import { healthyTargets } from './due/healthy-targets.ts';
+import { createHealthyTargetDeps } from './due/healthy-targets.ts';
 
-export interface Given {
+export interface RecordedSend {
   readonly request: CallbackRequest;
   readonly mayStillSend: () => boolean;
   readonly settled: (outcome: CallbackOutcome) => void;
 }
 
-export interface SendingOver {
-  readonly sending: Sending;
-  readonly given: readonly Given[];
+export interface DispatcherHarness {
+  readonly sending: Dispatcher;
+  readonly sends: readonly RecordedSend[];
   readonly reports: readonly AttemptReport[];
   readonly withheld: readonly string[];
-  /** Runs that have freed their place at the target. */
+  /** The runs that have released their slot at the target. */
   readonly ended: readonly number[];
-  /** This many reports are refused, because there is no leader. */
-  leaderless: number;
+  /** The number of upcoming reports that fail because there is no leader. */
+  failingReports: number;
 }
 
-/** The answer of a target that accepts the callback. */
-export const ANSWERED: Extract<CallbackOutcome, { kind: 'response' }> = {
+/** The response of a target that accepts the callback. */
+export const OK_RESPONSE: Extract<CallbackOutcome, { kind: 'response' }> = {
   kind: 'response',
   status: 200,
   retryAfterMs: null,
@@ -37,17 +37,17 @@ export const ANSWERED: Extract<CallbackOutcome, { kind: 'response' }> = {
   endedAtMs: START_MS,
 };
 
-/** A node that sends the claims of the scenario: `n1` in its first incarnation. */
-export function sendingOver(
+/** Creates a dispatcher that sends the scenario's claims as node `n1` in its first incarnation. */
+export function createDispatcherHarness(
   scenario: Scenario,
   clock: Clock = systemClock,
-  lease: Lease = { isHeld: true, keep: () => true, acquire: async () => true },
-): SendingOver {
-  const given: Given[] = [];
+  lease: Lease = { isHeld: true, renewIfNeeded: () => true, acquire: async () => true },
+): DispatcherHarness {
+  const sends: RecordedSend[] = [];
   const reports: AttemptReport[] = [];
   const withheld: string[] = [];
   const ended: number[] = [];
-  const world = { leaderless: 0 };
+  const counters = { failingReports: 0 };
   const { state } = scenario;
   const self = { nodeId: 'n1', incarnation: 1, instance: 'i1' };
   state.putMeta({ ...state.meta(), nodes: { n1: { instance: 'i1', incarnation: 1, startedAtMs: START_MS } } });
@@ -58,35 +58,35 @@ export function sendingOver(
       after === null ? [{ taskId: scenario.taskId, run: 1 }] : [],
     readExecution: async (taskId, run) => state.execution(taskId, run),
   };
-  const sending = new Sending({
+  const sending = new Dispatcher({
     projection: projection as Projection,
     replica: {
       core: { role: { context: { term: 1 } } },
-      wake: () => setImmediate(() => sending.turned()),
+      wake: () => setImmediate(() => sending.afterTurn()),
     } as unknown as Replica,
     sender: {
-      send: (request: CallbackRequest, mayStillSend: () => boolean, settled: Given['settled']) =>
-        given.push({ request, mayStillSend, settled }),
+      send: (request: CallbackRequest, mayStillSend: () => boolean, settled: RecordedSend['settled']) =>
+        sends.push({ request, mayStillSend, settled }),
       withhold: (key: string) => withheld.push(key),
       cancel() {},
     } as unknown as Sender,
     clock,
     self,
     lease,
-    health: healthyTargets().health,
+    health: createHealthyTargetDeps().health,
     planner: schedulePlanner,
     identity: { clusterId: 'c1' } as never,
     async report(report) {
       reports.push(report);
-      if (world.leaderless > 0) {
-        world.leaderless -= 1;
+      if (counters.failingReports > 0) {
+        counters.failingReports -= 1;
         return false;
       }
       scenario.outcome(report.run, report.outcome);
       return true;
     },
-    ended: (_taskId, run) => void ended.push(run),
+    onRequestEnded: (_taskId, run) => void ended.push(run),
     failed: (error) => assert.fail(error),
   });
-  return Object.assign(world, { sending, given, reports, withheld, ended });
+  return Object.assign(counters, { sending, sends, reports, withheld, ended });
 }

@@ -2,16 +2,16 @@ import { type Ask, type Serving, serving, type Told } from '../http/serving.ts';
 import { createManualClock, type ManualClock } from '../sim/year/leaping-clock.ts';
 import { type ClusterNode, type MemoryCluster, startMemoryCluster } from './memory-cluster.ts';
 
-/** A cluster in memory with the HTTP API in front of each node. Its clock leaps, so that weeks take no time. */
+/** An in-memory cluster with the HTTP API in front of each node. Its clock can jump, so that weeks pass instantly. */
 export interface ServedCluster {
   readonly cluster: MemoryCluster;
   readonly clock: ManualClock;
-  /** Asks the leader, and after `loseLeader` one that did not lead before. */
-  ask(method: Parameters<Serving['ask']>[0], path: string, options?: Ask): Promise<Told>;
-  /** Kills the leader. Resolves when there is another one, and the killed node runs again. */
+  /** Sends an HTTP request to the leader or, after `loseLeader`, to a node that was not the leader before. */
+  request(method: Parameters<Serving['ask']>[0], path: string, options?: Ask): Promise<Told>;
+  /** Kills the leader. Resolves when a new leader is elected and the killed node has restarted. */
   loseLeader(): Promise<void>;
-  /** Leaps to this time. What fell due meanwhile is sent afterwards. */
-  until(atMs: number): Promise<void>;
+  /** Jumps the clock to `atMs`, and lets the cluster send the runs that became due. */
+  advanceTo(atMs: number): Promise<void>;
   stop(): Promise<void>;
 }
 
@@ -19,38 +19,38 @@ export async function serveCluster(names: readonly string[], fromMs: number, tok
   const clock = createManualClock(fromMs);
   const cluster = startMemoryCluster(names, clock);
   const servers = new WeakMap<ClusterNode, Serving>();
-  const leader = async (): Promise<ClusterNode> => {
+  const waitForLeader = async (): Promise<ClusterNode> => {
     for (;;) {
       const found = cluster.leader();
       if (found !== undefined) return found;
       await clock.advance(10);
     }
   };
-  let asked = await leader();
+  let currentNode = await waitForLeader();
   return {
     cluster,
     clock,
-    async ask(method, path, options) {
-      const served = servers.get(asked) ?? serving({ node: asked.node, clock, token: token ?? null });
-      servers.set(asked, served);
-      let isThere = false;
-      const answer = served.ask(method, path, options).finally(() => {
-        isThere = true;
+    async request(method, path, options) {
+      const served = servers.get(currentNode) ?? serving({ node: currentNode.node, clock, token: token ?? null });
+      servers.set(currentNode, served);
+      let isDone = false;
+      const response = served.ask(method, path, options).finally(() => {
+        isDone = true;
       });
-      while (!isThere) await clock.advance(1);
-      return answer;
+      while (!isDone) await clock.advance(1);
+      return response;
     },
     async loseLeader() {
-      const lost = await leader();
+      const lost = await waitForLeader();
       lost.kill();
       if (names.length === 1) cluster.restart(lost.nodeId);
-      const next = await leader();
+      const next = await waitForLeader();
       if (names.length > 1) cluster.restart(lost.nodeId);
-      asked = cluster.nodes().find((node) => node.nodeId !== lost.nodeId && node !== next) ?? next;
+      currentNode = cluster.nodes().find((node) => node.nodeId !== lost.nodeId && node !== next) ?? next;
     },
-    async until(atMs) {
+    async advanceTo(atMs) {
       await clock.jump(Math.max(0, atMs - clock.nowMs()));
-      await leader();
+      await waitForLeader();
       await clock.advance(5_000);
     },
     async stop() {

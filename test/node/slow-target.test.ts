@@ -3,25 +3,25 @@ import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import type { SchedulerNode } from '../../src/node/api.ts';
-import { TARGET_CLAIMS_MAX, TARGET_LINE_MAX } from '../../src/node/limits.ts';
+import { TARGET_CLAIMS_MAX, TARGET_QUEUE_MAX } from '../../src/node/limits.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { until } from '../whole/serving.ts';
-import { by, create, withNode } from './running-node.ts';
+import { by, createTaskOn, withNode } from './running-node.ts';
 
-/** A target that answers only when the test lets it. */
-interface Holding {
+/** A target that responds only once the test releases it. */
+interface SlowTarget {
   readonly url: string;
   readonly taskIds: string[];
-  /** How many requests are over, with an answer or without. */
+  /** The number of finished requests, with or without a response. */
   ended(): number;
-  letGo(): void;
+  release(): void;
   close(): void;
 }
 
 const SLOW_MS = 500;
 
-/** With `answersAfterMs`, the target answers by itself after that time. */
-async function holding(answersAfterMs?: number): Promise<Holding> {
+/** Starts a slow target. With `respondAfterMs`, it responds automatically after that delay. */
+async function startSlowTarget(respondAfterMs?: number): Promise<SlowTarget> {
   const held: ServerResponse[] = [];
   const taskIds: string[] = [];
   let open = false;
@@ -32,7 +32,7 @@ async function holding(answersAfterMs?: number): Promise<Holding> {
       ended += 1;
     });
     if (open) response.end();
-    else if (answersAfterMs !== undefined) setTimeout(() => response.end(), answersAfterMs);
+    else if (respondAfterMs !== undefined) setTimeout(() => response.end(), respondAfterMs);
     else held.push(response);
     request.resume();
   });
@@ -41,7 +41,7 @@ async function holding(answersAfterMs?: number): Promise<Holding> {
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/`,
     taskIds,
     ended: () => ended,
-    letGo() {
+    release() {
       open = true;
       for (const response of held.splice(0)) response.end();
     },
@@ -56,21 +56,21 @@ const callback = (url: string) => ({ url, method: 'POST', headers: {}, body: nul
 
 const createMany = (node: SchedulerNode, url: string, count: number): Promise<TaskId[]> => {
   const schedule = String(Date.now() - 1_000);
-  return Promise.all(Array.from({ length: count }, () => create(node, { schedule, callback: callback(url) })));
+  return Promise.all(Array.from({ length: count }, () => createTaskOn(node, { schedule, callback: callback(url) })));
 };
 
-test('tasks that are moved away while they wait for a slow target leave their places to those behind them', async () => {
-  const slow = await holding();
-  const other = await holding();
-  other.letGo();
+test('queued tasks that are moved to another target free their slots for the tasks behind them', async () => {
+  const slow = await startSlowTarget();
+  const other = await startSlowTarget();
+  other.release();
   try {
     await withNode(async (node) => {
-      await createMany(node, slow.url, TARGET_CLAIMS_MAX + TARGET_LINE_MAX);
+      await createMany(node, slow.url, TARGET_CLAIMS_MAX + TARGET_QUEUE_MAX);
       await until(
         () => slow.taskIds.length === TARGET_CLAIMS_MAX,
         () => `${slow.taskIds.length} are held`,
       );
-      const moved = await createMany(node, slow.url, TARGET_CLAIMS_MAX + TARGET_LINE_MAX + 6);
+      const moved = await createMany(node, slow.url, TARGET_CLAIMS_MAX + TARGET_QUEUE_MAX + 6);
       const behind = await createMany(node, slow.url, 20);
       await until(
         () => node.metrics().parked === moved.length + behind.length,
@@ -78,7 +78,7 @@ test('tasks that are moved away while they wait for a slow target leave their pl
       );
       const changes = { callback: callback(other.url) };
       await Promise.all(moved.map((taskId) => node.submit({ type: 'UpdateTask', taskId, version: null, changes }, by)));
-      slow.letGo();
+      slow.release();
       await until(
         () => behind.every((taskId) => slow.taskIds.includes(taskId)),
         () => `${node.metrics().parked} are still parked`,
@@ -95,37 +95,37 @@ test('tasks that are moved away while they wait for a slow target leave their pl
   }
 });
 
-test('what waits for a target that cannot keep up waits once, so that whoever comes later has its turn', async () => {
-  const slow = await holding(SLOW_MS);
+test('a task that waits for an overloaded target is queued only once, so that later tasks get a slot', async () => {
+  const slow = await startSlowTarget(SLOW_MS);
   try {
     await withNode(async (node) => {
       const tasks = TARGET_CLAIMS_MAX * 3;
       const every = { schedule: '* * * * * *', callback: callback(slow.url) };
-      await Promise.all(Array.from({ length: tasks }, () => create(node, every)));
-      let mostParked = 0;
+      await Promise.all(Array.from({ length: tasks }, () => createTaskOn(node, every)));
+      let peakParked = 0;
       await until(
         () => {
-          mostParked = Math.max(mostParked, node.metrics().parked);
+          peakParked = Math.max(peakParked, node.metrics().parked);
           return slow.taskIds.length > tasks * 3;
         },
         () => `${slow.taskIds.length} were sent`,
       );
-      assert.ok(mostParked > 0, 'the target kept up');
-      // On a busy machine, a few runs are tried again. They wait beside the next run of their task.
-      assert.ok(mostParked < tasks * 1.5, `${mostParked} runs of ${tasks} tasks were parked`);
+      assert.ok(peakParked > 0, 'the target kept up');
+      // On a busy machine, a few runs are retried. They are queued in addition to the next run of their task.
+      assert.ok(peakParked < tasks * 1.5, `${peakParked} runs of ${tasks} tasks were parked`);
     });
   } finally {
     slow.close();
   }
 });
 
-test('an operator gives a slow target more places, and takes them back', async () => {
-  const slow = await holding();
+test('an operator can raise the concurrency of a slow target and reset it', async () => {
+  const slow = await startSlowTarget();
   try {
     await withNode(async (node) => {
       const { origin: target } = new URL(slow.url);
       const concurrency = 2 * TARGET_CLAIMS_MAX;
-      await createMany(node, slow.url, 2 * concurrency + TARGET_LINE_MAX);
+      await createMany(node, slow.url, 2 * concurrency + TARGET_QUEUE_MAX);
       await until(
         () => slow.taskIds.length === TARGET_CLAIMS_MAX,
         () => `${slow.taskIds.length} are held`,
@@ -138,9 +138,9 @@ test('an operator gives a slow target more places, and takes them back', async (
         () => `${slow.taskIds.length} are held`,
       );
       assert.deepEqual(await set(null), { outcome: 'done', changed: true });
-      slow.letGo();
+      slow.release();
       await until(
-        () => slow.taskIds.length === 2 * concurrency + TARGET_LINE_MAX,
+        () => slow.taskIds.length === 2 * concurrency + TARGET_QUEUE_MAX,
         () => `${slow.taskIds.length} were sent`,
       );
     });
@@ -149,25 +149,25 @@ test('an operator gives a slow target more places, and takes them back', async (
   }
 });
 
-test('what a target reports on later waits in line at no node, because it would wait for its deadline if that is lost', async () => {
-  const slow = await holding();
+test('jobs queue at the leader instead of a sender, because a lost claim would wait for its deadline', async () => {
+  const slow = await startSlowTarget();
   try {
     await withNode(async (node) => {
       const job = { schedule: String(Date.now()), completion: 'report', callback: callback(slow.url) } as const;
-      await Promise.all(Array.from({ length: TARGET_CLAIMS_MAX + 5 }, () => create(node, job)));
+      await Promise.all(Array.from({ length: TARGET_CLAIMS_MAX + 5 }, () => createTaskOn(node, job)));
       await until(
         () => slow.taskIds.length === TARGET_CLAIMS_MAX && node.metrics().parked === 5,
         () => `${slow.taskIds.length} were sent, and ${node.metrics().parked} wait at the leader`,
       );
-      slow.letGo();
+      slow.release();
     });
   } finally {
     slow.close();
   }
 });
 
-test('I10: tasks created and cancelled by the thousand behind slow targets stop no node', async () => {
-  const targets = await Promise.all(Array.from({ length: 5 }, () => holding()));
+test('a node survives thousands of tasks created and cancelled behind slow targets (I10)', async () => {
+  const targets = await Promise.all(Array.from({ length: 5 }, () => startSlowTarget()));
   try {
     await withNode(async (node, failures) => {
       for (let round = 0; round < 16 && failures.length === 0; round += 1) {
@@ -179,7 +179,7 @@ test('I10: tasks created and cancelled by the thousand behind slow targets stop 
         for (const taskId of created.flat()) void node.submit({ type: 'CancelTask', taskId, version: null }, by);
       }
       assert.ok(node.metrics().requestsInFlight <= targets.length * TARGET_CLAIMS_MAX);
-      for (const target of targets) target.letGo();
+      for (const target of targets) target.release();
       await until(
         () => node.metrics().parked === 0,
         () => `${node.metrics().parked} are parked`,
@@ -194,48 +194,48 @@ test('I10: tasks created and cancelled by the thousand behind slow targets stop 
   }
 });
 
-test('a run that is replaced ends its request, so that requests without an answer do not pile up', async () => {
-  const slow = await holding();
+test('replacing a run aborts its request, so that hanging requests do not accumulate', async () => {
+  const slow = await startSlowTarget();
   try {
     await withNode(async (node) => {
-      await create(node, { schedule: '* * * * * *', overlap: 'replace', callback: callback(slow.url) });
+      await createTaskOn(node, { schedule: '* * * * * *', overlap: 'replace', callback: callback(slow.url) });
       await until(
         () => slow.taskIds.length >= 3 && slow.ended() >= slow.taskIds.length - 1,
         () => `${slow.ended()} of ${slow.taskIds.length} have ended`,
       );
-      slow.letGo();
+      slow.release();
     });
   } finally {
     slow.close();
   }
 });
 
-test('a node alone that waits for a slow target before it ends goes on with the other tasks', async () => {
-  const slow = await holding();
-  const other = await holding();
-  other.letGo();
+test('a single node keeps sending other tasks while its shutdown waits for a slow target', async () => {
+  const slow = await startSlowTarget();
+  const other = await startSlowTarget();
+  other.release();
   try {
     await withNode(async (node) => {
       const every = { schedule: '* * * * * *' };
-      await create(node, { ...every, callback: callback(slow.url) });
-      await create(node, { ...every, callback: callback(other.url) });
+      await createTaskOn(node, { ...every, callback: callback(slow.url) });
+      await createTaskOn(node, { ...every, callback: callback(other.url) });
       await until(
         () => slow.taskIds.length >= 2,
         () => 'nothing is sent',
       );
       const stopped = node.stop();
-      const afterMore = (count: number): Promise<void> => {
+      const waitForMoreCalls = (count: number): Promise<void> => {
         const from = other.taskIds.length;
         return until(
           () => other.taskIds.length >= from + count,
           () => `${other.taskIds.length - from} were sent`,
         );
       };
-      await afterMore(3);
+      await waitForMoreCalls(3);
       const waitedFor = slow.taskIds.length;
-      await afterMore(2);
-      assert.equal(slow.taskIds.length, waitedFor, 'what takes long is not begun again');
-      slow.letGo();
+      await waitForMoreCalls(2);
+      assert.equal(slow.taskIds.length, waitedFor, 'the slow task is not started again');
+      slow.release();
       await stopped;
     });
   } finally {

@@ -8,16 +8,16 @@ import type { ClusterId, NodeId } from '../../src/raft/types.ts';
 import { openDataDirectory } from '../../src/store/data-directory.ts';
 import { StorageRefused } from '../../src/store/log/log-store.ts';
 import { openLogStore } from '../../src/store/log/sqlite-log-store.ts';
-import { nodeOn } from './running-node.ts';
+import { startReadyNode } from './running-node.ts';
 
-test('a node that joined a cluster, and got nothing of it yet, founds none of its own under the same id', async () => {
+test('a node that joined a cluster but has no entries yet does not bootstrap under the same cluster id', async () => {
   const path = mkdtempSync(join(tmpdir(), 'xcron-node-'));
   const open = () => openDataDirectory(path, 'n1' as NodeId);
   const joining = open();
   openLogStore(joining).close();
   joining.joinCluster('of-others' as ClusterId);
   joining.close();
-  const started = nodeOn(path).then((node) => node.stop());
+  const started = startReadyNode(path).then((node) => node.stop());
   await assert.rejects(started, (error) => {
     assert.ok(error instanceof StorageRefused, String(error));
     for (const word of [path, 'n1', '--join', '--peers', 'empty the directory'])

@@ -1,21 +1,21 @@
 import type { Clock } from '../../src/clock.ts';
 
-/** A clock that only moves when the test says so. Timers run in order, each at its time. */
+/** A fake clock that advances only when the test advances it. Timers fire in order, each at its own time. */
 export interface SteppedClock extends Clock {
   pass(ms: number): void;
-  /** The process stands still. What its timers were set for comes late, with the next `pass`. */
-  standStill(ms: number): void;
-  /** Moves only the wall clock, as when somebody sets it. */
+  /** Simulates a stalled process: time advances, but timers fire late, during the next `pass`. */
+  stall(ms: number): void;
+  /** Steps only the wall clock, as when an operator sets the time. */
   jump(ms: number): void;
   readonly timers: number;
 }
 
-export function steppedClock(fromMs: number): SteppedClock {
+export function createSteppedClock(fromMs: number): SteppedClock {
   let monotonicMs = 0;
   let offsetMs = fromMs;
   const timers = new Set<{ readonly atMs: number; readonly run: () => void }>();
-  const next = (byMs: number) =>
-    [...timers].filter(({ atMs }) => atMs <= byMs).sort((a, b) => a.atMs - b.atMs)[0] ?? null;
+  const next = (deadlineMs: number) =>
+    [...timers].filter(({ atMs }) => atMs <= deadlineMs).sort((a, b) => a.atMs - b.atMs)[0] ?? null;
   return {
     nowMs: () => offsetMs + monotonicMs,
     monotonicMs: () => monotonicMs,
@@ -34,7 +34,7 @@ export function steppedClock(fromMs: number): SteppedClock {
       }
       monotonicMs = untilMs;
     },
-    standStill(ms) {
+    stall(ms) {
       monotonicMs += ms;
     },
     jump(ms) {

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import type { Clock } from '../../src/clock.ts';
 import { startMemoryCluster } from './memory-cluster.ts';
-import { steppedClock } from './stepped-clock.ts';
+import { createSteppedClock } from './stepped-clock.ts';
 
 const STEP_MS = 1;
 const READY_MS_MAX = 20_000;
 
-/** Nodes whose common clock is moved by the test. */
-export function steppedCluster(names: readonly string[] = ['n1', 'n2', 'n3']) {
-  const time = steppedClock(Date.UTC(2027, 0, 1));
+/** Starts an in-memory cluster whose shared clock is advanced by the test. */
+export function startSteppedCluster(names: readonly string[] = ['n1', 'n2', 'n3']) {
+  const time = createSteppedClock(Date.UTC(2027, 0, 1));
   let timersFired = 0;
   const clock: Clock = {
     ...time,
@@ -22,13 +22,13 @@ export function steppedCluster(names: readonly string[] = ['n1', 'n2', 'n3']) {
   async function pass(ms: number): Promise<void> {
     for (let passed = 0; passed < ms; passed += STEP_MS) {
       time.pass(STEP_MS);
-      // Enough turns for a message, what it causes, the answer, and what that causes.
-      for (let turn = 0; turn < 4; turn += 1) await new Promise((turned) => setImmediate(turned));
+      // Four event loop iterations cover a message, its effects, the response, and the effects of the response.
+      for (let turn = 0; turn < 4; turn += 1) await new Promise((resolve) => setImmediate(resolve));
     }
   }
-  async function passUntil(isSo: () => boolean, what: () => string): Promise<void> {
-    for (let waited = 0; !isSo(); waited += STEP_MS) {
-      assert.ok(waited < READY_MS_MAX, what());
+  async function passUntil(condition: () => boolean, describeFailure: () => string): Promise<void> {
+    for (let waited = 0; !condition(); waited += STEP_MS) {
+      assert.ok(waited < READY_MS_MAX, describeFailure());
       await pass(STEP_MS);
     }
   }
@@ -36,18 +36,18 @@ export function steppedCluster(names: readonly string[] = ['n1', 'n2', 'n3']) {
     cluster,
     pass,
     passUntil,
-    allReady: (): Promise<void> =>
+    waitUntilAllReady: (): Promise<void> =>
       passUntil(
         () => cluster.leader() !== undefined && cluster.nodes().every(({ node }) => node.health().ready),
         () => JSON.stringify(cluster.nodes().map(({ node }) => node.health())),
       ),
     timersFired: () => timersFired,
     async stop(): Promise<void> {
-      let isOver = false;
+      let isStopped = false;
       const stopped = cluster.stop().finally(() => {
-        isOver = true;
+        isStopped = true;
       });
-      while (!isOver) await pass(10);
+      while (!isStopped) await pass(10);
       await stopped;
     },
   };

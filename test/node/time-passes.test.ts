@@ -12,11 +12,11 @@ import {
 import type { Task, TaskId } from '../../src/tasks/task.ts';
 import { until } from '../whole/serving.ts';
 import { openSink } from '../whole/sink.ts';
-import { by, create, hurriedHousekeeping, shiftedClock, withNode } from './running-node.ts';
+import { by, createShiftableClock, createTaskOn, withFastHousekeeping, withNode } from './running-node.ts';
 
 const HOUR_MS = 3_600_000;
 
-async function read(node: SchedulerNode, taskId: TaskId): Promise<Task | undefined> {
+async function readTask(node: SchedulerNode, taskId: TaskId): Promise<Task | undefined> {
   const outcome = await node.readTask(taskId);
   assert.ok(outcome.ok);
   return outcome.value;
@@ -28,22 +28,26 @@ async function runsOf(node: SchedulerNode, taskId: TaskId): Promise<readonly Exe
   return outcome.value;
 }
 
-test('finished tasks go after seven days, keys after one, and a key can then be used again', async () => {
-  const clock = hurriedHousekeeping(shiftedClock());
+test('idempotency keys expire after one day and can be reused, and finished tasks after seven', async () => {
+  const clock = withFastHousekeeping(createShiftableClock());
   const sink = await openSink();
   const callback = { url: sink.url, method: 'POST', headers: {}, body: null } as const;
   const schedule = () => String(Math.floor(clock.nowMs() / 1_000));
   try {
     await withNode(async (node) => {
-      const first = await create(node, { schedule: schedule(), callback }, 'key');
+      const first = await createTaskOn(node, { schedule: schedule(), callback }, 'key');
       await until(
-        async () => (await read(node, first))?.state === 'completed',
+        async () => (await readTask(node, first))?.state === 'completed',
         () => 'it has not fired',
       );
-      assert.equal(await create(node, { schedule: schedule(), callback }, 'key'), first, 'the same task, once more');
+      assert.equal(
+        await createTaskOn(node, { schedule: schedule(), callback }, 'key'),
+        first,
+        'the same task, once more',
+      );
 
       clock.pass(IDEMPOTENCY_KEY_RETENTION_MS + HOUR_MS);
-      const kept = await create(node, { schedule: '@yearly', callback });
+      const kept = await createTaskOn(node, { schedule: '@yearly', callback });
       await until(
         async () => {
           const again = await node.submit(
@@ -58,15 +62,15 @@ test('finished tasks go after seven days, keys after one, and a key can then be 
         },
         () => 'the key is still taken',
       );
-      assert.ok(await read(node, first), 'the finished task is still there');
+      assert.ok(await readTask(node, first), 'the finished task is still there');
 
       clock.pass(FINISHED_TASK_RETENTION_MS);
-      await create(node, { schedule: '@yearly', callback });
+      await createTaskOn(node, { schedule: '@yearly', callback });
       await until(
-        async () => (await read(node, first)) === undefined,
+        async () => (await readTask(node, first)) === undefined,
         () => 'the finished task is still there',
       );
-      assert.ok(await read(node, kept), 'a task that is not finished stays');
+      assert.ok(await readTask(node, kept), 'a task that is not finished stays');
     }, clock);
   } finally {
     await sink.close();
@@ -74,25 +78,25 @@ test('finished tasks go after seven days, keys after one, and a key can then be 
 });
 
 async function draftOf(node: SchedulerNode, taskId: TaskId) {
-  const task = await read(node, taskId);
+  const task = await readTask(node, taskId);
   assert.ok(task);
   const { schedule, ...rest } = task.definition;
   return { ...rest, schedule: schedule.format, timezone: 'UTC', dst: 'once' };
 }
 
-test('the last fifty executions are kept', async () => {
+test('retention keeps the last fifty executions of a task', async () => {
   const sink = await openSink();
   try {
     await withNode(async (node) => {
       const callback = { url: sink.url, method: 'POST', headers: {}, body: null } as const;
-      const taskId = await create(node, { schedule: '@yearly', callback });
+      const taskId = await createTaskOn(node, { schedule: '@yearly', callback });
       const runs = EXECUTIONS_KEPT + EXECUTIONS_PRUNE_SLACK + 5;
       for (let run = 0; run < runs; run += 1) await node.submit({ type: 'RunTask', taskId, version: null }, by);
       await until(
-        async () => (await read(node, taskId))?.openRuns.length === 0,
+        async () => (await readTask(node, taskId))?.openRuns.length === 0,
         () => 'not all runs have ended',
       );
-      // Housekeeping may run before all runs have ended. Those that end later are removed only when there are enough of
+      // Housekeeping may run before all runs have ended. Runs that end later are pruned only when there are enough of
       // them again.
       await until(
         async () => (await runsOf(node, taskId)).length < EXECUTIONS_KEPT + EXECUTIONS_PRUNE_SLACK,
@@ -103,25 +107,25 @@ test('the last fifty executions are kept', async () => {
         kept.slice(0, EXECUTIONS_KEPT),
         Array.from({ length: EXECUTIONS_KEPT }, (_, at) => runs - at),
       );
-    }, hurriedHousekeeping(systemClock));
+    }, withFastHousekeeping(systemClock));
   } finally {
     await sink.close();
   }
 });
 
-test('clocks an hour back: nothing twice; forward again: it goes on', async () => {
-  const clock = shiftedClock();
+test('no due time is sent twice when the clock steps back an hour and forward again', async () => {
+  const clock = createShiftableClock();
   const sink = await openSink();
   try {
     await withNode(async (node) => {
       const callback = { url: sink.url, method: 'POST', headers: {}, body: null } as const;
-      const taskId = await create(node, { schedule: '* * * * * *', callback });
+      const taskId = await createTaskOn(node, { schedule: '* * * * * *', callback });
       await until(
         () => sink.received.length >= 2,
         () => 'it does not fire',
       );
       clock.shift(-HOUR_MS);
-      const other = await create(node, { schedule: String(Math.floor(clock.nowMs() / 1_000) + 2), callback });
+      const other = await createTaskOn(node, { schedule: String(Math.floor(clock.nowMs() / 1_000) + 2), callback });
       await until(
         () => sink.received.some((received) => received.taskId === other),
         () => 'another task does not fire',
@@ -130,7 +134,7 @@ test('clocks an hour back: nothing twice; forward again: it goes on', async () =
       clock.shift(HOUR_MS);
       await until(
         () => sink.received.filter((received) => received.taskId === taskId).length > before + 1,
-        () => 'it does not go on',
+        () => 'the task does not resume',
       );
       const times = sink.received
         .filter((received) => received.taskId === taskId)

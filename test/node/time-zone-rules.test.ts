@@ -6,39 +6,40 @@ import type { SchedulePlanner } from '../../src/tasks/due-times.ts';
 import { replanAfterTzdataChange } from '../../src/tasks/replan.ts';
 import { draft, Scenario } from '../tasks/scenario.ts';
 import { until } from '../whole/serving.ts';
-import { by, leaderOf, ready, taskIdOf } from './cluster-steps.ts';
+import { by, committedTaskIdOf, leaderOf, waitUntilClusterReady } from './cluster-steps.ts';
 import { startMemoryCluster } from './memory-cluster.ts';
 
 const HOUR_MS = 3_600_000;
 const TIME_ZONE = 'Europe/Berlin';
 
-/** A planner with other rules for the zone, by which its clocks are this much slower. */
-function rulesBy(slowerMs: number): SchedulePlanner {
-  const by = (schedule: Schedule): number =>
+/** Creates a planner with different rules for the time zone, under which local time is `slowerMs` behind. */
+function createShiftedPlanner(slowerMs: number): SchedulePlanner {
+  const shiftOf = (schedule: Schedule): number =>
     schedule.kind === 'cron' && schedule.timezone === TIME_ZONE ? slowerMs : 0;
   return {
     ...schedulePlanner,
     tzdata: `slower by ${slowerMs}`,
     nextFireMs(schedule, afterMs) {
-      const nextMs = schedulePlanner.nextFireMs(schedule, afterMs - by(schedule));
-      return nextMs === null ? null : nextMs + by(schedule);
+      const nextMs = schedulePlanner.nextFireMs(schedule, afterMs - shiftOf(schedule));
+      return nextMs === null ? null : nextMs + shiftOf(schedule);
     },
     latestFireMs: (schedule, knownMs, throughMs) =>
-      schedulePlanner.latestFireMs(schedule, knownMs - by(schedule), throughMs - by(schedule)) + by(schedule),
+      schedulePlanner.latestFireMs(schedule, knownMs - shiftOf(schedule), throughMs - shiftOf(schedule)) +
+      shiftOf(schedule),
   };
 }
 
-/** A crontab line that fires each day at the local time of this instant. */
+/** Returns a cron expression that fires every day at the local time of this instant. */
 function dailyAt(ms: number): string {
   const clock = new Intl.DateTimeFormat('en-GB', { timeZone: TIME_ZONE, timeStyle: 'medium' });
   const [hour, minute, second] = clock.format(ms).split(':').map(Number);
   return `${second} ${minute} ${hour} * * *`;
 }
 
-test('a leader with newer rules of time zones calls at the new local time from the first run on', async () => {
+test('a leader with newer time zone rules fires at the new local time from the first run', async () => {
   const cluster = startMemoryCluster(['n1', 'n2', 'n3']);
   try {
-    await ready(cluster);
+    await waitUntilClusterReady(cluster);
     const soonMs = Date.now() + 3_000;
     const taskIds = await Promise.all(
       [dailyAt(soonMs + HOUR_MS), '* * * * * *'].map(async (schedule) => {
@@ -47,15 +48,15 @@ test('a leader with newer rules of time zones calls at the new local time from t
           draft: draft({ schedule, timezone: TIME_ZONE }),
           idempotency: null,
         } as const;
-        return taskIdOf(await leaderOf(cluster).node.submit(command, by));
+        return committedTaskIdOf(await leaderOf(cluster).node.submit(command, by));
       }),
     );
     const leader = leaderOf(cluster);
-    cluster.goBy(rulesBy(-HOUR_MS));
+    cluster.usePlanner(createShiftedPlanner(-HOUR_MS));
     for (const { nodeId, kill } of cluster.nodes().filter((one) => one !== leader)) {
       kill();
       cluster.restart(nodeId);
-      await ready(cluster);
+      await waitUntilClusterReady(cluster);
     }
     leader.kill();
     const sentFor = (taskId?: string): readonly number[] =>
@@ -72,10 +73,10 @@ test('a leader with newer rules of time zones calls at the new local time from t
   }
 });
 
-test('what was called by the old rules is not called again by the new ones on the same day', () => {
+test('a run that fired under the old time zone rules is not repeated on the same day under the new ones', () => {
   const day = 24 * HOUR_MS;
   for (const slowerMs of [HOUR_MS, -HOUR_MS]) {
-    const planner = rulesBy(slowerMs);
+    const planner = createShiftedPlanner(slowerMs);
     const scenario = new Scenario();
     scenario.create({ schedule: '0 9 * * *', timezone: TIME_ZONE });
     const newMs = scenario.task.nextAtMs ?? 0;
@@ -92,7 +93,7 @@ test('what was called by the old rules is not called again by the new ones on th
   }
 });
 
-test('what is overdue stays due, whatever its owner changed since', () => {
+test('an overdue run is not replanned for new time zone rules, even after a task update', () => {
   const scenario = new Scenario();
   scenario.create({ schedule: '0 9 * * *', timezone: TIME_ZONE });
   scenario.at((scenario.task.nextAtMs ?? 0) + 60_000);
@@ -100,9 +101,9 @@ test('what is overdue stays due, whatever its owner changed since', () => {
   assert.equal(replanAfterTzdataChange(scenario.task, schedulePlanner), null);
 });
 
-test('new rules that change nothing bring back no time from before the task was made', () => {
+test('replanning for unchanged time zone rules does not revive a due time from before task creation', () => {
   for (const minute of [2, 5, 10, 20, 30]) {
-    // The time of this day had already passed when the task was created. With jitter, the run would come later and
+    // Today's due time had already passed when the task was created. With jitter, the run would be later and would
     // still count.
     const scenario = new Scenario().after(minute * 60_000);
     scenario.create({ schedule: '0 1 * * *', timezone: TIME_ZONE, jitterMs: HOUR_MS });

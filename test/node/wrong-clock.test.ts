@@ -7,30 +7,30 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { startNatsServer } from '../../ops/scripts/nats-server.ts';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
-import type { Peering } from '../../src/node/start-node.ts';
+import type { PeeringOptions } from '../../src/node/start-node.ts';
 import type { NodeId } from '../../src/raft/types.ts';
 import { until } from '../whole/serving.ts';
-import { create, nodeOn, shiftedClock } from './running-node.ts';
+import { createShiftableClock, createTaskOn, startReadyNode } from './running-node.ts';
 
 const HOUR_MS = 3_600_000;
-/** How far the timestamp of a signed callback may be off, according to Standard Webhooks. */
+/** The maximum skew of a signed callback's timestamp, according to Standard Webhooks. */
 const TOLERANCE_MS = 5 * 60_000;
 /** Enough tasks for each node to send at least one. */
 const TASKS = 12;
 
-test('a node whose clock is wrong tells its targets the time of the cluster', async () => {
+test('a node with a skewed clock uses cluster time for the webhook timestamp', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-clock-'));
   const nats = await startNatsServer();
   const failures: Error[] = [];
-  const told = new Map<string, number>();
+  const timestamps = new Map<string, number>();
   const target = createServer((request, response) => {
-    told.set(String(request.headers['user-agent']), Number(request.headers['webhook-timestamp']) * 1_000);
+    timestamps.set(String(request.headers['user-agent']), Number(request.headers['webhook-timestamp']) * 1_000);
     request.resume();
     response.end();
   });
-  await new Promise<void>((listens) => target.listen(0, '127.0.0.1', listens));
+  await new Promise<void>((resolve) => target.listen(0, '127.0.0.1', resolve));
   const names = ['n1', 'n2', 'n3'] as NodeId[];
-  const peering: Peering = {
+  const peering: PeeringOptions = {
     cluster: 'demo',
     access: { servers: [nats.url], credential: { kind: 'none' }, tls: null },
     secret: null,
@@ -45,11 +45,11 @@ test('a node whose clock is wrong tells its targets the time of the cluster', as
       failed: (error) => failures.push(error),
     },
   };
-  const wrong = shiftedClock();
-  wrong.shift(HOUR_MS);
+  const skewedClock = createShiftableClock();
+  skewedClock.shift(HOUR_MS);
   const nodes = await Promise.all(
     names.map((nodeId) =>
-      nodeOn(join(directory, nodeId), failures, nodeId === 'n2' ? wrong : undefined, {
+      startReadyNode(join(directory, nodeId), failures, nodeId === 'n2' ? skewedClock : undefined, {
         nodeId,
         userAgent: nodeId,
         peering,
@@ -62,17 +62,18 @@ test('a node whose clock is wrong tells its targets the time of the cluster', as
     const [node] = nodes;
     assert.ok(node !== undefined);
     const schedule = String(Math.floor(Date.now() / 1_000) + 2);
-    const taskIds = await Promise.all(Array.from({ length: TASKS }, () => create(node, { schedule, callback })));
-    // The run must also have ended in the log. A node that stops waits for that, and it needs two nodes.
+    const taskIds = await Promise.all(Array.from({ length: TASKS }, () => createTaskOn(node, { schedule, callback })));
+    // The runs must also have ended in the log. A stopping node waits for that, and it requires two nodes.
     await until(
       async () => {
         const tasks = await Promise.all(taskIds.map((taskId) => node.readTask(taskId)));
         return tasks.every((task) => task.ok && task.value?.state === 'completed');
       },
-      () => `callbacks came from ${[...told.keys()].join(', ')}`,
+      () => `callbacks came from ${[...timestamps.keys()].join(', ')}`,
     );
-    assert.deepEqual([...told.keys()].sort(), names);
-    for (const [name, toldMs] of told) assert.ok(Math.abs(toldMs - Date.now()) < TOLERANCE_MS, `${name}: ${toldMs}`);
+    assert.deepEqual([...timestamps.keys()].sort(), names);
+    for (const [name, timestampMs] of timestamps)
+      assert.ok(Math.abs(timestampMs - Date.now()) < TOLERANCE_MS, `${name}: ${timestampMs}`);
     assert.deepEqual(failures, []);
   } finally {
     await Promise.all(nodes.map((each) => each.stop()));

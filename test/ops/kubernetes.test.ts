@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import { parseAllDocuments } from 'yaml';
 import { servicesOfKubernetes } from '../../ops/checks/containers/services.ts';
 import { healthOperations } from '../../src/http/routes/health-operations.ts';
-import { LAST_OUTCOMES_MS, STOP_TIMEOUT_MS } from '../../src/node/limits.ts';
+import { FINAL_RESULTS_TIMEOUT_MS, STOP_TIMEOUT_MS } from '../../src/node/limits.ts';
 import { readProjectFile } from '../house/project-files.ts';
 import { judged } from './judged-settings.ts';
 
@@ -71,7 +71,7 @@ describe('the manifests for Kubernetes', () => {
   test('give a stop its time, and take one node away at a time', () => {
     const leavingMs = container.lifecycle.preStop.sleep.seconds * 1_000;
     const graceMs = template.spec.terminationGracePeriodSeconds * 1_000;
-    assert.ok(graceMs > leavingMs + STOP_TIMEOUT_MS + LAST_OUTCOMES_MS);
+    assert.ok(graceMs > leavingMs + STOP_TIMEOUT_MS + FINAL_RESULTS_TIMEOUT_MS);
     for (const name of ['nats', 'xcron']) {
       const { maxUnavailable, selector } = find('PodDisruptionBudget', name).spec;
       assert.equal(maxUnavailable, 1);

@@ -11,7 +11,7 @@ import { parse } from 'yaml';
 import { EXIT } from '../../src/cli/action.ts';
 import { nodeFlags } from '../../src/cli/launch/runtime.mjs';
 import { SETTING_NAMES, SETTINGS, variableOf } from '../../src/cli/serve/settings.ts';
-import { LAST_OUTCOMES_MS, STOP_TIMEOUT_MS } from '../../src/node/limits.ts';
+import { FINAL_RESULTS_TIMEOUT_MS, STOP_TIMEOUT_MS } from '../../src/node/limits.ts';
 import { createSelfSigned } from '../dispatch/self-signed.ts';
 import { ROOT, readProjectFile } from '../house/project-files.ts';
 import { judged } from './judged-settings.ts';
@@ -48,7 +48,7 @@ describe('the unit of systemd', () => {
     assert.deepEqual(prevented, [EXIT.usage, EXIT.invariantBroken, EXIT.storage]);
   });
   test('waits for callbacks on their way', () => {
-    assert.ok(Number(said('TimeoutStopSec')) * 1_000 > STOP_TIMEOUT_MS + LAST_OUTCOMES_MS);
+    assert.ok(Number(said('TimeoutStopSec')) * 1_000 > STOP_TIMEOUT_MS + FINAL_RESULTS_TIMEOUT_MS);
   });
   test('sets what is a setting', () => {
     const { NODE_COMPILE_CACHE: _, ...environment } = assignments(said('Environment'));
@@ -163,7 +163,7 @@ describe('the compose file', () => {
   });
   test('waits for callbacks on their way, and gives up on a node that cannot go on', () => {
     for (const [name, { stop_grace_period: grace, restart }] of nodes) {
-      assert.ok(Number(/^(\d+)s$/.exec(grace)?.[1]) * 1_000 > STOP_TIMEOUT_MS + LAST_OUTCOMES_MS, name);
+      assert.ok(Number(/^(\d+)s$/.exec(grace)?.[1]) * 1_000 > STOP_TIMEOUT_MS + FINAL_RESULTS_TIMEOUT_MS, name);
       assert.match(restart, /^on-failure:\d$/, name);
     }
   });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { systemClock } from '../../src/clock.ts';
 import type { SchedulerNode } from '../../src/node/api.ts';
-import { expectOriginal } from '../../src/node/holds-node.ts';
+import { markLegacyMigrationPending } from '../../src/node/holds-node.ts';
 import { type TakenOver, takeOver } from '../../src/original/taking-over.ts';
 import { ok, refused } from '../../src/result.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
@@ -55,7 +55,7 @@ const counts = (said: TakenOver | string | null) =>
 /** A directory in which the original was, and a node is started now. */
 function left(directory: string, tasks: Parameters<typeof writeOriginal>[1]): string {
   const path = writeOriginal(directory, tasks);
-  expectOriginal(directory);
+  markLegacyMigrationPending(directory);
   return path;
 }
 
@@ -186,7 +186,7 @@ test('a node that was here before it could take over tasks leaves them alone unt
   writeOriginal(directory, [{ id: '61', dueAt: Date.now() + HOUR }]);
   mkdirSync(groupPaths(directory).directory, { recursive: true });
   writeFileSync(groupPaths(directory).log, '');
-  expectOriginal(directory);
+  markLegacyMigrationPending(directory);
   await withNode(async (node) => {
     assert.equal(await take(node, directory), 'left alone');
     readAgain(directory);

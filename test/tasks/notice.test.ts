@@ -15,7 +15,7 @@ const LOST: AttemptOutcome = { kind: 'lost' };
 class NotificationScenario extends Scenario {
   common: NotificationConfig = { url: null };
 
-  decideEnd(run: number, outcome: AttemptOutcome): readonly LogDecision[] {
+  decideResult(run: number, outcome: AttemptOutcome): readonly LogDecision[] {
     let last = this.state.meta().lastTaskId;
     const nextId = (): TaskId => {
       last = nextTaskId(last, this.nowMs, 0);
@@ -36,7 +36,7 @@ class NotificationScenario extends Scenario {
 
   end(run: number, outcome: AttemptOutcome): TaskId | null {
     const before = this.state.meta().lastTaskId;
-    const results: readonly ApplyResult[] = this.apply(...this.decideEnd(run, outcome));
+    const results: readonly ApplyResult[] = this.apply(...this.decideResult(run, outcome));
     assert.ok(results.every(({ applied }) => applied));
     const { lastTaskId } = this.state.meta();
     return lastTaskId === before ? null : lastTaskId;
@@ -85,7 +85,7 @@ test('two runs that fail concurrently create one notification', () => {
   const given = createMinutelyTask();
   given.after(MINUTE_MS).claim();
   given.after(MINUTE_MS).claim();
-  const [first, second] = [given.decideEnd(1, responseOutcome(500)), given.decideEnd(2, responseOutcome(500))];
+  const [first, second] = [given.decideResult(1, responseOutcome(500)), given.decideResult(2, responseOutcome(500))];
   assert.deepEqual(given.apply(...first), [{ applied: true }]);
   const failed = { type: 'failure-untold', taskId: given.taskId };
   const later = second.map((decision) => ({
@@ -160,7 +160,7 @@ test('concurrent run outcomes create exactly one recovery notification', () => {
     given.after(MINUTE_MS).claim();
     given.after(MINUTE_MS).claim();
     const run = given.task.runCount;
-    const decided = given.decideEnd(run, responseOutcome(200));
+    const decided = given.decideResult(run, responseOutcome(200));
     given.end(run - 1, first);
     const later = decided.map((decision) => ({
       ...decision,

@@ -8,7 +8,7 @@ import { applyFeatureGates } from '../../src/tasks/older-members.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { draft } from './scenario.ts';
 
-const CHECKS = { refuseUrl: () => null, refuseHeaders: () => [], refuseSignature: () => null, readInstant };
+const CHECKS = { validateUrl: () => null, validateHeaders: () => [], validateSignature: () => null, readInstant };
 
 test('every task field has a unique property name and storage position', () => {
   const members = TASK_FIELD_ENTRIES.map(([, { member }]) => member);

@@ -128,7 +128,7 @@ test('URL normalization leaves unusual but valid URLs unchanged', () => {
 });
 
 test('a task’s existing URL is not normalized again, but is still validated', () => {
-  const checks = { refuseUrl: (url: string) => (url.startsWith('http') ? null : 'not HTTP') };
+  const checks = { validateUrl: (url: string) => (url.startsWith('http') ? null : 'not HTTP') };
   const old = 'http://a.example/re\u200bport ';
   assert.deepEqual(parseCallbackUrl(old, checks, old), { ok: true, value: old });
   assert.ok(!parseCallbackUrl(old, checks, 'http://a.example/').ok);

@@ -3,12 +3,12 @@ import { test } from 'node:test';
 import type { Query, Told } from '../../src/ui/api/client.ts';
 import { problemOf, unreachable } from '../../src/ui/api/problem.ts';
 import { createLiveEvents, RETRY_MS_MAX, RETRY_MS_MIN, SILENT_MS_MAX } from '../../src/ui/live/live-events.ts';
-import { steppedClock } from '../node/stepped-clock.ts';
+import { createSteppedClock } from '../node/stepped-clock.ts';
 
 type Stream = Told<ReadableStream<Uint8Array>>;
 
 function following() {
-  const clock = steppedClock(0);
+  const clock = createSteppedClock(0);
   const asked: Query[] = [];
   const heard: string[] = [];
   const states: string[] = [];

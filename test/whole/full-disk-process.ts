@@ -2,7 +2,7 @@ import { configurationOf } from '../../src/cli/serve/configuration.ts';
 import { runNode } from '../../src/cli/serve/run-node.ts';
 import { openProcessTerminal } from '../../src/cli/terminal.ts';
 import { runInside } from '../../src/embedded/run-inside.ts';
-import { beginAhead } from '../../src/node/begun-ahead.ts';
+import { prewarm } from '../../src/node/begun-ahead.ts';
 
 /** A node in its own process or inside a program, that looks for room on its disk without waiting. */
 const LOOK_EVERY_MS = 10;
@@ -18,5 +18,5 @@ async function runAlone(): Promise<void> {
   const terminal = openProcessTerminal();
   const configuration = configurationOf({ httpPort: '0', dataDir }, {}, terminal);
   if (configuration !== null)
-    process.exitCode = await runNode(configuration.values, null, terminal, beginAhead(), LOOK_EVERY_MS);
+    process.exitCode = await runNode(configuration.values, null, terminal, prewarm(), LOOK_EVERY_MS);
 }

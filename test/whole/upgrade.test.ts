@@ -16,8 +16,8 @@ import { STORE_FORMAT, storeFormatFor } from '../../src/store/store-format.ts';
 import { ENTRY_VERSION, FIRST_RELEASED_ENTRY_VERSION, NAMESPACES_LEVEL } from '../../src/tasks/entry-version.ts';
 import { runHere } from '../cli/running.ts';
 import { serving } from '../http/serving.ts';
-import { unheard } from '../node/ignored-events.ts';
-import { nodeOn, shiftedClock } from '../node/running-node.ts';
+import { collectFailures } from '../node/ignored-events.ts';
+import { createShiftableClock, startReadyNode } from '../node/running-node.ts';
 import { createTask, readJson, YEARLY } from './client.ts';
 import { openClusterHere } from './nats-cluster.ts';
 import { until } from './serving.ts';
@@ -67,7 +67,7 @@ describe('data of an earlier version', () => {
       assert.equal((await runHere(['store', 'check', '--data-dir', dataDirectory])).code, 0);
       const version = Number(/\d+/.exec(name)?.[0]);
       assert.equal(readIdentity(dataDirectory)?.format, storeFormatFor({ members: [], featureLevel: version }));
-      const node = await nodeOn(dataDirectory);
+      const node = await startReadyNode(dataDirectory);
       const { ask } = serving({ node });
       const read = async <T>(url: string): Promise<T> => (await ask('GET', url)).json as T;
       try {
@@ -139,15 +139,15 @@ describe('data of an earlier version', () => {
     const dataDirectory = join(directory, 'outage');
     await unpack('entries-9.tgz', dataDirectory);
     // The runs wait for a day at most.
-    const clock = shiftedClock();
+    const clock = createShiftableClock();
     clock.shift(stored.sinceMs + 600_000 - Date.now());
     const failures: Error[] = [];
     const returned: string[] = [];
     const events: NodeEvents = {
-      ...unheard(failures),
+      ...collectFailures(failures),
       targetsChanged: ({ back }) => returned.push(...back.map(({ target, sinceMs }) => `${target} ${sinceMs}`)),
     };
-    const node = await nodeOn(dataDirectory, failures, clock, { events });
+    const node = await startReadyNode(dataDirectory, failures, clock, { events });
     try {
       const { ask } = serving({ node });
       const readOutage = async () =>

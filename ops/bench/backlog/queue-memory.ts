@@ -1,6 +1,6 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { SHARED_KEY } from '../../../src/node/due/queue-key.ts';
+import { SHARED_QUEUE_KEY } from '../../../src/node/due/queue-key.ts';
 import { RunQueues } from '../../../src/node/due/run-queues.ts';
 import { QUEUE_LIMITS } from '../../../src/node/limits.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
@@ -23,14 +23,14 @@ export function measureQueueMemory(runs: number, origins: number): number {
     priorityOf: () => 'backlog' as const,
     admits: () => false,
     reservedPerSecond: () => 1,
-    hasSlotAhead: () => false,
+    hasPreclaimSlot: () => false,
     isLoaded: () => true,
     load: () => {},
   };
   const queues = new RunQueues(gates, QUEUE_LIMITS.queuesMax);
   for (let index = 0; index < runs; index += 1) {
     const key = {
-      ...SHARED_KEY,
+      ...SHARED_QUEUE_KEY,
       kind: 'first_attempt',
       target: `https://customer-${index % origins}.example`,
     } as const;

@@ -9,7 +9,7 @@ import { CATALOGUE } from '../../http/answers/error-catalogue.ts';
 import type { Certificate } from '../../http/connections/certificates.ts';
 import { createHttpServer } from '../../http/server.ts';
 import type { SchedulerNode } from '../../node/api.ts';
-import type { BegunAhead } from '../../node/begun-ahead.ts';
+import type { Prewarmed } from '../../node/begun-ahead.ts';
 import { DEFAULT_IN_FLIGHT } from '../../node/limits.ts';
 import {
   type CallbackRules,
@@ -17,7 +17,7 @@ import {
   createClusterAddresses,
   createSecrets,
 } from '../../node/sending/callback-guard.ts';
-import { type Peering, Receivers, startNode } from '../../node/start-node.ts';
+import { type PeeringOptions, Receivers, startNode } from '../../node/start-node.ts';
 import type { NodeId } from '../../raft/types.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import type { Manifest } from '../version.ts';
@@ -38,7 +38,7 @@ interface AssemblingOptions {
   readonly certificate: Certificate | null;
   readonly log: Logger;
   readonly manifest: Manifest;
-  readonly begun?: BegunAhead | undefined;
+  readonly begun?: Prewarmed | undefined;
   /** Variables that hold secrets of tasks, in addition to the directory of secrets. */
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Called when a bug was noticed, after which nothing that this node says can be trusted. */
@@ -108,7 +108,7 @@ async function open(options: AssemblingOptions, parts: OpenedParts): Promise<Res
     }),
     secrets,
   });
-  const unsigned = values.signature === null ? null : rules.refuseSignature(values.signature);
+  const unsigned = values.signature === null ? null : rules.validateSignature(values.signature);
   if (unsigned !== null)
     log.warn({ signature: values.signature }, `no callback can be signed, so all fail: ${unsigned}`);
   const receivers = new Receivers(systemClock);
@@ -134,8 +134,8 @@ async function open(options: AssemblingOptions, parts: OpenedParts): Promise<Res
     onFailureUrl: values.onFailureUrl,
     onTargetUrl: values.onTargetUrl,
     heartbeatUrl: values.heartbeatUrl,
-    noticeFormat: values.noticeFormat,
-    begun,
+    notificationFormat: values.noticeFormat,
+    prewarmed: begun,
     clock,
     // Programs that receive callbacks compare it with the time of their machine.
     ...(clock === systemClock ? {} : { timestampMs: systemClock.nowMs }),
@@ -213,7 +213,7 @@ function toldUrl({ host, port }: Bound, values: SettingValues): string | null {
 }
 
 /** The role that a node with an empty data directory will have. */
-const belonging = ({ peers, join, role }: SettingValues): Pick<Peering, 'peers' | 'wants'> => ({
+const belonging = ({ peers, join, role }: SettingValues): Pick<PeeringOptions, 'peers' | 'wants'> => ({
   peers: peers.map((name) => name as NodeId),
   wants: role === 'worker' ? 'worker' : join ? 'learner' : 'found',
 });

@@ -17,7 +17,7 @@ import { type CertificateFiles, readCertificate } from '../../http/connections/c
 import type { NodeHealth } from '../../node/api.ts';
 import { detectSqliteVersion } from '../../node/maintenance.ts';
 import { createSecrets, parseSigningKeys, SECRET_NAME } from '../../node/sending/callback-guard.ts';
-import { findSystemZones, isNewerThanNodes } from '../../node/time/system-zones.ts';
+import { findSystemTzdata, isNewerThanBundled } from '../../node/time/system-zones.ts';
 import { type Asked, EXIT, type ExitCode } from '../action.ts';
 import { printable } from '../terminal.ts';
 import { configurationOf, type NodeFlags } from './configuration.ts';
@@ -201,9 +201,9 @@ const RENEW = 'renew it with the packages of your system (the one named tzdata),
 
 /** Laws about clocks change several times a year, so data that is two calendar years old is wrong somewhere. */
 function checkTimeZones(environment: Asked['environment']): Finding {
-  const system = findSystemZones(environment);
+  const system = findSystemTzdata(environment);
   const nodes = process.versions.tz ?? 'unknown';
-  const isSystems = system !== null && isNewerThanNodes(system);
+  const isSystems = system !== null && isNewerThanBundled(system);
   const used = isSystems ? system.version : nodes;
   const others = isSystems
     ? `from ${system.directory}; Node has ${nodes}`

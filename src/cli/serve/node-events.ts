@@ -45,7 +45,7 @@ export function nodeEvents(log: Logger, dataDir: string, broken: Broken, { full,
   const oncePerCause = createOnce();
   let mayRestart = true;
   return {
-    lifeChanged({ state, ready, reason }) {
+    healthChanged({ state, ready, reason }) {
       if (ready) log.info('ready');
       else log.info({ state }, reason ?? state);
     },
@@ -56,7 +56,7 @@ export function nodeEvents(log: Logger, dataDir: string, broken: Broken, { full,
         'entries are missing from the log of this node. The other nodes send them again, and this node does not vote until then. Check the disk, unless another process ran as this node',
       );
     },
-    settled: (count) =>
+    claimsReclaimed: (count) =>
       log.warn({ executions: count }, 'settled executions that lost or restarted nodes had left open'),
     queueBehind: ({ target, namespace, limit, kind, depth, blockedBy }, ageMs) =>
       log.warn(
@@ -72,7 +72,7 @@ export function nodeEvents(log: Logger, dataDir: string, broken: Broken, { full,
         );
       if (back.length > 0) log.warn({ targets: back.map(targets) }, formatRecoveredTargets(back).join('; '));
     },
-    heartbeat(problem) {
+    watchdogPingChanged(problem) {
       if (problem === null) log.info('the monitor at --heartbeat-url answers again');
       else log.warn({ problem }, 'the monitor at --heartbeat-url does not take the sign of life');
     },
@@ -82,7 +82,7 @@ export function nodeEvents(log: Logger, dataDir: string, broken: Broken, { full,
       else if (wasSeen) log.warn(jump, 'the clock jumped forward: it was set, or the machine slept');
       else log.info(jump, 'for a while no node was running, or too few for a majority; or the clock is ahead');
     },
-    clockImpossible(shownMs) {
+    clockImplausible(shownMs) {
       if (shownMs === null)
         log.info('the clock of this machine was corrected, or this node now goes by the clocks of other nodes');
       else {
@@ -90,24 +90,24 @@ export function nodeEvents(log: Logger, dataDir: string, broken: Broken, { full,
         log.warn({ shows }, `This machine's clock is wrong (it shows ${shows.slice(0, 10)}). Correct it.`);
       }
     },
-    replanned({ tasks, because, misread, misreadFirst }) {
+    replanned({ tasks, because, misparsed, misparsedSample }) {
       const why = because === 'clock' ? 'after the clock was set back' : 'because of new time zone rules';
       if (tasks > 0) log.warn({ tasks }, `the due times of tasks changed ${why}`);
-      if (misread === 0) return;
-      const first = misreadFirst.map(({ taskId, schedule, firesAs, isNow }) => ({
+      if (misparsed === 0) return;
+      const first = misparsedSample.map(({ taskId, schedule, firesAs, isNow }) => ({
         task_id: taskId,
         schedule,
         fires_as: firesAs,
         is_now: isNow,
       }));
-      log.warn({ tasks: misread, first }, MISREAD);
+      log.warn({ tasks: misparsed, first }, MISREAD);
     },
     ...operationLog(log),
-    notTakenIn: (nodeId, reason) =>
+    joinRejected: (nodeId, reason) =>
       oncePerCause(`${nodeId} ${reason}`, () =>
         log.warn({ empty_node: nodeId, reason }, 'a new node cannot be added now; logged once'),
       ),
-    otherProcess(isRunning) {
+    duplicateProcessDetected(isRunning) {
       log.error(`another process ${isRunning ? RUNS : HAS_RUN}. ${ONE_EACH}`);
       if (!isRunning) outrun();
     },
@@ -115,7 +115,7 @@ export function nodeEvents(log: Logger, dataDir: string, broken: Broken, { full,
       mayRestart = false;
       log.error({ remedy: 'Repair the disk and empty the data directory: the node then joins again.' }, FENCING_FAILED);
     },
-    dropped: (from, cause) =>
+    messageDropped: (from, cause) =>
       oncePerCause(`${from} ${cause}`, () =>
         log.warn({ from, cause }, 'dropped an impossible message from another node; logged once'),
       ),
@@ -124,7 +124,7 @@ export function nodeEvents(log: Logger, dataDir: string, broken: Broken, { full,
         { error: error.message },
         'the state could not be copied, so the log is not compacted: check the free disk space',
       ),
-    mending(damage, lost = null) {
+    stateRepair(damage, lost = null) {
       if (damage !== null)
         log.error(
           { damage: damage.message },
@@ -133,7 +133,7 @@ export function nodeEvents(log: Logger, dataDir: string, broken: Broken, { full,
       else if (lost === null) log.info('the state is repaired');
       else log.error({ lost }, 'the state is repaired, except for tasks that were damaged in every copy');
     },
-    logRegained: (damage, damagedCopy) =>
+    logSalvaged: (damage, damagedCopy) =>
       log.error(
         { damage: damage.message, damaged_files: damagedCopy },
         'the log was damaged but nothing is lost, so it was rewritten: check the disk',
@@ -176,18 +176,20 @@ const MISREAD = 'an earlier version misread the schedules of some tasks; they ke
  * Logs the operations on the cluster, their outcomes and the resulting members. The leader logs them, or the single
  * node that the operation was about.
  */
-export function operationLog(log: Logger): Pick<NodeEvents, 'operating' | 'operated' | 'takenIn' | 'membersChanged'> {
+export function operationLog(
+  log: Logger,
+): Pick<NodeEvents, 'operationStarted' | 'operationFinished' | 'memberAdmitted' | 'membersChanged'> {
   return {
-    operating: ({ operation, by }) =>
+    operationStarted: ({ operation, by }) =>
       log.info(fieldsOf(operation, by), 'an operator requested an operation; it is in the audit log'),
-    operated({ operation, by, end }) {
+    operationFinished({ operation, by, end }) {
       const fields = { ...fieldsOf(operation, by), outcome: end.kind };
       if (end.kind === 'done') log.info(fields, 'the requested operation is done');
       else if (end.kind === 'refused')
         log.warn({ ...fields, reason: end.reason }, 'the requested operation was refused');
       else log.warn(fields, 'the outcome of the requested operation is unknown');
     },
-    takenIn: ({ nodeId, instance, kind }) =>
+    memberAdmitted: ({ nodeId, instance, kind }) =>
       log.info({ member: nodeId, instance, kind }, 'a new node asked to join, and was added'),
     membersChanged: ({ members, featureLevel }) =>
       log.info(

@@ -5,8 +5,8 @@ import { setFlagsFromString } from 'node:v8';
 import type { Logger } from 'pino';
 import { readCertificate } from '../../http/connections/certificates.ts';
 import { InvariantBroken } from '../../invariant.ts';
-import type { BegunAhead } from '../../node/begun-ahead.ts';
-import { NewerEntry } from '../../node/log/applying.ts';
+import type { Prewarmed } from '../../node/begun-ahead.ts';
+import { NewerEntryError } from '../../node/log/applying.ts';
 import { EXIT, type ExitCode } from '../action.ts';
 import { endProcess, endWhateverIsOpen, stopAsked } from '../end-process.ts';
 import type { Terminal } from '../terminal.ts';
@@ -36,7 +36,7 @@ async function run(
   values: SettingValues,
   peering: PeeringSettings | null,
   terminal: Terminal,
-  begun: BegunAhead,
+  begun: Prewarmed,
   /** How often a node whose disk is full looks for room. */
   lookEveryMs?: number,
 ): Promise<ExitCode> {
@@ -115,7 +115,7 @@ async function run(
 
 /** Ends the process immediately: a node whose state cannot be trusted must not continue (exit code 70). */
 function endBroken(log: Logger, error: Error): never {
-  if (error instanceof NewerEntry) {
+  if (error instanceof NewerEntryError) {
     log.error({ error: error.message }, 'the cluster runs a newer version than this node: the node ends');
     endProcess(EXIT.storage);
   }

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
-import { beginAhead } from '../../node/begun-ahead.ts';
-import { holdsNode } from '../../node/holds-node.ts';
+import { prewarm } from '../../node/begun-ahead.ts';
+import { hasNodeData } from '../../node/holds-node.ts';
 import { type Asked, EXIT, type ExitCode } from '../action.ts';
 import { configurationInWords, configurationOf, type NodeFlags, peeringOf, readText } from './configuration.ts';
 import { newNodeProblems } from './new-node.ts';
@@ -21,7 +21,7 @@ export async function serve(flags: NodeFlags, printConfig: boolean, asked: Asked
     workingDirectory: process.cwd(),
     configurationFile: configuration.file,
     exists: existsSync,
-    holdsNode,
+    holdsNode: hasNodeData,
   });
   for (const problem of problems) asked.terminal.err(`xcron: ${problem}`);
   if (problems.length > 0) return EXIT.usage;
@@ -33,7 +33,7 @@ export async function serve(flags: NodeFlags, printConfig: boolean, asked: Asked
   }
   // Set before anything uses the thread pool, because libuv reads this variable only once.
   process.env.UV_THREADPOOL_SIZE = String(Math.max(POOL_THREADS_MIN, Number(process.env.UV_THREADPOOL_SIZE) || 0));
-  const begun = beginAhead();
+  const begun = prewarm();
   const { runNode } = await import('./run-node.ts');
   return runNode(configuration.values, peering.value, asked.terminal, begun);
 }

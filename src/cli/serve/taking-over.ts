@@ -3,7 +3,7 @@ import type { Logger } from 'pino';
 import type { Clock } from '../../clock.ts';
 import { draftKept } from '../../http/requests/task-draft.ts';
 import type { SchedulerNode } from '../../node/api.ts';
-import { expectOriginal, holdsOriginal } from '../../node/holds-node.ts';
+import { hasLegacyData, markLegacyMigrationPending } from '../../node/holds-node.ts';
 import type { CallbackRules } from '../../node/sending/callback-guard.ts';
 import type { TakingOver, TakingOverEvents } from '../../original/taking-over.ts';
 import type { SettingValues } from './settings.ts';
@@ -18,7 +18,7 @@ interface TakingOverOriginal {
 
 export function expectOriginalIn(directory: string): void {
   try {
-    expectOriginal(directory);
+    markLegacyMigrationPending(directory);
   } catch {
     // Nothing can be written here. The start of the node, which comes next, says that better.
   }
@@ -28,7 +28,7 @@ export function expectOriginalIn(directory: string): void {
 export async function takeOverOriginal(options: TakingOverOriginal): Promise<TakingOver | null> {
   const { node, clock, log, values, rules } = options;
   const directory = resolve(values.dataDir);
-  if (!holdsOriginal(directory)) return null;
+  if (!hasLegacyData(directory)) return null;
   const { takeOver } = await import('../../original/taking-over.ts');
   const defaults = { timezone: values.defaultTimezone };
   const draft = (text: string, format: string) => draftKept(text, format, defaults, rules);

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
-import type { DoubtfulTask, EntryRange, NamedTask } from '../../node/rescue/rescue-fold.ts';
-import { type Rescue, rescueStore } from '../../node/rescue/rescue-store.ts';
+import type { EntryRange, NamedTask, SuspectTask } from '../../node/rescue/rescue-fold.ts';
+import { type RescueReport, rescueStore } from '../../node/rescue/rescue-store.ts';
 import { type Asked, EXIT, type ExitCode } from '../action.ts';
 import { printable } from '../terminal.ts';
 import { onStore } from './store-maintenance.ts';
@@ -33,7 +33,7 @@ export async function rescue(
 }
 
 /** Empty only if it is certain that nothing is lost. */
-function lossInWords({ missing, missingAtMost, doubtful, lostEntries, hasSettings }: Rescue): readonly string[] {
+function lossInWords({ missing, missingAtMost, doubtful, lostEntries, hasSettings }: RescueReport): readonly string[] {
   const changed = doubtful.filter(({ doubt }) => doubt === 'change');
   const created = doubtful.filter(({ doubt }) => doubt === 'creation');
   return [
@@ -72,10 +72,10 @@ function missingInWords(missing: readonly NamedTask[], atMost: number | null): r
   ];
 }
 
-const wrongInWords = ({ wrong }: DoubtfulTask): string =>
+const wrongInWords = ({ wrong }: SuspectTask): string =>
   wrong.length === 0 ? '' : `  (certainly damaged, and set to its default: ${wrong.map(printable).join(', ')})`;
 
-function votersInWords({ record }: Rescue): readonly string[] {
+function votersInWords({ record }: RescueReport): readonly string[] {
   const voters = record.configuration?.members.filter(({ kind }) => kind === 'voter') ?? [];
   return voters.length > 1
     ? [

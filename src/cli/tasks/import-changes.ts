@@ -64,9 +64,9 @@ export function changesOf({ body, job, isPaused }: ImportLine, task: MadeTask): 
 
 /** The node checks what it is given; here both sides only have to be written alike. */
 const UNCHECKED: FieldValidators = {
-  refuseUrl: () => null,
-  refuseHeaders: () => [],
-  refuseSignature: () => null,
+  validateUrl: () => null,
+  validateHeaders: () => [],
+  validateSignature: () => null,
   readInstant: (instant) => Date.parse(instant) || null,
 };
 

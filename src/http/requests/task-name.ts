@@ -49,7 +49,7 @@ export async function idOfNamed(
 }
 
 /** The task as clients see it: a run that was claimed ahead of its due time has not begun. */
-export async function asSeen(task: Task, node: Pick<SchedulerNode, 'seenTasks'>): Promise<Task> {
-  const seen = await node.seenTasks([task], 1, 'stale');
+export async function asSeen(task: Task, node: Pick<SchedulerNode, 'readTaskViews'>): Promise<Task> {
+  const seen = await node.readTaskViews([task], 1, 'stale');
   return (seen.ok ? seen.value[0]?.task : undefined) ?? task;
 }

@@ -1,7 +1,7 @@
 import { setImmediate as othersTurn } from 'node:timers/promises';
 import { type Static, Type } from 'typebox';
 import { invariant } from '../../invariant.ts';
-import type { OneOfMany, PutResult, WriteCommand } from '../../node/api.ts';
+import type { BulkItemOutcome, PutResult, WriteCommand } from '../../node/api.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import type { TaskDraft } from '../../tasks/command.ts';
 import type { TaskId } from '../../tasks/task.ts';
@@ -106,7 +106,7 @@ function answered({ result, changed, isOver: over }: PutResult, taskId: string |
 const refusedJson = (error: ApiError): string =>
   `{"result":"refused","task_id":${JSON.stringify(error.taskId)},"changed":[],"error":${problemJson(error)}}`;
 
-function outcomeJson(outcome: OneOfMany, tasks: ReadonlyMap<TaskId, string>): string {
+function outcomeJson(outcome: BulkItemOutcome, tasks: ReadonlyMap<TaskId, string>): string {
   if (outcome.outcome !== 'committed') return refusedJson(failedSubmit(outcome));
   const { taskId, put, created } = outcome;
   return answered(put ?? { result: created ? 'created' : 'unchanged', changed: [] }, taskId, tasks.get(taskId));
@@ -216,7 +216,7 @@ interface Room {
 
 /** A task that could not be read is left out. Whoever asked can ask for it by its key. */
 async function wholeTasks(
-  outcomes: readonly OneOfMany[],
+  outcomes: readonly BulkItemOutcome[],
   node: ApiContext['node'],
   room: Room,
 ): Promise<ReadonlyMap<TaskId, string>> {
@@ -225,7 +225,7 @@ async function wholeTasks(
   if (room.chars <= 0) return whole;
   const read = await Promise.all(ids.map((taskId) => node.readTask(taskId)));
   const tasks = read.flatMap((one) => (one.ok && one.value !== undefined ? [one.value] : []));
-  const seen = await node.seenTasks(tasks, 1, 'stale');
+  const seen = await node.readTaskViews(tasks, 1, 'stale');
   for (const one of seen.ok ? seen.value : []) {
     if (room.chars <= 0) break;
     const text = taskJson(one.task, lastRun(one));
@@ -239,7 +239,7 @@ async function rehearsed(
   writes: readonly Result<WriteCommand, ApiError>[],
   { node, asked }: ApiContext,
 ): Promise<string[] | ApiError> {
-  const told = await node.rehearse(commandsOf(writes), asked);
+  const told = await node.dryRun(commandsOf(writes), asked);
   if (!told.ok) return unavailableError(told.reason, told.retryAfterMs);
   return inOrder(writes, told.value, (result) =>
     result.ok ? answered(result.value, null) : refusedJson(refusalError(result.error)),

@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
 import type { Clock } from '../../clock.ts';
 import type { ReadOutcome, SchedulerNode } from '../../node/api.ts';
-import { outside } from '../../node/restricted-node.ts';
+import { namespaceRefusal } from '../../node/restricted-node.ts';
 import { qualifyCalendarName, serializeCalendarDays, stripCalendarNamespace } from '../../schedule/calendars.ts';
 import type { Calendars } from '../../schedule/types.ts';
 import { CALENDAR_NAME_PATTERN, DAYS_PATTERN } from '../../tasks/fields/kinds.ts';
@@ -59,7 +59,7 @@ const isError = (read: Calendars | ApiError): read is ApiError => 'failed' in re
 /** Days off concern all tasks that name them, so a token for some tasks cannot change them. */
 function refuseChange({ caller: { tags, namespace } }: ApiContext, named: string | undefined): ApiError | null {
   if (tags !== null) return apiError('forbidden', 'a calendar is for all tasks, and your token only reaches some');
-  return namespace !== null && named === undefined ? refusalError(outside(namespace)) : null;
+  return namespace !== null && named === undefined ? refusalError(namespaceRefusal(namespace)) : null;
 }
 
 const FOLLOWED_LOOK_MS = 10;

@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
 import type { Clock, Timer } from '../../clock.ts';
 import type { SchedulerNode } from '../../node/api.ts';
-import type { EventsAfter, SubscribeRefusal } from '../../node/events/event-feed.ts';
+import type { EventStartPosition, SubscribeRefusal } from '../../node/events/event-feed.ts';
 import type { EventSubscriber, EventSubscription } from '../../node/events/event-reader.ts';
 import { EVENT_KINDS, type FeedEvent } from '../../node/events/feed-event.ts';
 import { SUBSCRIBERS_MAX } from '../../node/limits.ts';
@@ -80,7 +80,7 @@ const readEvents: Operation = {
   },
 };
 
-function afterOf({ query, headers }: ApiRequest): EventsAfter {
+function afterOf({ query, headers }: ApiRequest): EventStartPosition {
   // A browser that reconnects repeats the original URL, but sends the newer id in this header.
   const given = headers['last-event-id'];
   const after = typeof given === 'string' && given !== '' ? given : query.after;
@@ -164,7 +164,7 @@ export class EventStream implements EventSubscriber {
     let text = '';
     for (const event of events) {
       // A run that was claimed ahead is told after newer events. Its id must not take the client back to its place.
-      const id = event.beginsAtMs === null ? `id: ${event.id}\n` : '';
+      const id = event.visibleAtMs === null ? `id: ${event.id}\n` : '';
       text += `${id}event: ${event.kind}\ndata: ${event.text}\n\n`;
     }
     this.#write(text);

@@ -31,7 +31,7 @@ const listExecutions: Operation = {
     const page = readPage(query, EXECUTION_PAGE, readExecutionCursor);
     if (!page.ok) return page.error;
     const { limit, after } = page.value;
-    const read = await node.seenExecutions(taskId, after, limit + 1, consistencyOf(query));
+    const read = await node.listVisibleExecutions(taskId, after, limit + 1, consistencyOf(query));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     if (read.value === undefined) return notFound(request);
     return pageAnswer(read.value, limit, executionJson, ({ run }) => executionCursor(run));

@@ -1,5 +1,5 @@
 import { type Static, Type } from 'typebox';
-import type { DeadLetter, MissedOfTask, RunFailure, RunOfTask, SchedulerNode } from '../../node/api.ts';
+import type { DeadLetter, ExecutionWithTask, MissedTimesWithTask, RunFailure, SchedulerNode } from '../../node/api.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task } from '../../tasks/task.ts';
 import { deadLetterSchema, failureGroupSchema, missedSchema, pageOf, taskSchema } from '../answers/answer-schema.ts';
@@ -48,7 +48,7 @@ const listDeadLetters: Operation = {
   },
 };
 
-const cursorOf = ({ execution: { taskId, run, endedAtMs } }: RunOfTask): string =>
+const cursorOf = ({ execution: { taskId, run, endedAtMs } }: ExecutionWithTask): string =>
   deadLetterCursor({ taskId, run, endedAtMs: endedAtMs ?? 0 });
 
 /** Runs that failed for good, put together by task and reason: an outage of one target is then a few lines. */
@@ -242,7 +242,7 @@ interface Retried {
 }
 
 /** If a task was paused or cancelled in the meantime, that is no failure. */
-async function retryAll(runs: readonly RunOfTask[], { node, asked }: ApiContext): Promise<Retried> {
+async function retryAll(runs: readonly ExecutionWithTask[], { node, asked }: ApiContext): Promise<Retried> {
   const outcomes = await Promise.all(
     runs.map(({ execution: { taskId, run } }) => node.submit({ type: 'RetryRun', taskId, run, version: null }, asked)),
   );
@@ -277,7 +277,7 @@ const listMissed: Operation = {
   },
 };
 
-const missedJson = ({ task, missed }: MissedOfTask): string =>
+const missedJson = ({ task, missed }: MissedTimesWithTask): string =>
   JSON.stringify({
     task: namedTask(task),
     at: instantJson(missed.atMs),

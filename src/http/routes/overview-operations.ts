@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import type { RunOfTask } from '../../node/api.ts';
+import type { ExecutionWithTask } from '../../node/api.ts';
 import { deadLetterSchema } from '../answers/answer-schema.ts';
 import { unavailableError } from '../answers/api-error.ts';
 import { executionJson, namedTask } from '../answers/task-json.ts';
@@ -40,12 +40,12 @@ const listRunning: Operation = {
     const limit = Number(query.limit ?? EXECUTION_PAGE.standard);
     const read = await node.overview.running(limit, consistencyOf(query));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
-    const { runs, isCut } = read.value;
-    return { status: 200, body: `{"items":[${runs.map(runOfTaskJson).join(',')}],"more":${isCut}}` };
+    const { runs, isTruncated } = read.value;
+    return { status: 200, body: `{"items":[${runs.map(runOfTaskJson).join(',')}],"more":${isTruncated}}` };
   },
 };
 
-export function runOfTaskJson({ task, execution }: RunOfTask): string {
+export function runOfTaskJson({ task, execution }: ExecutionWithTask): string {
   return `{"task":${JSON.stringify(namedTask(task))},"execution":${executionJson(execution)}}`;
 }
 

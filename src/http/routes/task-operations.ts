@@ -6,8 +6,8 @@ import type {
   ProjectionPage,
   ReadOutcome,
   SchedulerNode,
-  SeenTask,
   TaskFilter,
+  TaskView,
 } from '../../node/api.ts';
 import type { CancelTask, PauseTask, ResumeTask } from '../../tasks/command.ts';
 import { checkConditions } from '../../tasks/conditions.ts';
@@ -90,19 +90,19 @@ type Headers = Readonly<Record<string, string>>;
 
 /** The answer with a task after a write, or after a linearizable read. */
 export async function taskAnswer(
-  node: Pick<SchedulerNode, 'seenTasks'>,
+  node: Pick<SchedulerNode, 'readTaskViews'>,
   task: Task,
   status = 200,
   headers: Headers = {},
 ): Promise<Answer> {
   if (task.runCount === 0) return answerOf({ task, runs: [] }, status, headers);
   // Another node may have made the change, and this node may not have applied the newest run yet.
-  const read = await node.seenTasks([task], 1);
-  const known = read.ok ? read : await node.seenTasks([task], 1, 'stale');
+  const read = await node.readTaskViews([task], 1);
+  const known = read.ok ? read : await node.readTaskViews([task], 1, 'stale');
   return answerOf((known.ok ? known.value[0] : undefined) ?? { task, runs: [] }, status, headers);
 }
 
-function answerOf(seen: SeenTask, status: number, headers: Headers): Answer {
+function answerOf(seen: TaskView, status: number, headers: Headers): Answer {
   const body = taskJson(seen.task, lastRun(seen));
   return { status, body, headers: { etag: etagOf(seen.task, body), ...headers } };
 }
@@ -272,7 +272,7 @@ const readTask: Operation = {
     const task = await findTask(request, node, consistencyOf(request.query));
     if ('failed' in task) return task;
     // This node has read the task, so it also knows the task's runs.
-    const seen = await node.seenTasks([task], 1, 'stale');
+    const seen = await node.readTaskViews([task], 1, 'stale');
     return answerOf((seen.ok ? seen.value[0] : undefined) ?? { task, runs: [] }, 200, {});
   },
 };
@@ -366,7 +366,7 @@ async function listPage(
       const read = await node.listTasks(filter, after, wanted, consistency);
       if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
       // This node has just read the tasks, so it also knows their runs.
-      const seen = await node.seenTasks(read.value, Math.max(1, runs), 'stale');
+      const seen = await node.readTaskViews(read.value, Math.max(1, runs), 'stale');
       if (!seen.ok) return unavailableError(seen.reason, seen.retryAfterMs);
       for (const one of seen.value) {
         if (items.length === limit || chars >= PAGE_CHARS_MAX) {
@@ -467,7 +467,7 @@ async function listInParts<Place>(
       const { rows, through } = part.value;
       const tasks = rows.map(({ task }) => task);
       // This node has just read the tasks, so it also knows their runs.
-      const seen = await node.seenTasks(tasks, Math.max(1, runs), 'stale');
+      const seen = await node.readTaskViews(tasks, Math.max(1, runs), 'stale');
       if (!seen.ok) return unavailableError(seen.reason, seen.retryAfterMs);
       for (const [at, one] of seen.value.entries()) {
         const text = listedTaskJson(one, runs, rows[at]?.failingSinceMs);
@@ -488,7 +488,7 @@ async function listInParts<Place>(
 }
 
 /** A task as a list shows it: with its newest runs, if they were asked for. */
-function listedTaskJson({ task, runs: newest }: SeenTask, runs: number, failingSinceMs?: number): string {
+function listedTaskJson({ task, runs: newest }: TaskView, runs: number, failingSinceMs?: number): string {
   const more = {
     ...(runs === 0
       ? {}
@@ -500,7 +500,7 @@ function listedTaskJson({ task, runs: newest }: SeenTask, runs: number, failingS
 }
 
 /** The newest run of a task. Undefined if it has none, or if it is not kept any more. */
-export const lastRun = ({ task, runs: [newest] }: SeenTask): Execution | undefined =>
+export const lastRun = ({ task, runs: [newest] }: TaskView): Execution | undefined =>
   newest?.run === task.runCount ? newest : undefined;
 
 type OwnerCommand = PauseTask | ResumeTask | CancelTask;

@@ -1,6 +1,6 @@
 import { Type } from 'typebox';
 import { traceHeader } from '../../control/reading-verbs.ts';
-import type { TracePlace, TraceSpan } from '../../node/log/tracing.ts';
+import type { TraceCursor, TraceSpan } from '../../node/log/tracing.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { merged } from '../../trace/merging.ts';
 import { isFromAnotherSite } from '../admission.ts';
@@ -66,7 +66,7 @@ export const readTraceOfAll: Operation = {
     const status = node.status();
     const nodeIds = [...new Set([status.nodeId, ...status.members.map(({ nodeId }) => nodeId)])].slice(0, NODES_MAX);
     const pages = await Promise.all(
-      nodeIds.map((nodeId) => node.traceOf(nodeId, places.get(nodeId) ?? null, span?.value)),
+      nodeIds.map((nodeId) => node.readTrace(nodeId, places.get(nodeId) ?? null, span?.value)),
     );
     const nodes = nodeIds.map((nodeId, at) => {
       const page = pages[at] ?? null;
@@ -108,15 +108,15 @@ function readSpan({
 
 const CURSOR = /^[a-z0-9-]{1,32}:\d{1,15}:\d{1,15}(?:,[a-z0-9-]{1,32}:\d{1,15}:\d{1,15})*$/;
 
-function readCursor(text: string | undefined): Map<string, TracePlace> | null {
+function readCursor(text: string | undefined): Map<string, TraceCursor> | null {
   if (text === undefined || text === '') return new Map();
   if (!CURSOR.test(text)) return null;
-  const places = text.split(',').map((place): readonly [string, TracePlace] => {
+  const places = text.split(',').map((place): readonly [string, TraceCursor] => {
     const [nodeId = '', epoch, line] = place.split(':');
     return [nodeId, { epoch: Number(epoch), line: Number(line) }];
   });
   return new Map(places.slice(0, NODES_MAX));
 }
 
-const printCursor = (places: ReadonlyMap<string, TracePlace>): string =>
+const printCursor = (places: ReadonlyMap<string, TraceCursor>): string =>
   [...places].map(([nodeId, { epoch, line }]) => `${nodeId}:${epoch}:${line}`).join(',');

@@ -4,8 +4,11 @@ import type { AttemptResult } from './target-health.ts';
 
 const SUCCESS: AttemptResult = { kind: 'success', reason: '' };
 
-/** What the event shows about the target of its task. Null if it ends no request, or the request never left. */
-export function resultOf(event: TaskEvent): AttemptResult | null {
+/**
+ * Classifies an event for target health tracking. Returns null if the event ends no request, or the request was never
+ * sent.
+ */
+export function attemptResultOf(event: TaskEvent): AttemptResult | null {
   switch (event.type) {
     case 'ExecutionSucceeded':
       return SUCCESS;

@@ -2,7 +2,7 @@ import type { Clock } from '../../clock.ts';
 import type { QueueStats } from './queue-stats.ts';
 import type { Scheduler } from './scheduler.ts';
 
-/** A queue is behind once its oldest run is this much overdue. */
+/** A queue counts as backlogged once its oldest run is overdue by this much. */
 export const BACKLOG_AGE_MS = 10_000;
 export const BACKLOG_WARNING_INTERVAL_MS = 60_000;
 export const BACKLOG_POLL_INTERVAL_MS = 1_000;
@@ -15,28 +15,30 @@ interface BacklogMonitorOptions {
   readonly onQueueBehind: (queue: QueueStats, ageMs: number) => void;
 }
 
-/** Reports a queue that is behind, at most once a minute. The leader's turns drive it, so it needs no timer. */
+/**
+ * Reports a backlogged queue, at most once a minute. It is polled after each turn of the leader, so it needs no timer.
+ */
 export class BacklogMonitor {
   readonly #options: BacklogMonitorOptions;
   #isLeader = false;
-  /** By the monotonic clock. */
+  /** The time of the next poll, by the monotonic clock. */
   #nextPollAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: BacklogMonitorOptions) {
     this.#options = options;
   }
 
-  begin(): void {
+  start(): void {
     this.#isLeader = true;
     // After downtime, every missed run is overdue. A new leader gets time to send these runs before it warns.
     this.#nextPollAtMs = Math.max(this.#nextPollAtMs, this.#options.clock.monotonicMs() + BACKLOG_AGE_MS);
   }
 
-  end(): void {
+  stop(): void {
     this.#isLeader = false;
   }
 
-  turned(): void {
+  afterTurn(): void {
     if (!this.#isLeader) return;
     const monotonicMs = this.#options.clock.monotonicMs();
     if (monotonicMs >= this.#nextPollAtMs) this.#nextPollAtMs = monotonicMs + this.#poll();
@@ -49,16 +51,18 @@ export class BacklogMonitor {
     const cutoffMs = nowMs - BACKLOG_AGE_MS;
     const { oldestQueuedAtMs } = scheduler;
     if (oldestQueuedAtMs === null || oldestQueuedAtMs > cutoffMs) return BACKLOG_POLL_INTERVAL_MS;
-    const behind = scheduler.queueStats().filter((queue) => queue.oldestDueAtMs <= cutoffMs && !hasOwnMessage(queue));
-    // A limit can hold a backlog for hours on purpose, and that must not hide a queue that is starved.
-    const queue = findOldest(behind.filter((one) => !isThrottled(one))) ?? findOldest(behind);
+    const behind = scheduler
+      .queueStats()
+      .filter((queue) => queue.oldestDueAtMs <= cutoffMs && !isReportedElsewhere(queue));
+    // A named limit can hold a backlog for hours by design, which must not hide a starved queue.
+    const queue = findOldest(behind.filter((candidate) => !isThrottled(candidate))) ?? findOldest(behind);
     if (queue === undefined) return BACKLOG_SCAN_INTERVAL_MS;
     onQueueBehind(queue, nowMs - queue.oldestDueAtMs);
     return BACKLOG_WARNING_INTERVAL_MS;
   }
 }
 
-const hasOwnMessage = ({ blockedBy }: QueueStats): boolean =>
+const isReportedElsewhere = ({ blockedBy }: QueueStats): boolean =>
   blockedBy === 'target_down' || blockedBy === 'retry_budget' || blockedBy === 'no_sender';
 
 const isThrottled = ({ blockedBy }: QueueStats): boolean =>

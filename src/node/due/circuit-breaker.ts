@@ -13,7 +13,7 @@ import { RetryBudget } from './retry-budget.ts';
 import { TrackedTarget } from './tracked-target.ts';
 
 export type BreakerKind =
-  /** No connection to the origin can be made, or no worker is connected. */
+  /** The origin is unreachable, or no worker is connected. */
   | { readonly type: 'origin'; readonly hasTrials: () => boolean }
   | { readonly type: 'health_check'; readonly url: string }
   /** An `at_most_once` run got a gateway error. The breaker holds the other such runs of its route and namespace. */
@@ -30,15 +30,15 @@ export type BreakerKind =
 export class CircuitBreaker extends TrackedTarget {
   readonly kind: BreakerKind;
   readonly gate: Gate;
-  /** Infinity while no probe is needed. */
+  /** The time of the next probe. Infinity while no probe is needed. */
   probeAtMs = Number.POSITIVE_INFINITY;
   probedAtMs = 0;
   isProbing = false;
   readonly #wake: (gate: Gate) => void;
   readonly #budget = new RetryBudget();
   #trialAtMs = Number.POSITIVE_INFINITY;
-  #pauseMs = 0;
-  #pausedAtMs = 0;
+  #backoffMs = 0;
+  #backoffStartedAtMs = 0;
 
   constructor(name: string, kind: BreakerKind, wake: (gate: Gate) => void) {
     super(name);
@@ -57,22 +57,22 @@ export class CircuitBreaker extends TrackedTarget {
 
   open(reason: string, sinceMs: number, nowMs: number): void {
     const wasOpen = this.state === 'down';
-    this.goDown(reason, sinceMs);
+    this.markDown(reason, sinceMs);
     this.failedAtMs = nowMs;
     if (!wasOpen) {
       this.#budget.isCautious = reason !== NOT_CONNECTED && this.backAtMs > 0 && nowMs - this.backAtMs < RELAPSE_MS;
-      this.#pauseMs = 0;
+      this.#backoffMs = 0;
     }
     if (this.kind.type === 'origin' && !wasOpen) {
-      // The connection of a worker is its own probe.
+      // Workers are not probed: the breaker recovers when a worker connects.
       if (!isReceiverUrl(this.name)) this.probeAtMs = nowMs;
       this.#scheduleTrial(nowMs);
     }
     // Runs that were in flight together fail together, and count as one failure.
-    if (this.kind.type !== 'at_most_once' || (wasOpen && sinceMs < this.#pausedAtMs)) return;
-    this.#pauseMs = Math.min(TRIAL_INTERVAL_MAX_MS, Math.max(PROBE_INTERVAL_MIN_MS, 2 * this.#pauseMs));
-    this.#trialAtMs = nowMs + this.#pauseMs;
-    this.#pausedAtMs = nowMs;
+    if (this.kind.type !== 'at_most_once' || (wasOpen && sinceMs < this.#backoffStartedAtMs)) return;
+    this.#backoffMs = Math.min(TRIAL_INTERVAL_MAX_MS, Math.max(PROBE_INTERVAL_MIN_MS, 2 * this.#backoffMs));
+    this.#trialAtMs = nowMs + this.#backoffMs;
+    this.#backoffStartedAtMs = nowMs;
     this.#wake(this.gate);
   }
 
@@ -82,27 +82,27 @@ export class CircuitBreaker extends TrackedTarget {
     this.#wake(this.gate);
   }
 
-  /** The breaker is dropped, so its queues must drain. */
+  /** Closes a breaker that is being removed, so that its queues drain. */
   discard(): void {
     this.state = 'up';
     this.#wake(this.gate);
   }
 
-  /** A request has ended during the recovery. */
+  /** Adds slow start credits for a request that finished while the breaker is half-open. */
   onResult(isSuccess: boolean, nowMs: number): void {
     if (this.state !== 'returning' || this.waiting === 0) return;
     this.#budget.earn(isSuccess ? 2 : 1, nowMs);
     this.#wake(this.gate);
   }
 
-  /** Sets the time of the next probe: after a twentieth of the downtime, within limits. */
+  /** Schedules the next probe after a twentieth of the downtime, clamped to the probe interval limits. */
   scheduleProbe(): void {
     const startedAtMs = this.probedAtMs;
     const downMs = this.state === 'down' ? startedAtMs - this.sinceMs : Number.POSITIVE_INFINITY;
     this.probeAtMs = startedAtMs + clamp(Math.ceil(downMs / 20), PROBE_INTERVAL_MIN_MS, PROBE_INTERVAL_MAX_MS);
   }
 
-  /** An operator expects the target to be back. */
+  /** Makes the next probe or trial due immediately, at an operator's request. */
   expedite(nowMs: number): void {
     if (this.state !== 'down') return;
     if (this.kind.type === 'at_most_once') this.#trialAtMs = nowMs;
@@ -115,7 +115,7 @@ export class CircuitBreaker extends TrackedTarget {
     if (Number.isFinite(this.probeAtMs)) this.probeAtMs = Math.min(this.probeAtMs, nowMs + PROBE_INTERVAL_MAX_MS);
     if (Number.isFinite(this.#trialAtMs)) this.#trialAtMs = Math.min(this.#trialAtMs, nowMs + TRIAL_INTERVAL_MAX_MS);
     this.probedAtMs = Math.min(this.probedAtMs, nowMs);
-    this.#pausedAtMs = Math.min(this.#pausedAtMs, nowMs);
+    this.#backoffStartedAtMs = Math.min(this.#backoffStartedAtMs, nowMs);
   }
 
   #opensAtMs(nowMs: number): number {
@@ -126,13 +126,16 @@ export class CircuitBreaker extends TrackedTarget {
 
   #release(nowMs: number): void {
     if (this.state !== 'down') this.#budget.take(nowMs);
-    // The result of the trial sets an earlier time.
+    // This is a fallback: the result of the trial sets an earlier time.
     else if (this.kind.type === 'at_most_once')
-      this.#trialAtMs = nowMs + Math.max(this.#pauseMs, TRIAL_INTERVAL_MIN_MS);
+      this.#trialAtMs = nowMs + Math.max(this.#backoffMs, TRIAL_INTERVAL_MIN_MS);
     else this.#scheduleTrial(nowMs);
   }
 
-  /** Only the leader probes, and its own network may be at fault. A trial can go to any node. */
+  /**
+   * Schedules the next trial run. Only the leader probes, and its own network may be at fault, whereas any node can
+   * send a trial.
+   */
   #scheduleTrial(nowMs: number): void {
     const hasTrials = this.kind.type === 'origin' && this.reason !== NOT_CONNECTED && this.kind.hasTrials();
     const intervalMs = clamp(Math.ceil((nowMs - this.sinceMs) / 4), TRIAL_INTERVAL_MIN_MS, TRIAL_INTERVAL_MAX_MS);

@@ -26,32 +26,38 @@ import { replanAfterForwardStep } from '../../tasks/replan.ts';
 import { earliestRetryMs, finalAttemptAtMs, isAwaitingRetry, mayExpediteRetry } from '../../tasks/retrying.ts';
 import type { Task, TaskDefinition, TaskId } from '../../tasks/task.ts';
 import { decideBacklogWait, decideSupersededRetry } from '../../tasks/waiting-for-target.ts';
-import type { DecideEnd, WithNotices } from '../deciding-ends.ts';
-import { randomKey } from '../job-tokens.ts';
-import { CATCH_UP_MAX, ENDING_SLOW_MS, LANE_REVIEW_INTERVAL_MS, ON_TIME_MS, WAITING_LOOK_MS } from '../limits.ts';
+import type { NotificationAppender, OutcomeDecider } from '../deciding-ends.ts';
+import { generateReportKey } from '../job-tokens.ts';
+import {
+  BACKLOG_EXPIRY_RETRY_MS,
+  CATCH_UP_MAX,
+  LANE_REVIEW_INTERVAL_MS,
+  ON_TIME_MS,
+  SHUTDOWN_SLOW_REQUEST_MS,
+} from '../limits.ts';
 import type { Replica } from '../log/replica.ts';
 import type { CircuitBreaker } from './circuit-breaker.ts';
 import type { DueScanner } from './due-scanner.ts';
-import { RateHolders, type RateHoldersOptions } from './limit-rates.ts';
-import type { Limiter, WorkerSlots } from './limiter.ts';
-import { keyOfPosition, type QueueKey, type QueueRouter, type SlotKey, targetOf, uncheckedKey } from './queue-key.ts';
+import { RateOwners, type RateOwnersOptions } from './limit-rates.ts';
+import type { ConcurrencyLimiter, WorkerSlots } from './limiter.ts';
+import { keyOfPosition, type QueueKey, type QueueRouter, type SlotKey, targetOf, toUncheckedKey } from './queue-key.ts';
 import type { RetryQueues } from './retry-queues.ts';
-import type { Placement, QueuedRun, QueuePolicy, RunQueues } from './run-queues.ts';
-import type { Senders } from './senders.ts';
+import type { QueuedRun, QueuePlacement, QueuePolicy, RunQueues } from './run-queues.ts';
+import type { SenderPool } from './senders.ts';
 import type { TargetHealth } from './target-health.ts';
 
 /**
- * Evaluates the run at the head of a queue with the pure functions of `src/tasks`. It proposes a claim or another
- * decision, or moves the run to the queue in which it has to wait.
+ * The claimer evaluates the run at the head of a queue with the pure functions of `src/tasks`. It proposes a claim or
+ * another decision, or moves the run to the queue in which it has to wait.
  */
 export interface ClaimerOptions
-  extends DecidingJobs,
-    Omit<RateHoldersOptions, 'projection'>,
+  extends JobDeciders,
+    Omit<RateOwnersOptions, 'projection'>,
     Pick<QueuePolicy, 'blockerOf'> {
   readonly projection: Projection;
   readonly replica: Replica;
-  readonly senders: Senders;
-  readonly limiter: Limiter;
+  readonly senders: SenderPool;
+  readonly limiter: ConcurrencyLimiter;
   readonly health: TargetHealth;
   readonly retries: RetryQueues;
   readonly queues: RunQueues;
@@ -67,27 +73,27 @@ interface DueRun extends QueuedRun {
   readonly task: Task;
   /** Undefined for the next due time of the task. */
   readonly execution: Execution | undefined;
-  /** Whether this is a retry whose time has come, rather than one that was woken or released. */
-  readonly isTimed?: boolean;
+  /** Whether this retry has reached its scheduled time, as opposed to being woken or released early. */
+  readonly isOnSchedule?: boolean;
 }
 
-/** From the lane that may use all slots of a target to the slowest one. */
+/** The lanes in order, from the one that may use all slots of a target to the slowest. */
 const LANES: readonly QueueKey['lane'][] = [null, 'other paths', 'slow paths'];
 
 export class Claimer {
   readonly #options: ClaimerOptions;
-  /** Runs with a decision that is not applied yet. A run has at most one. */
+  /** Runs with a proposed decision that is not applied yet. A run has at most one. */
   readonly #deciding = new Set<string>();
-  readonly rateHolders: RateHolders;
-  /** Origins with a slow response since the last review of lanes. */
+  readonly rateOwners: RateOwners;
+  /** Origins that have had a slow response since the last `reviewLanes`. */
   readonly #slowTargets = new Set<string>();
   #reviewedAtMs = Number.NEGATIVE_INFINITY;
-  /** Tasks that get no more claims during a graceful shutdown. Null before that. */
+  /** Tasks that get no more claims during a graceful shutdown. Null until the shutdown begins. */
   #excluded: Set<TaskId> | null = null;
 
   constructor(options: ClaimerOptions) {
     this.#options = options;
-    this.rateHolders = new RateHolders(options);
+    this.rateOwners = new RateOwners(options);
   }
 
   /** The number of runs with a decision in flight. */
@@ -104,36 +110,39 @@ export class Claimer {
   }
 
   /**
-   * This node is shutting down, and no other can send. From now on, tasks with slow requests get no more claims, and
-   * neither do `at_most_once` tasks. Returns whether a request that was in flight at `sinceMs` still is.
+   * Called during a graceful shutdown when no other node can send. Stops claiming for tasks with slow requests and for
+   * `at_most_once` tasks. Returns whether any request that was in flight at `sinceMs` is still in flight.
    */
   drainSlowRequests(sinceMs: number, monotonicMs: number): boolean {
     const { limiter } = this.#options;
     this.#excluded ??= new Set();
-    for (const taskId of limiter.inFlightSince(monotonicMs - ENDING_SLOW_MS)) this.#excluded.add(taskId);
+    for (const taskId of limiter.inFlightSince(monotonicMs - SHUTDOWN_SLOW_REQUEST_MS)) this.#excluded.add(taskId);
     return limiter.inFlightSince(sinceMs).length > 0;
   }
 
-  /** Every node calls this for each entry, so that a new leader knows the state of the targets. */
-  applied(content: EntryContent, results: readonly ApplyResult[]): void {
-    this.rateHolders.applied(content, results);
-    for (const [at, { events }] of content.pairs.entries())
-      if (results[at]?.applied === true) for (const event of events) this.#recordDuration(event, content.atMs);
+  /**
+   * Tracks rate owners and request durations. Every node calls this for each entry, so the data survives a failover.
+   */
+  onApplied(content: EntryContent, results: readonly ApplyResult[]): void {
+    this.rateOwners.onApplied(content, results);
+    for (const [index, { events }] of content.pairs.entries())
+      if (results[index]?.applied === true) for (const event of events) this.#recordDuration(event, content.atMs);
   }
 
   #recordDuration(event: TaskEvent, atMs: number): void {
     if (!('endedAtMs' in event) && event.type !== 'JobAwaited' && event.type !== 'ExecutionDoubted') return;
     const { projection, clock, speeds, limiter } = this.#options;
     const task = projection.entities.task(event.taskId);
-    const tookMs = task === undefined ? null : tookMsOf(event, task.definition, atMs);
-    if (task === undefined || tookMs === null) return;
+    const durationMs = task === undefined ? null : requestDurationMsOf(event, task.definition, atMs);
+    if (task === undefined || durationMs === null) return;
     const { callback } = task.definition;
     const target = targetOf({ callback });
-    speeds.record(target, callback.url, tookMs, clock.monotonicMs());
-    if (tookMs >= SLOW_REQUEST_MS && limiter.openClaims > 0 && !isReceiverUrl(target)) this.#slowTargets.add(target);
+    speeds.record(target, callback.url, durationMs, clock.monotonicMs());
+    if (durationMs >= SLOW_REQUEST_MS && limiter.openClaims > 0 && !isReceiverUrl(target))
+      this.#slowTargets.add(target);
   }
 
-  /** Moves the open claims of paths that have turned out to be slow to their lane. */
+  /** Moves the open claims of paths that have become slow to the slow lane. */
   reviewLanes(): void {
     const { projection, clock, limiter, router, scanner } = this.#options;
     if (this.#slowTargets.size === 0 || clock.monotonicMs() - this.#reviewedAtMs < LANE_REVIEW_INTERVAL_MS) return;
@@ -145,7 +154,7 @@ export class Claimer {
     this.#slowTargets.clear();
   }
 
-  /** The rows of the run must be in memory. */
+  /** Evaluates a due run, and claims, ends or requeues it. The rows of the run must be in memory. */
   decide({ position, key }: QueuedRun, context: Context): void {
     const { projection, health, workers } = this.#options;
     const { taskId, run } = position;
@@ -165,22 +174,22 @@ export class Claimer {
     const worker = receiverNameOf(effectiveCallbackUrl(stored.definition));
     if (worker !== null && workers.of(worker) === 0) health.onNoWorker(stored.definition, context.nowMs);
     const breaker = health.breakerOf(stored.definition);
-    const { waitedSinceMs: _, ...unwaited } = context;
-    const then = breaker === null ? context : { ...unwaited, awaySinceMs: breaker.sinceMs };
-    if (execution !== undefined) this.#admitRun({ ...due, execution }, then, breaker);
-    else if (!this.#yieldsToEarlierRun(due) && !this.#endsStaleRunsFirst(due, then))
-      this.#applyBreaker(due, then, breaker);
+    const { waitedSinceMs: _, ...baseContext } = context;
+    const breakerContext = breaker === null ? context : { ...baseContext, awaySinceMs: breaker.sinceMs };
+    if (execution !== undefined) this.#admitRun({ ...due, execution }, breakerContext, breaker);
+    else if (!this.#requeueBehindEarlierRun(due) && !this.#endStaleRunsFirst(due, breakerContext))
+      this.#applyBreaker(due, breakerContext, breaker);
   }
 
-  /** Checks that it is time for the next attempt of a run, and that the retry budget of its route admits it. */
+  /** Checks that the next attempt of a run is due, and that the retry budget of its route admits it. */
   #admitRun(due: DueRun & { readonly execution: Execution }, context: Context, breaker: CircuitBreaker | null): void {
     const { queues, retries, scanner } = this.#options;
     const { position, key, task, execution } = due;
     const { nowMs } = context;
     if (this.#endIfStale(task, execution, context)) return;
     const isDue = (execution.nextAttemptAtMs ?? Number.POSITIVE_INFINITY) <= nowMs;
-    const admit = (isTimed: boolean): void =>
-      this.#applyBreaker({ ...due, isTimed }, { ...context, isWaitingForTarget: true }, breaker);
+    const admit = (isOnSchedule: boolean): void =>
+      this.#applyBreaker({ ...due, isOnSchedule }, { ...context, isWaitingForTarget: true }, breaker);
     const park = (): void => {
       if (retries.park(task, execution, nowMs, true)) return;
       if (isDue) admit(true);
@@ -206,19 +215,22 @@ export class Claimer {
   }
 
   #endIfStale(task: Task, execution: Execution, context: Context): boolean {
-    const { health, withNotices } = this.#options;
+    const { health, appendNotifications } = this.#options;
     const { taskId, run, scheduledAtMs } = execution;
-    const use = isAwaitingRetry(execution) ? health.useOf(task.definition) : undefined;
+    const use = isAwaitingRetry(execution) ? health.namespaceRouteOf(task.definition) : undefined;
     const ended = decideSupersededRetry(task, execution, context, use?.streak.isOutage === true);
     if (ended === null) return false;
     if (use?.gate.oldestScheduledAtMs === scheduledAtMs) use.gate.oldestScheduledAtMs = Number.POSITIVE_INFINITY;
     const position = { dueAtMs: context.nowMs, taskId, run };
-    if (!this.isDeciding(position)) this.#propose(position, withNotices(ended.pair, task, ended.run));
+    if (!this.isDeciding(position)) this.#propose(position, appendNotifications(ended.pair, task, ended.run));
     return true;
   }
 
-  /** A stale retry must end before `overlap` or `max_runs` decides about the next run. Its end refreshes the task. */
-  #endsStaleRunsFirst(due: DueRun, context: Context): boolean {
+  /**
+   * Ends the stale retries of a task before `overlap` or `max_runs` is applied to its next run. Ending a retry
+   * refreshes the task. Returns whether the next run has to wait.
+   */
+  #endStaleRunsFirst(due: DueRun, context: Context): boolean {
     const { projection, scanner } = this.#options;
     const { taskId, definition, openRuns } = due.task;
     if (definition.overlap === 'allow' && definition.maxRuns === undefined) return false;
@@ -229,12 +241,15 @@ export class Claimer {
     }
     const executions = openRuns.flatMap((run) => projection.entities.execution(taskId, run) ?? []);
     const isEnding = executions.filter((execution) => this.#endIfStale(due.task, execution, context)).length > 0;
-    if (isEnding) this.#postpone(due, uncheckedKey(this.#slotKeyOf(due)), context.nowMs);
+    if (isEnding) this.#postpone(due, toUncheckedKey(this.#slotKeyOf(due)), context.nowMs);
     return isEnding;
   }
 
-  /** After a failover, a run that a lost node held goes out before the later due times of its task. */
-  #yieldsToEarlierRun({ position, key, task }: DueRun): boolean {
+  /**
+   * Requeues a due time behind an earlier run of its task, so that after a failover the reclaimed run is sent first.
+   * Returns whether it did.
+   */
+  #requeueBehindEarlierRun({ position, key, task }: DueRun): boolean {
     const { queues } = this.#options;
     if (position.run !== 0 || key.kind === 'unchecked') return false;
     for (const run of task.openRuns) {
@@ -247,7 +262,7 @@ export class Claimer {
   }
 
   #applyBreaker(due: DueRun, context: Context, breaker: CircuitBreaker | null): void {
-    const { withNotices, retries } = this.#options;
+    const { appendNotifications, retries } = this.#options;
     const { position, key, task, execution } = due;
     const isReleased = breaker !== null && key.gate === breaker.gate;
     if (breaker === null || (breaker.state !== 'down' && !isReleased)) {
@@ -259,13 +274,19 @@ export class Claimer {
       awaySinceMs: breaker.sinceMs,
       hasNoWorker: breaker.reason === NOT_CONNECTED,
     });
-    if (verdict.kind === 'ends') this.#propose(position, withNotices(verdict.pair, task, verdict.run));
+    if (verdict.kind === 'ends') this.#propose(position, appendNotifications(verdict.pair, task, verdict.run));
     else if (
       verdict.kind === 'waits' &&
       !isReleased &&
       (!retries.isTrial(position) || breaker.reason === NOT_CONNECTED)
     )
-      retries.hold(position, task, execution, breaker, Math.max(verdict.untilMs, context.nowMs + WAITING_LOOK_MS));
+      retries.hold(
+        position,
+        task,
+        execution,
+        breaker,
+        Math.max(verdict.untilMs, context.nowMs + BACKLOG_EXPIRY_RETRY_MS),
+      );
     else {
       if (isReleased) breaker.gate.take(context.nowMs);
       if (isReleased && breaker.state === 'down') retries.allowTrial(position);
@@ -273,23 +294,26 @@ export class Claimer {
     }
   }
 
-  /** Proposes what the task's policies require instead of a request, if anything. */
+  /**
+   * Applies the task's policies (skip, expire, postpone). Proposes their decision if there is one, and otherwise starts
+   * or queues the run.
+   */
   #applyPolicies(due: DueRun, context: Context): void {
-    const { projection, withNotices } = this.#options;
+    const { projection, appendNotifications } = this.#options;
     const { position, task, execution } = due;
     const skipped =
       execution === undefined
         ? decideSkipDueTimes(task, context)
-        : (decideWithoutReport(task, execution, context, this.#options) ??
+        : (decideMissingReport(task, execution, context, this.#options) ??
           decideSkipMissedRun(task, execution, context));
-    // Older members cannot postpone a run to the end of days off.
+    // Members below this feature level cannot postpone a run until the end of a calendar's days off.
     const untilMs = (context.level ?? 0) < DAYS_OFF_LEVEL ? null : postponedUntilMs(task, execution, context);
     const expired = skipped === null ? decideExpiry(task, execution, context, untilMs) : null;
     const decision =
-      (expired && withNotices(expired.pair, task, expired.run)) ??
+      (expired && appendNotifications(expired.pair, task, expired.run)) ??
       skipped ??
       (untilMs === null ? null : decidePostpone(task, execution, untilMs)) ??
-      keyForReports(task, projection.entities.meta(), this.#options);
+      decideReportKey(task, projection.entities.meta(), this.#options);
     if (decision === null) this.#startOrEnqueue(due, context);
     else this.#propose(position, decision);
   }
@@ -299,28 +323,28 @@ export class Claimer {
     const { position, task, execution } = due;
     const { taskId, definition } = task;
     const key = this.#slotKeyOf(due);
-    // With another `overlap`, the policy decides about a run while an earlier one is in flight.
-    const ofTask = definition.overlap === 'allow' ? limiter.freeForTask(key, taskId) : Number.POSITIVE_INFINITY;
+    // With any other `overlap`, that policy decides what happens while an earlier run is in flight.
+    const freeForTask = definition.overlap === 'allow' ? limiter.freeForTask(key, taskId) : Number.POSITIVE_INFINITY;
     const isReplacing = definition.overlap === 'replace' && execution === undefined && limiter.hasClaims(taskId);
     const free = limiter.free(key, isReplacing ? taskId : null);
-    const hasTurn = due.key.kind === 'first_attempt' || due.key.kind === 'retry' || isReplacing;
-    if (ofTask <= 0) this.#block(due, { ...key, taskId }, context.nowMs);
-    // Q5: the queue of a replacing run would wait for the slot that this run frees.
+    const isFromSlotQueue = due.key.kind === 'first_attempt' || due.key.kind === 'retry' || isReplacing;
+    if (freeForTask <= 0) this.#block(due, { ...key, taskId }, context.nowMs);
+    // Q5: in its normal queue, a replacing run would wait for the slot that it is about to free.
     else if (free <= 0 && isReplacing && limiter.blockerOf(key) !== 'rate_limit')
-      this.#block(due, uncheckedKey(key), context.nowMs);
+      this.#block(due, toUncheckedKey(key), context.nowMs);
     else if (free <= 0) this.#block(due, key, context.nowMs);
-    else if (!hasTurn && (queues.hasDue(key) || !limiter.admits(key.namespace, 'backlog'))) {
+    else if (!isFromSlotQueue && (queues.hasDue(key) || !limiter.admits(key.namespace, 'backlog'))) {
       const to = queues.put(key, queuedPosition(due), placementOf(due, context.nowMs));
       if (to.kind === 'unchecked') this.#postpone(due, to, context.nowMs);
     } else if (
       execution === undefined ||
-      due.isTimed !== true ||
+      due.isOnSchedule !== true ||
       this.#options.retries.admitClaim(task, execution, context.nowMs)
     ) {
       const assigned = this.#assignSender(key, context);
       // During an outage, each run passes the circuit breaker on its own.
       const claimsMax =
-        key.needsFreeSlot || context.awaySinceMs !== undefined ? 1 : Math.min(free, ofTask, CATCH_UP_MAX);
+        key.needsFreeSlot || context.awaySinceMs !== undefined ? 1 : Math.min(free, freeForTask, CATCH_UP_MAX);
       const claims =
         execution === undefined
           ? this.#decideDueTimes(task, claimsMax, assigned)
@@ -329,25 +353,33 @@ export class Claimer {
     }
   }
 
-  /** A queued run only moves to a slower lane. Otherwise a backlog would move each time that its path changes speed. */
+  /**
+   * Chooses the slot key of a run. A queued run only moves to a slower lane, or a backlog would move each time its path
+   * changes speed.
+   */
   #slotKeyOf(due: DueRun): SlotKey {
     const { router, limiter } = this.#options;
-    const { key: from, task, execution, isTimed = false } = due;
+    const { key: from, task, execution, isOnSchedule = false } = due;
     const isRetry = execution?.attempts.at(-1)?.result === 'failed';
     const key = router.slotKey(task.definition, isRetry ? 'retry' : 'first_attempt');
-    if (isRetry ? isTimed : this.#isLikelyToFail(task)) return { ...key, lane: 'failing' };
+    if (isRetry ? isOnSchedule : this.#isLikelyToFail(task)) return { ...key, lane: 'failing' };
     if (from.lane === 'failing') return key;
     const isFaster = from.target === key.target && LANES.indexOf(key.lane) < LANES.indexOf(from.lane);
     return isFaster && limiter.free(key) <= 0 ? { ...key, lane: from.lane } : key;
   }
 
-  /** A named limit is scarce, so a task without a success also counts as failing there if its route is. */
+  /**
+   * Predicts a failure of the task. The slots of a named limit are scarce, so under a limit a task that has never
+   * succeeded also counts as failing if its route is.
+   */
   #isLikelyToFail({ taskId, definition, lastSuccessMs }: Task): boolean {
     const { health } = this.#options;
-    if (health.isQuiet) return false;
+    if (health.isIdle) return false;
     if (health.isFailing(taskId)) return true;
     return (
-      definition.limit !== undefined && lastSuccessMs === undefined && (health.useOf(definition)?.streak.count ?? 0) > 0
+      definition.limit !== undefined &&
+      lastSuccessMs === undefined &&
+      (health.namespaceRouteOf(definition)?.streak.count ?? 0) > 0
     );
   }
 
@@ -362,9 +394,9 @@ export class Claimer {
     if (blockerOf(to) === null) this.#postpone(due, to, nowMs);
   }
 
-  /** Q6: the queue would offer the run again at once. */
+  /** Postpones a run whose queue would otherwise offer it again immediately (Q6). */
   #postpone({ position }: DueRun, key: QueueKey, nowMs: number): void {
-    this.#options.queues.put(key, { ...position, dueAtMs: nowMs + WAITING_LOOK_MS }, 'blocked');
+    this.#options.queues.put(key, { ...position, dueAtMs: nowMs + BACKLOG_EXPIRY_RETRY_MS }, 'blocked');
   }
 
   #propose(position: DuePosition, pair: LogDecision): void {
@@ -376,10 +408,10 @@ export class Claimer {
   }
 
   /**
-   * Claims a run before it is due, and returns whether it did. Otherwise the run waits for its time in an unchecked
-   * queue, so that it does not keep the runs behind it from being claimed ahead.
+   * Preclaims a run (claims it before it is due), and returns whether it did. Otherwise the run waits for its due time
+   * in an unchecked queue, so that it does not block the preclaiming of later runs.
    */
-  decideAhead({ position, key: from }: QueuedRun, context: ClaimContext): boolean {
+  tryPreclaim({ position, key: from }: QueuedRun, context: ClaimContext): boolean {
     const { projection, limiter, health, queues } = this.#options;
     const task = projection.entities.task(position.taskId);
     if (task?.state !== 'scheduled' || this.isDeciding(position)) return false;
@@ -388,18 +420,18 @@ export class Claimer {
       position.run === 0 &&
       nextPollAtMs(task) === position.dueAtMs &&
       mayBePreclaimed(task.definition) &&
-      // After the clock was set back, log time may be past this due time. The claim would then be sent at once.
+      // After a backward clock step, log time may be past this due time, and the run would be sent immediately.
       projection.entities.meta().logTimeMs < position.dueAtMs &&
-      // The leader cannot know which workers will be free by then.
+      // The leader cannot know which workers will be free at the due time.
       !isReceiverUrl(key.target) &&
       health.breakerOf(task.definition) === null &&
       limiter.freeForTask(key, task.taskId) > 0;
-    const free = mayClaim ? limiter.freeAhead(key) : 0;
+    const free = mayClaim ? limiter.freeForPreclaims(key) : 0;
     const assigned = this.#assignSender(key, context);
     const claims = decideDueTimes(task, Math.min(free, CATCH_UP_MAX), assigned);
     if (claims === 'not-due' || claims.length === 0) {
       const hasOwnLane = mayClaim && key.lane !== from.lane && from.target !== null;
-      queues.put(hasOwnLane ? key : uncheckedKey(key), position);
+      queues.put(hasOwnLane ? key : toUncheckedKey(key), position);
       return false;
     }
     this.#proposeClaims(position, key, claims, assigned);
@@ -407,19 +439,21 @@ export class Claimer {
   }
 
   /**
-   * Keeps the node whose turn it is, unless it has its part of this target already. Otherwise a node that cannot reach
-   * the target would collect all of its claims.
+   * Keeps the node that round robin has chosen, unless it already holds its share of this target. Otherwise a node that
+   * cannot reach the target would collect all of its claims.
    */
   #assignSender<Assigned extends ClaimContext>(key: SlotKey, context: Assigned): Assigned {
     const { senders, limiter, workers } = this.#options;
     const { limit } = key;
     if (limit !== null && limiter.hasRate(limit)) {
       const worker = receiverNameOf(key.target);
-      const reaches = (nodeId: string): boolean => worker === null || workers.at(nodeId, worker) > 0;
-      const before = this.rateHolders.of(limit);
+      const canReach = (nodeId: string): boolean => worker === null || workers.at(nodeId, worker) > 0;
+      const previousOwner = this.rateOwners.ownerOf(limit);
       return {
         ...context,
-        sender: senders.steady(limit, before, limiter.isFailing(limit, before), reaches) ?? context.sender,
+        sender:
+          senders.chooseForRateLimit(limit, previousOwner, limiter.isFailing(limit, previousOwner), canReach) ??
+          context.sender,
       };
     }
     const mayAssign = (nodeId: string): boolean => limiter.mayAssign(key, nodeId);
@@ -437,7 +471,7 @@ export class Claimer {
     const { run, nextAttemptAtMs } = execution;
     const decided = decideAttempt(task, execution, context);
     if (decided.ok) return [{ pair: decided.value, run, dueAtMs: nextAttemptAtMs ?? 0 }];
-    // The queue had a stale time.
+    // The due time in the queue was stale.
     if (nextAttemptAtMs !== null && nextAttemptAtMs > context.nowMs) this.#options.scanner.refresh(task.taskId, run);
     return [];
   }
@@ -448,23 +482,23 @@ export class Claimer {
     if (claims.length === 0) return;
     retries.forget(taskId, run);
     this.#deciding.add(keyOfPosition(position));
-    for (const [at, { pair, run: claimedRun, dueAtMs }] of claims.entries()) {
+    for (const [index, { pair, run: claimedRun, dueAtMs }] of claims.entries()) {
       limiter.takeToken(key);
-      // The number of a new run is provisional: another claim may still get it.
-      const number = run === 0 ? -claimedRun : claimedRun;
+      // The number of a new run is provisional, because another claim may still take it.
+      const claimKey = run === 0 ? -claimedRun : claimedRun;
       limiter.acquire(
         key,
         context.sender,
         taskId,
-        number,
+        claimKey,
         Math.max(dueAtMs, position.dueAtMs),
         run === 0 && dueAtMs > context.nowMs,
       );
       replica.propose(pair, (outcome) => {
-        if (at === claims.length - 1) this.#deciding.delete(keyOfPosition(position));
+        if (index === claims.length - 1) this.#deciding.delete(keyOfPosition(position));
         if (outcome.kind === 'applied') return;
-        // The state has changed since the decision, or the log did not accept it.
-        limiter.release(taskId, number);
+        // The state has changed since the decision, or the proposal was rejected.
+        limiter.release(taskId, claimKey);
         const isOpen = outcome.kind === 'not-applied' || (outcome.kind === 'refused' && outcome.why === 'no_leader');
         if (isOpen) scanner.refresh(taskId, run);
       });
@@ -480,27 +514,27 @@ interface Claim {
 }
 
 /**
- * Claims several due times at once, if the task is behind or is claimed ahead. Each claim is decided on the state that
- * the one before it leaves. Returns `not-due` if the due time that was known is out of date.
+ * Decides claims for several due times of a task that is catching up or being preclaimed. Each claim is decided on the
+ * state that the previous one leaves. Returns `not-due` if the queued due time is stale.
  */
 function decideDueTimes(task: Task, claimsMax: number, context: ClaimContext): readonly Claim[] | 'not-due' {
   const claims: Claim[] = [];
-  let after = task;
+  let current = task;
   while (claims.length < claimsMax) {
-    const decided = decideClaim(after, claims.length === 0 ? context : { ...context, isContinuation: true });
+    const decided = decideClaim(current, claims.length === 0 ? context : { ...context, isContinuation: true });
     if (!decided.ok) return claims.length === 0 && decided.error === 'not-due' ? 'not-due' : claims;
     const { pair, claimed } = decided.value;
     claims.push({ pair, run: claimed.run, dueAtMs: claimed.scheduledAtMs });
     if (claimed.nextAtMs === null || claimed.nextAtMs > context.nowMs + context.aheadMs) return claims;
-    // The next runs depend on how this one is decided.
+    // With an overlap policy, later runs depend on the outcome of this one.
     if (task.definition.overlap !== 'allow') return claims;
-    after = openRun(after, claimed.run, claimed);
+    current = openRun(current, claimed.run, claimed);
   }
   return claims;
 }
 
-/** How long the request took that has ended with this event. Null if none has. */
-function tookMsOf(event: TaskEvent, definition: TaskDefinition, atMs: number): number | null {
+/** Returns the duration of the request that this event ends, or null if it ends none. */
+function requestDurationMsOf(event: TaskEvent, definition: TaskDefinition, atMs: number): number | null {
   const { completion, timeoutMs = DEFAULT_TIMEOUT_MS } = definition;
   if (event.type === 'JobAwaited') return event.accepted === undefined ? null : atMs - event.accepted.startedAtMs;
   if (event.type === 'ExecutionDoubted') return event.error.endsWith('_timeout') ? timeoutMs : null;
@@ -510,11 +544,14 @@ function tookMsOf(event: TaskEvent, definition: TaskDefinition, atMs: number): n
     : null;
 }
 
-/** A run that is late, or comes from an overflow queue, is part of a backlog. */
-const placementOf = ({ position, key }: DueRun, nowMs: number): Placement =>
+/** Classifies a run as `bulk` (part of a backlog) if it is late or comes from an overflow queue. */
+const placementOf = ({ position, key }: DueRun, nowMs: number): QueuePlacement =>
   key.target === null || nowMs - position.dueAtMs >= ON_TIME_MS ? 'bulk' : 'normal';
 
-/** An attempt that was withheld, or lost with its node, has had its turn. It queues before runs that are due since. */
+/**
+ * Returns the queue position of a run. A withheld or lost attempt has already waited once, so it goes before runs that
+ * became due later.
+ */
 function queuedPosition({ position, execution }: DueRun): DuePosition {
   const last = execution?.attempts.at(-1);
   if (execution === undefined || (last?.result !== 'lost' && last?.result !== 'withheld')) return position;
@@ -522,33 +559,36 @@ function queuedPosition({ position, execution }: DueRun): DuePosition {
   return { ...position, dueAtMs: Math.min(position.dueAtMs, isFirst ? execution.scheduledAtMs : last.claimedAtMs) };
 }
 
-/** The decisions of the leader about runs that end without a response. */
-export interface DecidingJobs {
-  readonly decideEnd: DecideEnd;
-  readonly withNotices: WithNotices;
-  /** Creates a secret. The default is a random key. */
-  readonly newKey?: () => string;
+/** What the leader needs to decide the outcome of runs that end without a response. */
+export interface JobDeciders {
+  readonly decideResult: OutcomeDecider;
+  readonly appendNotifications: NotificationAppender;
+  /** Generates the key that signs report tokens. Defaults to a random key. */
+  readonly generateKey?: () => string;
 }
 
-/** The deadline has passed without a report. Null if there is nothing to decide. */
-function decideWithoutReport(
+/** Extends or fails a job whose deadline has passed without a report. Returns null if there is nothing to decide. */
+function decideMissingReport(
   task: Task,
   execution: Execution | undefined,
   { nowMs, schedulingSinceMs }: { readonly nowMs: number; readonly schedulingSinceMs: number },
-  { decideEnd }: DecidingJobs,
+  { decideResult }: JobDeciders,
 ): LogDecision | null {
   if (execution?.state !== 'running' || task.state !== 'scheduled') return null;
   if (execution.nextAttemptAtMs === null || execution.nextAttemptAtMs > nowMs) return null;
   const moreTime = decideDeadlineExtension(task, execution, schedulingSinceMs, nowMs);
-  return moreTime ?? decideEnd(task, execution, { kind: 'silent' })[0] ?? null;
+  return moreTime ?? decideResult(task, execution, { kind: 'silent' })[0] ?? null;
 }
 
-/** The key is chosen before the first claim of a task whose target reports. Null if that is not necessary. */
-function keyForReports(
+/**
+ * Creates the report key before the first claim of a task with `completion: report`. Returns null if no new key is
+ * needed.
+ */
+function decideReportKey(
   { definition }: Task,
   { reportKey }: StateMeta,
-  { newKey = randomKey }: DecidingJobs,
+  { generateKey = generateReportKey }: JobDeciders,
 ): LogDecision | null {
   if (definition.completion === undefined || reportKey !== undefined) return null;
-  return { requires: [], events: [{ type: 'ReportKeyChosen', reportKey: newKey() }], by: 'schedule' };
+  return { requires: [], events: [{ type: 'ReportKeyChosen', reportKey: generateKey() }], by: 'schedule' };
 }

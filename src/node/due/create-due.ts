@@ -1,57 +1,55 @@
 import type { Member, MemberId } from '../../raft/types.ts';
-import type { SharedParts } from '../shared-parts.ts';
+import type { SharedDeps } from '../shared-parts.ts';
 import { BacklogMonitor } from './backlog-monitor.ts';
-import { ExpectingSuccess } from './expecting-success.ts';
-import { Heartbeat } from './heartbeat.ts';
-import { KeepingHistory } from './keeping-history.ts';
-import { LeaderDuties } from './leader-duties.ts';
-import { NotingDueRuns } from './noting-due-runs.ts';
+import { SuccessMonitor } from './expecting-success.ts';
+import { WatchdogPing } from './heartbeat.ts';
+import { HistoryRecorder } from './keeping-history.ts';
+import { Leader } from './leader-duties.ts';
+import { PreclaimMarker } from './noting-due-runs.ts';
 import { OutageNotifier } from './outage-notifier.ts';
-import type { ReceivingPlaces } from './receiving-places.ts';
+import type { ReceiverCapacity } from './receiving-places.ts';
 import { Scheduler } from './scheduler.ts';
-import { Senders } from './senders.ts';
+import { SenderPool } from './senders.ts';
 
-interface DueOptions extends SharedParts {
-  /** Whether this member is about to end, and must not be given any more claims. */
-  readonly isRetired: (member: Member) => boolean;
-  /** Which start of another member was heard last. Undefined if nobody knows. */
-  readonly startOf: (peer: MemberId) => number | undefined;
-  /** Returns the limit of requests in flight of one incarnation of a member. */
+interface SchedulerModuleDeps extends SharedDeps {
+  /** Whether the member is shutting down, and must get no more claims. */
+  readonly isDraining: (member: Member) => boolean;
+  /** Returns the last incarnation that a peer has reported, or undefined if unknown. */
+  readonly reportedIncarnationOf: (peer: MemberId) => number | undefined;
+  /** Returns the in-flight request limit of one incarnation of a member. */
   readonly maxInFlightOf: (member: MemberId, incarnation: number) => number;
-  /** How many callbacks programs take that are connected to each node. */
-  readonly places: ReceivingPlaces;
+  /** The capacity of the workers that are connected to each node. */
+  readonly receiverCapacity: ReceiverCapacity;
   /** Called for each attempt that was lost together with its node. */
-  readonly lost: () => void;
-  /** Called when this node leads and begins to claim what is due. */
-  readonly begun: () => void;
+  readonly onAttemptLost: () => void;
+  /** Called when this node has become the leader and starts claiming due runs. */
+  readonly onStarted: () => void;
 }
 
-export type Due = ReturnType<typeof createDue>;
+export type SchedulerModule = ReturnType<typeof createScheduler>;
 
-/**
- * Creates what makes tasks fire: `scheduler` claims what is due while this node leads, and `duties` is what a leader does
- * besides.
- */
-export function createDue(options: DueOptions) {
-  const { identity, core, meta, events, lookAheadMs = 0, isRetired, startOf, maxInFlightOf } = options;
+/** Creates the scheduler, which claims due runs while this node is the leader, and the leader's background services. */
+export function createScheduler(options: SchedulerModuleDeps) {
+  const { identity, core, meta, events, lookAheadMs = 0, isDraining, reportedIncarnationOf, maxInFlightOf } = options;
   const scheduler = new Scheduler({
     ...options,
     self: identity,
     lookAheadMs,
-    senders: (openOf) => new Senders({ core, meta, openOf, isRetired, startOf, maxInFlightOf }),
+    senders: (openClaimsOf) =>
+      new SenderPool({ core, meta, openClaimsOf, isDraining, reportedIncarnationOf, maxInFlightOf }),
   });
   const notifier = new OutageNotifier({ ...options, retries: scheduler.retries });
-  const heartbeat = new Heartbeat({ ...options, senders: scheduler.senders });
-  const expecting = new ExpectingSuccess(options);
-  const others = [
-    new KeepingHistory(options),
+  const watchdogPing = new WatchdogPing({ ...options, senders: scheduler.senders });
+  const successMonitor = new SuccessMonitor(options);
+  const services = [
+    new HistoryRecorder(options),
     notifier,
-    heartbeat,
-    expecting,
-    new NotingDueRuns({ ...options, scheduler }),
+    watchdogPing,
+    successMonitor,
+    new PreclaimMarker({ ...options, scheduler }),
     new BacklogMonitor({ ...options, scheduler, onQueueBehind: (queue, ageMs) => events.queueBehind(queue, ageMs) }),
   ];
-  const settled = (count: number): void => events.settled(count);
-  const duties = new LeaderDuties({ ...options, scheduler, expecting, others, settled });
-  return { scheduler, duties, notifier, expecting };
+  const onReclaimed = (count: number): void => events.claimsReclaimed(count);
+  const leader = new Leader({ ...options, scheduler, successMonitor, services, onReclaimed });
+  return { scheduler, leader, notifier, successMonitor };
 }

@@ -10,10 +10,10 @@ import {
   CLOCK_JUMP_MS_MIN,
   DUE_AHEAD_MS,
   PRELOADED_RUNS_MAX,
-  RETRY_PAGE,
+  RETRY_PAGE_SIZE,
   SCAN_INTERVAL_MS,
 } from '../limits.ts';
-import { type QueueKey, type QueueRouter, uncheckedKey } from './queue-key.ts';
+import { type QueueKey, type QueueRouter, toUncheckedKey } from './queue-key.ts';
 import type { RetryQueues } from './retry-queues.ts';
 import type { RunQueues } from './run-queues.ts';
 
@@ -31,14 +31,14 @@ interface DueScannerOptions {
   readonly router: QueueRouter;
   readonly retries: RetryQueues;
   readonly pageSize: number;
-  /** Whether a decision about the run is in flight. Its result refreshes the run. */
+  /** Whether a decision about the run is in flight. The run is refreshed when that decision completes. */
   readonly isDeciding: (position: DuePosition) => boolean;
-  /** Called when a page or rows have arrived. */
+  /** Called when a page or a set of rows has been read. */
   readonly onRead: () => void;
   readonly failed: (error: Error) => void;
 }
 
-/** A part of the due order that has not been read yet. */
+/** A range of due positions that has not been read yet. */
 interface Range {
   readonly after: DuePosition | null;
   readonly untilMs: number;
@@ -49,12 +49,15 @@ interface Scan {
   horizonMs: number;
   /** Null when the main cursor has reached the horizon. */
   main: Range | null;
-  /** Read one page at a time, in turns. The first one is being read. */
+  /** The bulk ranges, which are read round robin, one page at a time. The first is being read. */
   readonly bulk: Range[];
   loads: number;
 }
 
-/** Bulk ranges of single instants leave the other ranges for halving, which reaches the present from any distance. */
+/**
+ * The maximum number of bulk ranges that cover a single instant. The rest are reserved for halving, which reaches the
+ * present from any distance.
+ */
 const CROWDED_RANGES_MAX = 4;
 
 const refsOf = ({ taskId, run }: DuePosition): readonly EntityRef[] =>
@@ -62,7 +65,7 @@ const refsOf = ({ taskId, run }: DuePosition): readonly EntityRef[] =>
 
 export class DueScanner {
   readonly #options: DueScannerOptions;
-  /** Null while this node does not lead. */
+  /** Null while this node is not the leader. */
   #scan: Scan | null = null;
 
   constructor(options: DueScannerOptions) {
@@ -81,21 +84,23 @@ export class DueScanner {
     this.#readRetries(this.#scan, endOfInstant(horizonMs - DUE_AHEAD_MS));
   }
 
-  /** Retries that are not due yet go to the queues of their route, however far away, so that a success can wake them. */
+  /**
+   * Loads all future retries into the queues of their routes, even past the horizon, so that a success can wake them.
+   */
   #readRetries(scan: Scan, after: DuePosition): void {
     const { projection, queues, isDeciding, failed } = this.#options;
     scan.loads += 1;
-    projection.scanDue(after, Number.MAX_SAFE_INTEGER, RETRY_PAGE, 'runs').then((page) => {
+    projection.scanDue(after, Number.MAX_SAFE_INTEGER, RETRY_PAGE_SIZE, 'runs').then((page) => {
       scan.loads -= 1;
       if (this.#scan !== scan || page.length === 0) return;
       this.load(page, () => {
         for (const position of page) {
-          // The main cursor may have queued the run already, but not for its route.
+          // The main cursor may have queued the run already, but not in its route's queue.
           const key = queues.find(position.taskId, position.run)?.key;
           if (!isDeciding(position) && key?.gate == null && key?.kind !== 'released')
             this.refresh(position.taskId, position.run);
         }
-        const last = page[RETRY_PAGE - 1];
+        const last = page[RETRY_PAGE_SIZE - 1];
         if (last !== undefined) this.#readRetries(scan, last);
       });
     }, failed);
@@ -113,7 +118,7 @@ export class DueScanner {
     this.start();
   }
 
-  /** Moves the horizon. The scan restarts if the clock was set back. */
+  /** Advances the horizon. Restarts the scan after a backward clock step. */
   advance(nowMs: number): void {
     const scan = this.#scan;
     if (scan === null) return;
@@ -135,7 +140,7 @@ export class DueScanner {
       if (last === undefined) scan.main = null;
       else if (scan.bulk.length === BULK_RANGES_MAX) scan.main = { ...range, after: last };
       else {
-        // Skip the rest of a crowded instant, or else half of the way to the present.
+        // Skip the rest of a crowded instant, or else half the distance to the present.
         const nowMs = Math.min(this.#options.clock.nowMs(), range.untilMs);
         const isCrowded = middle?.dueAtMs === last.dueAtMs && scan.bulk.length < CROWDED_RANGES_MAX;
         const skippedMs = isCrowded ? 0 : Math.max(0, Math.floor((nowMs - last.dueAtMs) / 2));
@@ -165,7 +170,7 @@ export class DueScanner {
       const placement = range === scan.main && page.length < pageSize ? 'normal' : 'bulk';
       for (const position of page) {
         const { taskId, run, routing } = position;
-        // An entry that arrived while the page was read is newer than the page.
+        // A log entry that was applied while the page was being read is newer than the page.
         if (!isDeciding(position) && queues.find(taskId, run) === null)
           queues.put(router.initialKey(routing, run), position, placement);
       }
@@ -179,7 +184,10 @@ export class DueScanner {
     return this.#options.projection.findMissing(refsOf(position)).length === 0;
   }
 
-  /** The rows are not pinned: runs that wait for a slow target must not keep their bodies in memory. */
+  /**
+   * Loads the rows of these runs without pinning them: runs that wait for a slow target must not keep their bodies in
+   * memory.
+   */
   load(positions: readonly DuePosition[], done?: () => void): void {
     this.#load(positions.flatMap(refsOf), done);
   }
@@ -205,9 +213,9 @@ export class DueScanner {
     else queues.put(this.#initialKey(taskId, run), { dueAtMs, taskId, run }, run === 0 ? 'normal' : 'bulk');
   }
 
-  /** Queues a run for a decision at this time, even if its target has no free slot. */
+  /** Queues a run for re-evaluation at the given time, even if its target has no free slot. */
   recheck(position: DuePosition): void {
-    this.#options.queues.put(uncheckedKey(this.#initialKey(position.taskId, position.run)), position);
+    this.#options.queues.put(toUncheckedKey(this.#initialKey(position.taskId, position.run)), position);
   }
 
   #initialKey(taskId: TaskId, run: number): QueueKey {
@@ -240,7 +248,7 @@ export class DueScanner {
     }
   }
 
-  /** The task must be in memory. */
+  /** Refreshes every open run of a task. The task must be in memory. */
   refreshOpenRuns(taskId: TaskId): void {
     const { projection } = this.#options;
     const refreshAll = (runs: readonly number[]): void => {

@@ -1,55 +1,58 @@
 import type { Clock, Timer } from '../../clock.ts';
 import { MISFIRE_AFTER_MS } from '../../tasks/limits.ts';
-import { DUE_LOOK_MS } from '../limits.ts';
+import { DUE_POLL_INTERVAL_MS } from '../limits.ts';
 
-interface DueTimerCalls {
-  /** A run may be due. */
+interface DueTimerCallbacks {
+  /** Called when a run may be due. */
   readonly poll: () => void;
-  /** No turn has run for a while: the machine was suspended, or the clock was set. Runs due meanwhile were missed. */
+  /**
+   * Called when no turn has run for a while, because the machine was suspended or the clock was stepped. Runs that
+   * became due in that time are misfires.
+   */
   readonly onStall: (nowMs: number) => void;
 }
 
-/** Sleeps until the next due time, but never for long, because clocks can be set. */
+/** Wakes the scheduler at the next due time. Each sleep is capped, because the wall clock can be stepped. */
 export class DueTimer {
   readonly #clock: Clock;
-  readonly #calls: DueTimerCalls;
+  readonly #callbacks: DueTimerCallbacks;
   #timer: Timer | null = null;
-  /** By the wall clock. Infinity while this node does not lead. */
+  /** The time of the last stall check, by the wall clock. Infinity while this node is not the leader. */
   #checkedAtMs = Number.POSITIVE_INFINITY;
 
-  constructor(clock: Clock, calls: DueTimerCalls) {
+  constructor(clock: Clock, callbacks: DueTimerCallbacks) {
     this.#clock = clock;
-    this.#calls = calls;
+    this.#callbacks = callbacks;
   }
 
-  /** Null means that there is nothing to wait for. Returns whether it is due already. */
+  /** Sets the timer, or cancels it if `nextAtMs` is null. Returns whether that time has already passed. */
   set(nextAtMs: number | null): boolean {
     const nowMs = this.#clock.nowMs();
     this.checkStall(nowMs);
     const untilNextMs = (nextAtMs ?? Number.POSITIVE_INFINITY) - nowMs;
-    // In a burst, this is called at the end of each request. The timer that is set is good enough.
+    // In a burst, this runs after every request, so the existing timer is reused.
     if (untilNextMs <= 0 && this.#timer !== null) return true;
     this.#timer?.cancel();
     this.#timer = null;
     if (nextAtMs === null) return false;
-    const delayMs = untilNextMs <= 0 ? DUE_LOOK_MS : Math.min(DUE_LOOK_MS, untilNextMs);
+    const delayMs = untilNextMs <= 0 ? DUE_POLL_INTERVAL_MS : Math.min(DUE_POLL_INTERVAL_MS, untilNextMs);
     this.#timer = this.#clock.setTimer(delayMs, () => {
       this.#timer = null;
-      this.#calls.poll();
+      this.#callbacks.poll();
     });
     return untilNextMs <= 0;
   }
 
   /**
-   * Has to be called in each turn, before something is decided on that is due. A node that leads has a turn several
-   * times a second, also when nothing is due soon.
+   * Detects a stall. Call it in each turn, before deciding on any due run. A leader has several turns a second even
+   * when idle, so a long gap means a stall.
    */
   checkStall(nowMs: number): void {
-    if (nowMs - this.#checkedAtMs > MISFIRE_AFTER_MS) this.#calls.onStall(nowMs);
+    if (nowMs - this.#checkedAtMs > MISFIRE_AFTER_MS) this.#callbacks.onStall(nowMs);
     this.#checkedAtMs = nowMs;
   }
 
-  /** This node does not lead any more. */
+  /** Cancels the timer and stall detection when this node loses leadership. */
   stop(): void {
     this.#timer?.cancel();
     this.#timer = null;

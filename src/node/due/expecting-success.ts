@@ -12,58 +12,58 @@ import {
   deadlineWatchOf,
   taskIdOfDeadlineRow,
 } from '../../tasks/watched-tasks.ts';
-import { EXPECTED_AGAIN_MS, EXPECTED_PAGE, EXPECTED_RUNS } from '../limits.ts';
-import { proposed } from '../log/proposal-queue.ts';
-import type { SharedParts } from '../shared-parts.ts';
+import { SUCCESS_CHECK_PAGE_SIZE, SUCCESS_CHECK_RETRY_MS, SUCCESS_CHECK_RUNS_MAX } from '../limits.ts';
+import { proposeAsync } from '../log/proposal-queue.ts';
+import type { SharedDeps } from '../shared-parts.ts';
 
-type ExpectingOptions = Pick<
-  SharedParts,
-  'clock' | 'failed' | 'identity' | 'planner' | 'projection' | 'replica' | 'withNotices'
+type SuccessMonitorOptions = Pick<
+  SharedDeps,
+  'clock' | 'failed' | 'identity' | 'planner' | 'projection' | 'replica' | 'appendNotifications'
 >;
 
 /**
- * The leader looks whether tasks have succeeded by the time at which somebody expects it, and has people told if not. The
- * state knows when each of them has to be looked at, so a new leader goes on, and first looks at what was due while no
- * node was there.
+ * Leader service that monitors success deadlines (a dead man's switch): it creates a notification when a task has not
+ * succeeded by the expected time. The check times are in the replicated state, so they survive a failover, and a new
+ * leader first runs the checks that became due during the downtime.
  */
-export class ExpectingSuccess {
-  readonly #options: ExpectingOptions;
-  /** A number that rises when this node begins or stops leading. */
-  #round = 0;
-  /** When a task has to be looked at next, by the wall clock. */
+export class SuccessMonitor {
+  readonly #options: SuccessMonitorOptions;
+  /** Incremented on each start and stop, which cancels the work of an earlier term. */
+  #epoch = 0;
+  /** The time of the next check, by the wall clock. */
   #nextAtMs = Number.POSITIVE_INFINITY;
   #isLeading = false;
-  isLooking = false;
+  isPolling = false;
 
-  constructor(options: ExpectingOptions) {
+  constructor(options: SuccessMonitorOptions) {
     this.#options = options;
   }
 
-  /** When a task has to be looked at next, by the wall clock. Null if there is none. */
+  /** The time of the next check, by the wall clock. Null if no check is scheduled. */
   get nextAtMs(): number | null {
     return Number.isFinite(this.#nextAtMs) ? this.#nextAtMs : null;
   }
 
-  begin(): void {
-    this.#round += 1;
+  start(): void {
+    this.#epoch += 1;
   }
 
-  end(): void {
-    this.#round += 1;
+  stop(): void {
+    this.#epoch += 1;
     this.#isLeading = false;
     this.#nextAtMs = Number.POSITIVE_INFINITY;
   }
 
-  /** Resolves when everything was looked at that was due before. Missed runs are sent after that. */
-  async lookFirst(): Promise<void> {
+  /** Runs all overdue checks. The leader waits for this before it sends missed runs. */
+  async runInitialPoll(): Promise<void> {
     this.#isLeading = true;
-    await this.#look();
+    await this.#poll();
   }
 
-  applied({ pairs }: EntryContent, results: readonly ApplyResult[]): void {
+  onApplied({ pairs }: EntryContent, results: readonly ApplyResult[]): void {
     if (!this.#isLeading) return;
-    for (const [at, { events }] of pairs.entries()) {
-      if (results[at]?.applied !== true) continue;
+    for (const [index, { events }] of pairs.entries()) {
+      if (results[index]?.applied !== true) continue;
       for (const event of events) {
         if (event.type === 'SuccessExpected' && event.watch !== null)
           this.#nextAtMs = Math.min(this.#nextAtMs, event.watch.checkAtMs);
@@ -71,59 +71,58 @@ export class ExpectingSuccess {
     }
   }
 
-  /** Called after each turn. */
-  turned(): void {
-    if (this.isLooking || this.#options.clock.nowMs() < this.#nextAtMs) return;
-    const round = this.#round;
-    this.#look().catch((error: Error) => {
-      // The node may be stopping, and what was read may be closed already.
-      if (this.#round === round) this.#options.failed(error);
+  afterTurn(): void {
+    if (this.isPolling || this.#options.clock.nowMs() < this.#nextAtMs) return;
+    const epoch = this.#epoch;
+    this.#poll().catch((error: Error) => {
+      // During a shutdown, the store may already be closed.
+      if (this.#epoch === epoch) this.#options.failed(error);
     });
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { clock, projection } = this.#options;
-    const round = this.#round;
-    this.isLooking = true;
+    const epoch = this.#epoch;
+    this.isPolling = true;
     this.#nextAtMs = Number.POSITIVE_INFINITY;
     try {
       for (;;) {
         const untilMs = DEADLINE_ROWS_FROM_MS + clock.nowMs() + 1;
-        const rows = await projection.keysExpiredBefore(untilMs, EXPECTED_PAGE, DEADLINE_ROWS_FROM_MS);
-        const done = await Promise.all(rows.map((row) => this.#judge(taskIdOfDeadlineRow(row), row)));
-        if (this.#round !== round) return;
-        // The state has changed in between, or this node cannot decide now.
-        if (done.includes(false)) this.#nextAtMs = clock.nowMs() + EXPECTED_AGAIN_MS;
-        // After a time without a node, a task may be due again right after somebody has looked at it.
-        if (rows.length === 0 || done.includes(false)) break;
+        const rows = await projection.keysExpiredBefore(untilMs, SUCCESS_CHECK_PAGE_SIZE, DEADLINE_ROWS_FROM_MS);
+        const committed = await Promise.all(rows.map((row) => this.#checkTask(taskIdOfDeadlineRow(row), row)));
+        if (this.#epoch !== epoch) return;
+        // Retry later: the state changed during a check, or this node cannot commit now.
+        if (committed.includes(false)) this.#nextAtMs = clock.nowMs() + SUCCESS_CHECK_RETRY_MS;
+        // After downtime, a task can be due again right after its check, so loop until no check is due.
+        if (rows.length === 0 || committed.includes(false)) break;
       }
       const [next] = await projection.keysExpiredBefore(DEADLINE_ROWS_THROUGH_MS, 1, DEADLINE_ROWS_FROM_MS);
       const record = next === undefined ? undefined : await projection.readKey(next);
-      if (this.#round === round && record !== undefined)
+      if (this.#epoch === epoch && record !== undefined)
         this.#nextAtMs = Math.min(this.#nextAtMs, Math.max(deadlineWatchOf(record).checkAtMs, clock.nowMs() + 1));
     } finally {
-      this.isLooking = false;
+      this.isPolling = false;
     }
   }
 
-  /** Returns whether the judgement is in the log. */
-  async #judge(taskId: TaskId, row: string): Promise<boolean> {
-    const { clock, planner, projection, replica, withNotices } = this.#options;
+  /** Checks one task's success deadline and proposes the result. Returns whether it was committed. */
+  async #checkTask(taskId: TaskId, row: string): Promise<boolean> {
+    const { clock, planner, projection, replica, appendNotifications } = this.#options;
     const record = await projection.readKey(row);
     if (record === undefined) return true;
     const task = await projection.readTask(taskId);
-    const newest = task === undefined ? [] : await projection.listExecutions(taskId, null, EXPECTED_RUNS);
+    const newest = task === undefined ? [] : await projection.listExecutions(taskId, null, SUCCESS_CHECK_RUNS_MAX);
     const decide = (): LogDecision => {
       if (task === undefined) return decideClearDeadline(taskId);
       const nowMs = clock.nowMs();
       const { sinceMs } = deadlineWatchOf(record);
-      // Clocks were set back since. What is expected begins anew.
+      // The clock was stepped back, so the deadline restarts from now.
       if (sinceMs > nowMs)
         return decideSuccessDeadline(task, { missing: null, watch: nextDeadlineWatch(task, nowMs, planner) });
-      const judged = checkSuccessDeadline(task, sinceMs, { nowMs, planner, newest });
-      const pair = decideSuccessDeadline(task, judged);
-      return judged.missing === null ? pair : withNotices(pair, task, judged.missing);
+      const verdict = checkSuccessDeadline(task, sinceMs, { nowMs, planner, newest });
+      const pair = decideSuccessDeadline(task, verdict);
+      return verdict.missing === null ? pair : appendNotifications(pair, task, verdict.missing);
     };
-    return (await proposed(replica, decide())).kind === 'applied';
+    return (await proposeAsync(replica, decide())).kind === 'applied';
   }
 }

@@ -1,64 +1,65 @@
-import { HEARTBEAT_EVERY_MS, HEARTBEAT_TIMEOUT_MS } from '../limits.ts';
-import type { SharedParts } from '../shared-parts.ts';
-import { plainRequest } from './prober.ts';
-import type { Senders } from './senders.ts';
+import { WATCHDOG_PING_INTERVAL_MS, WATCHDOG_PING_TIMEOUT_MS } from '../limits.ts';
+import type { SharedDeps } from '../shared-parts.ts';
+import { createProbeRequest } from './prober.ts';
+import type { SenderPool } from './senders.ts';
 
-interface HeartbeatOptions extends Pick<SharedParts, 'clock' | 'events' | 'heartbeatUrl' | 'replica' | 'sender'> {
-  readonly senders: Pick<Senders, 'there'>;
+interface WatchdogPingOptions extends Pick<SharedDeps, 'clock' | 'events' | 'heartbeatUrl' | 'replica' | 'sender'> {
+  readonly senders: Pick<SenderPool, 'eligibleCount'>;
 }
 
 /**
- * A call each minute, as long as callbacks can be sent. If it stays away, a monitor outside of the cluster knows that
- * something is wrong, even if no node is left that could say so. Only the leader calls.
+ * Leader service that pings an external monitor once a minute while callbacks can be sent (a dead man's switch).
+ * Missing pings alert the monitor even if no node is left to report the failure. This is not the Raft heartbeat.
  */
-export class Heartbeat {
-  readonly #options: HeartbeatOptions;
-  /** A number that rises when this node begins or stops leading. */
-  #round = 0;
+export class WatchdogPing {
+  readonly #options: WatchdogPingOptions;
+  /** Incremented on each start and stop, which cancels the work of an earlier term. */
+  #epoch = 0;
   #nextAtMs = Number.POSITIVE_INFINITY;
-  #beats = 0;
-  #isHeard = true;
+  #pings = 0;
+  #isHealthy = true;
 
-  constructor(options: HeartbeatOptions) {
+  constructor(options: WatchdogPingOptions) {
     this.#options = options;
   }
 
-  begin(): void {
-    this.#round += 1;
+  start(): void {
+    this.#epoch += 1;
     this.#nextAtMs = 0;
   }
 
-  end(): void {
-    this.#round += 1;
+  stop(): void {
+    this.#epoch += 1;
     this.#nextAtMs = Number.POSITIVE_INFINITY;
   }
 
-  /** Called after each turn. */
-  turned(): void {
+  afterTurn(): void {
     const { heartbeatUrl = null, replica, senders } = this.#options;
     const { monotonicMs } = replica.core;
-    // While all scheduling is paused, or all nodes are drained, nothing is sent.
-    if (heartbeatUrl === null || monotonicMs < this.#nextAtMs || senders.there === 0) return;
-    this.#nextAtMs = monotonicMs + HEARTBEAT_EVERY_MS;
-    const round = this.#round;
-    // A leader that cannot reach the others would not be able to send either.
-    void replica.readBarrier().then((leads) => {
-      if (leads && this.#round === round) this.#beat(heartbeatUrl);
+    // No ping is sent while scheduling is paused or all nodes are drained.
+    if (heartbeatUrl === null || monotonicMs < this.#nextAtMs || senders.eligibleCount === 0) return;
+    this.#nextAtMs = monotonicMs + WATCHDOG_PING_INTERVAL_MS;
+    const epoch = this.#epoch;
+    // Confirm leadership first: a leader without a quorum cannot send callbacks either.
+    void replica.readBarrier().then((isLeader) => {
+      if (isLeader && this.#epoch === epoch) this.#ping(heartbeatUrl);
     });
   }
 
-  #beat(url: string): void {
+  #ping(url: string): void {
     const { clock, events, sender } = this.#options;
-    this.#beats += 1;
+    this.#pings += 1;
     sender.send(
-      plainRequest(url, `heartbeat ${this.#beats}`, clock.nowMs(), HEARTBEAT_TIMEOUT_MS),
+      createProbeRequest(url, `heartbeat ${this.#pings}`, clock.nowMs(), WATCHDOG_PING_TIMEOUT_MS),
       () => true,
       (outcome) => {
         if (outcome.kind === 'withheld') return;
-        const isHeard = outcome.kind === 'response' && outcome.status < 300;
-        if (isHeard === this.#isHeard) return;
-        this.#isHeard = isHeard;
-        events.heartbeat(isHeard ? null : outcome.kind === 'response' ? `status ${outcome.status}` : outcome.detail);
+        const isHealthy = outcome.kind === 'response' && outcome.status < 300;
+        if (isHealthy === this.#isHealthy) return;
+        this.#isHealthy = isHealthy;
+        events.watchdogPingChanged(
+          isHealthy ? null : outcome.kind === 'response' ? `status ${outcome.status}` : outcome.detail,
+        );
       },
     );
   }

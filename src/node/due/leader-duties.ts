@@ -7,125 +7,140 @@ import { type LogDecision, refsOfRun } from '../../tasks/entry.ts';
 import { CLOCK_JUMPS_LEVEL, HISTORY_LEVEL } from '../../tasks/entry-version.ts';
 import type { ClaimHolder, TaskEvent } from '../../tasks/event.ts';
 import { hasOpenAttempt } from '../../tasks/execution.ts';
-import type { DecideEnd } from '../deciding-ends.ts';
-import { LOST_LOOKED_FOR_MS, OPEN_CLAIMS_PAGE, PLAN_B_LOOK_MS, SETTLE_BATCH } from '../limits.ts';
-import { proposed } from '../log/proposal-queue.ts';
+import type { OutcomeDecider } from '../deciding-ends.ts';
+import {
+  FAILOVER_GRACE_MS,
+  LOST_CLAIMS_POLL_INTERVAL_MS,
+  OPEN_CLAIMS_PAGE_SIZE,
+  RECLAIM_BATCH_SIZE,
+} from '../limits.ts';
+import { proposeAsync } from '../log/proposal-queue.ts';
 import type { Replica } from '../log/replica.ts';
-import type { NodeParts } from '../node-parts.ts';
-import type { ExpectingSuccess } from './expecting-success.ts';
+import type { NodeDeps } from '../node-parts.ts';
+import type { SuccessMonitor } from './expecting-success.ts';
 import type { Scheduler } from './scheduler.ts';
 
 /**
- * The duties of a leader before and beside its claims: it makes its start known, settles the claims of lost nodes, and
- * counts those of the others.
+ * The leader's lifecycle and failover. On election, it registers its own incarnation, counts the open claims of live
+ * nodes, reclaims those of dead incarnations, and then starts the scheduler. While it leads, it runs the background
+ * services and keeps reclaiming the claims of lost nodes.
  */
-export interface LeaderDutiesOptions {
-  readonly identity: NodeParts['identity'];
+export interface LeaderOptions {
+  readonly identity: NodeDeps['identity'];
   readonly projection: Projection;
   readonly replica: Replica;
   readonly scheduler: Scheduler;
-  readonly expecting: Pick<ExpectingSuccess, 'lookFirst'>;
-  /** Other duties, which the leader looks at after each turn. */
-  readonly others: readonly OtherDuty[];
+  readonly successMonitor: Pick<SuccessMonitor, 'runInitialPoll'>;
+  /** Background services, which are polled after each turn. */
+  readonly services: readonly LeaderService[];
   readonly planner: Pick<SchedulePlanner, 'tzdata'>;
   readonly clock: Clock;
-  readonly decideEnd: DecideEnd;
-  readonly settled: (count: number) => void;
+  readonly decideResult: OutcomeDecider;
+  readonly onReclaimed: (count: number) => void;
   /** Called for each attempt that was lost. */
-  readonly lost: () => void;
-  /** Called when claims may be made. */
-  readonly begun: () => void;
+  readonly onAttemptLost: () => void;
+  /** Called when the scheduler starts making claims. */
+  readonly onStarted: () => void;
   readonly failed: (error: Error) => void;
 }
 
-interface OtherDuty {
-  begin(): void;
-  end(): void;
-  turned(): void;
+interface LeaderService {
+  start(): void;
+  stop(): void;
+  afterTurn(): void;
 }
 
-export class LeaderDuties {
-  readonly #options: LeaderDutiesOptions;
-  /** A number that rises when this node stops leading, so that work of an earlier term ends. */
-  #round = 0;
-  /** When to look for lost nodes again. That is not before claims are made, nor while a look is going on. */
-  #lookAtMs = Number.POSITIVE_INFINITY;
+export class Leader {
+  readonly #options: LeaderOptions;
+  /** Incremented on each start and stop, which cancels the work of an earlier term. */
+  #epoch = 0;
+  /** The time of the next poll for lost nodes. Infinity until the scheduler starts, and while a reclaim is running. */
+  #nextPollAtMs = Number.POSITIVE_INFINITY;
 
-  constructor(options: LeaderDutiesOptions) {
+  constructor(options: LeaderOptions) {
     this.#options = options;
   }
 
-  begin(): void {
-    this.#round += 1;
-    for (const other of this.#options.others) other.begin();
-    const round = this.#round;
-    this.#lead(round).catch((error: Error) => {
-      // The node may be stopping, and what was read may be closed already.
-      if (this.#round === round) this.#options.failed(error);
+  start(): void {
+    this.#epoch += 1;
+    for (const service of this.#options.services) service.start();
+    const epoch = this.#epoch;
+    this.#assumeLeadership(epoch).catch((error: Error) => {
+      // During a shutdown, the store may already be closed.
+      if (this.#epoch === epoch) this.#options.failed(error);
     });
   }
 
-  end(): void {
-    this.#round += 1;
-    this.#lookAtMs = Number.POSITIVE_INFINITY;
-    this.#options.scheduler.end();
-    for (const other of this.#options.others) other.end();
+  stop(): void {
+    this.#epoch += 1;
+    this.#nextPollAtMs = Number.POSITIVE_INFINITY;
+    this.#options.scheduler.stop();
+    for (const service of this.#options.services) service.stop();
   }
 
-  async #lead(round: number): Promise<void> {
-    const { identity, scheduler, expecting, settled, begun } = this.#options;
+  async #assumeLeadership(epoch: number): Promise<void> {
+    const { identity, scheduler, successMonitor, onReclaimed, onStarted } = this.#options;
     const { nodeId, instance, incarnation } = identity;
-    // The other nodes have been asked whether they are there. By the time claims are made, those that live have had
-    // time to answer.
-    const lookAtMs = this.#options.replica.core.monotonicMs + LOST_LOOKED_FOR_MS;
-    while (!(await this.makeKnown(nodeId, instance, incarnation, [...this.#undrained(), ...this.#nothingPlanned()]))) {
-      if (this.#round !== round) return;
-      // Another node was about to take over. If that fails, this node goes on leading and has to do all this.
-      await new Promise<void>((resolve) => this.#options.clock.setTimer(PLAN_B_LOOK_MS, resolve));
+    // The first heartbeats have been sent. Live peers get this long to respond before the first poll for lost nodes.
+    const nextPollAtMs = this.#options.replica.core.monotonicMs + LOST_CLAIMS_POLL_INTERVAL_MS;
+    while (
+      !(await this.registerIncarnation(nodeId, instance, incarnation, [
+        ...this.#undrainEvents(),
+        ...this.#initialTzdataEvents(),
+      ]))
+    ) {
+      if (this.#epoch !== epoch) return;
+      // A leadership transfer rejected the proposal. If the transfer fails, this node stays the leader, so retry.
+      await new Promise<void>((resolve) => this.#options.clock.setTimer(FAILOVER_GRACE_MS, resolve));
     }
-    // Counting begins before the first claim is read, because other nodes report results in the meantime.
-    scheduler.count();
-    const over = await this.#adoptClaims(round);
+    // Start counting before the first claim is read, because other nodes report results in the meantime.
+    scheduler.startCounting();
+    const stale = await this.#adoptClaims(epoch);
     const count =
-      over.length === 0 ? 0 : await this.#settleLost(round, (holder) => scheduler.senders.isOver(holder), over);
-    if (count > 0) settled(count);
-    if (this.#round !== round) return;
-    await expecting.lookFirst();
-    if (this.#round !== round) return;
-    scheduler.begin();
-    this.#lookAtMs = lookAtMs;
-    begun();
+      stale.length === 0
+        ? 0
+        : await this.#reclaimLost(epoch, (holder) => scheduler.senders.isDeadIncarnation(holder), stale);
+    if (count > 0) onReclaimed(count);
+    if (this.#epoch !== epoch) return;
+    await successMonitor.runInitialPoll();
+    if (this.#epoch !== epoch) return;
+    scheduler.start();
+    this.#nextPollAtMs = nextPollAtMs;
+    onStarted();
   }
 
-  /** Makes the start of a node known, so that it may get claims. Returns false if this node cannot commit that. */
-  async makeKnown(
+  /**
+   * Records an incarnation of a node in the log, which makes it eligible for claims. Returns false if this node cannot
+   * commit.
+   */
+  async registerIncarnation(
     nodeId: string,
     instance: string,
     incarnation: number,
-    along: readonly TaskEvent[] = [],
+    extraEvents: readonly TaskEvent[] = [],
   ): Promise<boolean> {
-    const outcome = await proposed(this.#options.replica, {
+    const outcome = await proposeAsync(this.#options.replica, {
       requires: [{ type: 'incarnation-is-new', nodeId, instance, incarnation }],
       events: [
-        { type: 'NodeStarted', nodeId, instance, incarnation, ...(this.#keepsHistory ? { isRecorded: true } : {}) },
-        ...along,
+        { type: 'NodeStarted', nodeId, instance, incarnation, ...(this.#recordsHistory ? { isRecorded: true } : {}) },
+        ...extraEvents,
       ],
       by: `node:${nodeId}`,
     });
     return outcome.kind === 'applied' || outcome.kind === 'not-applied';
   }
 
-  /** Members of the released version do not know the history. */
-  get #keepsHistory(): boolean {
+  /** Members below this feature level cannot apply history events. */
+  get #recordsHistory(): boolean {
     return featureLevelOf(this.#options.replica.core.configuration) >= HISTORY_LEVEL;
   }
 
   /**
-   * A cluster that was made from the state of another one may still have nodes marked as drained. If its only node were
-   * one of them, nothing would ever be sent. This happens in one entry with the node's first start, so that later
-   * drains stay.
+   * Clears the drain marks that a cluster inherits when it is created from another cluster's state. If its only node
+   * stayed drained, no callback would ever be sent. The events share an entry with the node's first start, so later
+   * drains are kept.
    */
-  #undrained(): readonly TaskEvent[] {
+  #undrainEvents(): readonly TaskEvent[] {
     const { identity, projection } = this.#options;
     const { nodes, drained = [] } = projection.entities.meta();
     const started = nodes[identity.nodeId]?.incarnation ?? 0;
@@ -133,8 +148,11 @@ export class LeaderDuties {
     return drained.map((nodeId) => ({ type: 'NodeUndrained', nodeId }));
   }
 
-  /** Where there are no tasks yet, none of them can have due times by other rules of time zones. */
-  #nothingPlanned(): readonly TaskEvent[] {
+  /**
+   * Records the tzdata version in a cluster without tasks, where no due time can have been computed with another
+   * version.
+   */
+  #initialTzdataEvents(): readonly TaskEvent[] {
     const { projection, replica, planner } = this.#options;
     const { tzdata } = planner;
     const { lastTaskId, tzdata: known } = projection.entities.meta();
@@ -143,138 +161,146 @@ export class LeaderDuties {
     return [{ type: 'TasksLookedThrough', tzdata, setBackToMs: null }];
   }
 
-  #settleLost(round: number, isLost: (holder: ClaimHolder) => boolean, among?: readonly RunRef[]): Promise<number> {
+  #reclaimLost(
+    epoch: number,
+    isLost: (holder: ClaimHolder) => boolean,
+    candidates?: readonly RunRef[],
+  ): Promise<number> {
     const options = {
       ...this.#options,
-      // A node that does not lead hears nobody, and cannot tell who is lost.
-      isLost: (holder: ClaimHolder) => this.#round === round && isLost(holder),
+      // A node that has lost leadership has no contact information, so it must not declare any node lost.
+      isLost: (holder: ClaimHolder) => this.#epoch === epoch && isLost(holder),
     };
-    return settleLostClaims(options, among && groupsOf(among));
+    return reclaimLostClaims(options, candidates && splitIntoBatches(candidates));
   }
 
   /**
-   * Counts all open claims. Returns those of starts that are over, which are settled next. If that is refused because
-   * another node is about to take over, the search for lost nodes finds them later.
+   * Counts all open claims, and returns those of dead incarnations, which the caller reclaims. If a leadership transfer
+   * rejects that, the periodic poll for lost nodes finds them later.
    */
-  async #adoptClaims(round: number): Promise<readonly RunRef[]> {
+  async #adoptClaims(epoch: number): Promise<readonly RunRef[]> {
     const { projection, scheduler } = this.#options;
-    const over: RunRef[] = [];
-    for await (const claims of openClaims(projection)) {
-      if (this.#round !== round) return [];
+    const stale: RunRef[] = [];
+    for await (const claims of scanOpenClaims(projection)) {
+      if (this.#epoch !== epoch) return [];
       await projection.load(
         claims.flatMap(({ taskId, run }) => refsOfRun(taskId, run)),
         false,
       );
       for (const { taskId, run } of claims) {
-        // Large rows may have pushed this one out of memory again.
-        const isThere = projection.findMissing(refsOfRun(taskId, run)).length === 0;
-        const task = isThere ? projection.entities.task(taskId) : await projection.readTask(taskId);
-        const execution = isThere
+        // Large rows may have evicted this one from the cache.
+        const isLoaded = projection.findMissing(refsOfRun(taskId, run)).length === 0;
+        const task = isLoaded ? projection.entities.task(taskId) : await projection.readTask(taskId);
+        const execution = isLoaded
           ? projection.entities.execution(taskId, run)
           : await projection.readExecution(taskId, run);
-        if (this.#round !== round) return [];
-        const held = execution?.attempts.at(-1);
-        if (task === undefined || execution === undefined || held === undefined) continue;
+        if (this.#epoch !== epoch) return [];
+        const lastAttempt = execution?.attempts.at(-1);
+        if (task === undefined || execution === undefined || lastAttempt === undefined) continue;
         if (!hasOpenAttempt(execution) && execution.state !== 'running') continue;
         scheduler.adopt(task, execution);
-        // The target works on it, whatever has become of the node.
+        // The target is running the job, so the fate of the sending node does not matter.
         if (execution.state === 'running') continue;
-        if (scheduler.senders.isOver(held) || isFromEarlierIncarnation(held, projection.entities.meta()))
-          over.push({ taskId, run });
+        if (
+          scheduler.senders.isDeadIncarnation(lastAttempt) ||
+          isFromEarlierIncarnation(lastAttempt, projection.entities.meta())
+        )
+          stale.push({ taskId, run });
       }
     }
-    return over;
+    return stale;
   }
 
   /**
-   * Gives the claims of lost nodes to other nodes. A leader has at least one turn with each heartbeat, so this needs no
-   * timer that would wake an idle node.
+   * Polls the background services and reclaims the claims of lost nodes. A leader has at least one turn per heartbeat,
+   * so this needs no timer that would wake an idle node.
    */
-  turned(): void {
-    const { replica, scheduler, others, settled, failed } = this.#options;
-    for (const other of others) other.turned();
-    if (replica.core.monotonicMs < this.#lookAtMs) return;
-    // Judges each start of a node by itself. A node that restarts quickly was never silent, but does not send what its
-    // earlier start had (known bug 33).
+  afterTurn(): void {
+    const { replica, scheduler, services, onReclaimed, failed } = this.#options;
+    for (const service of services) service.afterTurn();
+    if (replica.core.monotonicMs < this.#nextPollAtMs) return;
+    // Check each incarnation separately. A node that restarts quickly never looks unresponsive, but does not send the
+    // claims of its previous incarnation (known bug 33).
     const isLost = (holder: ClaimHolder): boolean => scheduler.senders.isLost(holder);
     if (!scheduler.holders.some(isLost)) {
-      this.#lookLater();
+      this.#scheduleNextPoll();
       return;
     }
-    this.#lookAtMs = Number.POSITIVE_INFINITY;
-    const round = this.#round;
-    this.#settleLost(round, isLost).then((count) => {
-      if (count > 0) settled(count);
-      if (this.#round === round) this.#lookLater();
+    this.#nextPollAtMs = Number.POSITIVE_INFINITY;
+    const epoch = this.#epoch;
+    this.#reclaimLost(epoch, isLost).then((count) => {
+      if (count > 0) onReclaimed(count);
+      if (this.#epoch === epoch) this.#scheduleNextPoll();
     }, failed);
   }
 
-  #lookLater(): void {
-    this.#lookAtMs = this.#options.replica.core.monotonicMs + LOST_LOOKED_FOR_MS;
+  #scheduleNextPoll(): void {
+    this.#nextPollAtMs = this.#options.replica.core.monotonicMs + LOST_CLAIMS_POLL_INTERVAL_MS;
   }
 }
 
-export interface SettlingOptions {
+export interface ReclaimOptions {
   readonly projection: Projection;
   readonly replica: Replica;
-  readonly decideEnd: DecideEnd;
-  /** Whether the node has ended or restarted since it got the claim, and so will never report on it. */
+  readonly decideResult: OutcomeDecider;
+  /** Whether the node has stopped or restarted since it got the claim, and so will never report its result. */
   readonly isLost: (holder: ClaimHolder) => boolean;
-  readonly lost: () => void;
+  readonly onAttemptLost: () => void;
 }
 
 /**
- * Settles the claims of nodes and starts that are gone: another node makes the next attempt, or the outcome is unknown
- * if the task may be sent only once. No node ever sends the claim of another start (I6). Returns how many were settled.
+ * Reclaims the claims of lost nodes and dead incarnations: another node makes the next attempt, or the outcome becomes
+ * unknown for an `at_most_once` task. A node never sends the claim of another incarnation (I6). Returns the number of
+ * reclaimed claims.
  */
-async function settleLostClaims(
-  options: SettlingOptions,
-  among: AsyncIterable<readonly RunRef[]> | Iterable<readonly RunRef[]> = openClaims(options.projection),
+async function reclaimLostClaims(
+  options: ReclaimOptions,
+  candidates: AsyncIterable<readonly RunRef[]> | Iterable<readonly RunRef[]> = scanOpenClaims(options.projection),
 ): Promise<number> {
   const { projection } = options;
-  let settled = 0;
-  for await (const claims of among) {
+  let reclaimed = 0;
+  for await (const claims of candidates) {
     await projection.load(claims.flatMap(({ taskId, run }) => refsOfRun(taskId, run)));
-    const outcomes = await settleAmong(claims, options);
-    if (outcomes === null) return settled;
-    settled += outcomes;
+    const outcomes = await reclaimBatch(claims, options);
+    if (outcomes === null) return reclaimed;
+    reclaimed += outcomes;
   }
-  return settled;
+  return reclaimed;
 }
 
 /**
- * Returns open claims in groups that fit into memory. It reads larger pages, because each page has to search everything
- * that is not flushed yet.
+ * Yields the open claims in batches that fit into memory. It reads larger pages, because each page has to search all
+ * unflushed state.
  */
-async function* openClaims(projection: Projection): AsyncGenerator<readonly RunRef[]> {
+async function* scanOpenClaims(projection: Projection): AsyncGenerator<readonly RunRef[]> {
   for (let after: RunRef | null = null; ; ) {
-    const page: readonly RunRef[] = await projection.openClaims(after, OPEN_CLAIMS_PAGE);
-    yield* groupsOf(page);
+    const page: readonly RunRef[] = await projection.openClaims(after, OPEN_CLAIMS_PAGE_SIZE);
+    yield* splitIntoBatches(page);
     after = page.at(-1) ?? null;
-    if (page.length < OPEN_CLAIMS_PAGE) return;
+    if (page.length < OPEN_CLAIMS_PAGE_SIZE) return;
   }
 }
 
-function* groupsOf(claims: readonly RunRef[]): Generator<readonly RunRef[]> {
-  for (let at = 0; at < claims.length; at += SETTLE_BATCH) yield claims.slice(at, at + SETTLE_BATCH);
+function* splitIntoBatches(claims: readonly RunRef[]): Generator<readonly RunRef[]> {
+  for (let at = 0; at < claims.length; at += RECLAIM_BATCH_SIZE) yield claims.slice(at, at + RECLAIM_BATCH_SIZE);
 }
 
-/** Returns null if this node cannot decide anything any more. */
-async function settleAmong(claims: readonly RunRef[], options: SettlingOptions): Promise<number | null> {
-  const { projection, replica, decideEnd, isLost, lost } = options;
+/** Returns the number of reclaimed claims, or null if this node can no longer commit. */
+async function reclaimBatch(claims: readonly RunRef[], options: ReclaimOptions): Promise<number | null> {
+  const { projection, replica, decideResult, isLost, onAttemptLost } = options;
   const pairs = claims.flatMap(({ taskId, run }): readonly LogDecision[] => {
-    // If it is not in memory any more, the next look finds it.
+    // If the rows were evicted, the next poll finds the claim again.
     if (projection.findMissing(refsOfRun(taskId, run)).length > 0) return [];
     const task = projection.entities.task(taskId);
     const execution = projection.entities.execution(taskId, run);
-    const held = execution?.attempts.at(-1);
-    if (task === undefined || held === undefined || !hasOpenAttempt(execution)) return [];
-    if (!isLost(held) && !isFromEarlierIncarnation(held, projection.entities.meta())) return [];
-    return decideEnd(task, execution, { kind: 'lost' });
+    const lastAttempt = execution?.attempts.at(-1);
+    if (task === undefined || lastAttempt === undefined || !hasOpenAttempt(execution)) return [];
+    if (!isLost(lastAttempt) && !isFromEarlierIncarnation(lastAttempt, projection.entities.meta())) return [];
+    return decideResult(task, execution, { kind: 'lost' });
   });
-  const outcomes = await Promise.all(pairs.map((pair) => proposed(replica, pair)));
+  const outcomes = await Promise.all(pairs.map((pair) => proposeAsync(replica, pair)));
   if (outcomes.some(({ kind }) => kind === 'refused' || kind === 'unknown')) return null;
   const applied = outcomes.filter(({ kind }) => kind === 'applied').length;
-  for (let count = 0; count < applied; count += 1) lost();
+  for (let count = 0; count < applied; count += 1) onAttemptLost();
   return applied;
 }

@@ -6,23 +6,23 @@ import type { ClaimHolder } from '../../tasks/event.ts';
 import { rateIntervalMs } from '../../tasks/named-limits.ts';
 import type { NamedLimit } from '../../tasks/operation.ts';
 import type { TaskId } from '../../tasks/task.ts';
-import { LIMIT_PAUSE_MAX_MS, RATE_FAILING_MS, SEND_LEASE_OVER_MS } from '../limits.ts';
+import { LIMIT_PAUSE_MAX_MS, RATE_OWNER_FAILOVER_MS, SEND_LEASE_EXPIRY_WAIT_MS } from '../limits.ts';
 import { keyOfHolder } from './claim-holders.ts';
 
 /**
- * The room that each named limit has for further callbacks. If it has a rate, the leader pauses after each claim, and
- * the tasks wait for their turn in its queue. The node that sends the callbacks keeps the rate exactly: see
+ * The leader's rate limiter and concurrency check for named limits. For a limit with a rate, the leader pauses after
+ * each claim while further runs wait in the limit's queue. The sending node enforces the exact rate: see
  * `keeping-rates.ts`.
  */
-export class LimitGates {
+export class RateLimiter {
   readonly #limits: () => StateMeta['limits'];
   readonly #share: number;
-  /** When the pause of each limit ends, by the monotonic clock. */
+  /** When each limit admits its next claim, by the monotonic clock. */
   readonly #pausedUntilMs = new Map<string, number>();
-  /** Nodes whose requests for a limit had no answer, and since when. */
+  /** Per limit: the node whose requests get no response, and since when. */
   readonly #failing = new Map<string, { readonly nodeId: string; readonly sinceMs: number }>();
 
-  /** With `share`, the gates admit only that part of each limit. */
+  /** `share` scales the concurrency and the rate of every limit. */
   constructor(limits: () => StateMeta['limits'], share = 1) {
     this.#limits = limits;
     this.#share = share;
@@ -37,40 +37,41 @@ export class LimitGates {
     return this.#limits()?.[name]?.rate !== undefined;
   }
 
-  /** `open` is the number of callbacks of this limit that are in progress. */
-  roomOf(name: string, open: number, nowMs: number): number {
+  /** Returns how many more claims the limit admits now. `open` is the number of its callbacks in flight. */
+  freeSlots(name: string, open: number, nowMs: number): number {
     const { concurrency, rate } = this.#limitOf(name);
-    const room = concurrency - open;
-    if (rate === undefined || room <= 0) return room;
+    const free = concurrency - open;
+    if (rate === undefined || free <= 0) return free;
     return (this.#pausedUntilMs.get(name) ?? 0) > nowMs ? 0 : 1;
   }
 
-  taken(name: string, nowMs: number): void {
+  takeToken(name: string, nowMs: number): void {
     const { rate } = this.#limits()?.[name] ?? {};
     if (rate === undefined) this.#pausedUntilMs.delete(name);
     else
       this.#pausedUntilMs.set(
         name,
-        Math.max(this.#pausedUntilMs.get(name) ?? 0, nowMs - BEHIND_MS) + rateIntervalMs(rate, SPARE_MS) / this.#share,
+        Math.max(this.#pausedUntilMs.get(name) ?? 0, nowMs - CATCH_UP_MAX_MS) +
+          rateIntervalMs(rate, SAFETY_MARGIN_MS) / this.#share,
       );
   }
 
-  /** When the pause ends. Null if there is no rate, or if too many callbacks are in progress anyway. */
+  /** Returns when the limit admits its next claim. Null if it has no rate, or is at its concurrency. */
   nextAtMs(name: string, open: number): number | null {
     const { concurrency, rate } = this.#limitOf(name);
     return rate === undefined || open >= concurrency ? null : (this.#pausedUntilMs.get(name) ?? 0);
   }
 
-  /** A request of this node has ended. */
-  ended(name: string, nodeId: string, isAnswer: boolean, nowMs: number): void {
-    if (isAnswer) this.#failing.delete(name);
+  /** Records whether a request that this node sent for the limit got a response. */
+  onRequestEnded(name: string, nodeId: string, didRespond: boolean, nowMs: number): void {
+    if (didRespond) this.#failing.delete(name);
     else if (this.#failing.get(name)?.nodeId !== nodeId) this.#failing.set(name, { nodeId, sinceMs: nowMs });
   }
 
-  /** Whether this node has had no answer for a while, so that another one should try. */
+  /** Whether the node's requests have had no response for a while, so that another node should send. */
   isFailing(name: string, nodeId: string | undefined, nowMs: number): boolean {
     const failing = this.#failing.get(name);
-    return failing !== undefined && failing.nodeId === nodeId && nowMs - failing.sinceMs >= RATE_FAILING_MS;
+    return failing !== undefined && failing.nodeId === nodeId && nowMs - failing.sinceMs >= RATE_OWNER_FAILOVER_MS;
   }
 
   clear(): void {
@@ -79,103 +80,103 @@ export class LimitGates {
   }
 }
 
-/**
- * How much of a delay a late turn may catch up on. Without this, a rate of hundreds per second would never be reached.
- */
-const BEHIND_MS = 20;
+/** How much delay a late turn may make up for. Without this, a rate of hundreds per second would never be reached. */
+const CATCH_UP_MAX_MS = 20;
 
-/** Some callbacks take longer than others until they reach their target. */
-const SPARE_MS = 200;
+/** A safety margin, because the latency to the target varies between callbacks. */
+const SAFETY_MARGIN_MS = 200;
 
-export interface RateHoldersOptions {
+export interface RateOwnersOptions {
   readonly projection: Pick<Projection, 'entities'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly self: ClaimHolder;
-  readonly isAlone: () => boolean;
+  readonly isSingleNode: () => boolean;
 }
 
-interface Newest {
+interface Ownership {
   readonly nodeId: string;
   readonly key: string;
-  /** From when on no other node sends. */
-  readonly aloneFromMs: number;
-  /** The last claim of the node before. */
-  readonly beforeMs: number;
-  claimedMs: number;
+  /** The time from which no other node can be sending. */
+  readonly exclusiveFromMs: number;
+  /** The time of the previous owner's last claim. */
+  readonly previousClaimAtMs: number;
+  claimedAtMs: number;
 }
 
-/** The holder if a limit has no rate: all nodes send. */
-const EVERYBODY = { nodeId: '', incarnation: 0 };
+/** The owner of a limit without a rate, for which all nodes send. */
+const ALL_NODES = { nodeId: '', incarnation: 0 };
 
 /**
- * Which node sends for each limit with a rate. That is one at a time, the one with the newest claim, because only a
- * single clock can keep a rate exactly. Every node reads it from the log. The node before may not have heard of it yet,
- * and may send for as long as its lease lasts (I6). The next one waits until that is over.
+ * Tracks which node sends the callbacks of each rate limit. Only one node does at a time, the one with the newest
+ * claim, because only a single clock can enforce a rate exactly. Every node derives the owner from the log. The
+ * previous owner may be unaware of the change and can send until its lease expires (I6), so the new owner waits that
+ * long.
  */
-export class RateHolders {
-  readonly #options: RateHoldersOptions;
-  readonly #newest = new Map<string, Newest>();
-  /** The time since which this process knows all claims. */
-  #knowsSinceMs: number;
+export class RateOwners {
+  readonly #options: RateOwnersOptions;
+  readonly #owners = new Map<string, Ownership>();
+  /** The time since which this process has seen every claim. */
+  #trackingSinceMs: number;
 
-  constructor(options: RateHoldersOptions) {
+  constructor(options: RateOwnersOptions) {
     this.#options = options;
-    this.#knowsSinceMs = options.clock.monotonicMs();
+    this.#trackingSinceMs = options.clock.monotonicMs();
   }
 
   /** Called on every node for each entry. */
-  applied({ pairs }: EntryContent, results: readonly ApplyResult[]): void {
+  onApplied({ pairs }: EntryContent, results: readonly ApplyResult[]): void {
     if (this.#options.projection.entities.meta().limits === undefined) return;
-    for (const [at, { events }] of pairs.entries()) {
-      if (results[at]?.applied !== true) continue;
+    for (const [index, { events }] of pairs.entries()) {
+      if (results[index]?.applied !== true) continue;
       for (const event of events) {
-        if (event.type === 'LimitRemoved') this.#newest.delete(event.name);
-        if (event.type === 'ExecutionClaimed' || event.type === 'AttemptClaimed') this.#claimed(event.taskId, event);
+        if (event.type === 'LimitRemoved') this.#owners.delete(event.name);
+        if (event.type === 'ExecutionClaimed' || event.type === 'AttemptClaimed')
+          this.#recordClaim(event.taskId, event);
       }
     }
   }
 
-  /** A snapshot has replaced the state. It does not tell which claim was the last one. */
-  replaced(): void {
-    this.#newest.clear();
-    this.#knowsSinceMs = this.#options.clock.monotonicMs();
+  /** Resets the owners, because a snapshot does not show which claim was the newest. */
+  onSnapshotInstalled(): void {
+    this.#owners.clear();
+    this.#trackingSinceMs = this.#options.clock.monotonicMs();
   }
 
-  #claimed(taskId: TaskId, event: ClaimHolder): void {
-    const { projection, clock, isAlone } = this.#options;
+  #recordClaim(taskId: TaskId, event: ClaimHolder): void {
+    const { projection, clock, isSingleNode } = this.#options;
     const { limit = '' } = projection.entities.task(taskId)?.definition ?? {};
-    const set = projection.entities.meta().limits?.[limit];
-    if (set === undefined) return;
-    const holder = set.rate === undefined ? EVERYBODY : event;
+    const namedLimit = projection.entities.meta().limits?.[limit];
+    if (namedLimit === undefined) return;
+    const holder = namedLimit.rate === undefined ? ALL_NODES : event;
     const nowMs = clock.monotonicMs();
-    const before = this.#newest.get(limit);
+    const previous = this.#owners.get(limit);
     const key = keyOfHolder(holder);
-    if (before?.key === key) {
-      before.claimedMs = nowMs;
+    if (previous?.key === key) {
+      previous.claimedAtMs = nowMs;
       return;
     }
-    const overMs = before === undefined && isAlone() ? 0 : SEND_LEASE_OVER_MS;
-    this.#newest.set(limit, {
+    const leaseWaitMs = previous === undefined && isSingleNode() ? 0 : SEND_LEASE_EXPIRY_WAIT_MS;
+    this.#owners.set(limit, {
       nodeId: holder.nodeId,
       key,
-      aloneFromMs: overMs + (before === undefined ? this.#knowsSinceMs : nowMs),
-      beforeMs: before?.claimedMs ?? Number.NEGATIVE_INFINITY,
-      claimedMs: nowMs,
+      exclusiveFromMs: leaseWaitMs + (previous === undefined ? this.#trackingSinceMs : nowMs),
+      previousClaimAtMs: previous?.claimedAtMs ?? Number.NEGATIVE_INFINITY,
+      claimedAtMs: nowMs,
     });
   }
 
-  /** The node that sends for this limit. Undefined if nobody knows. */
-  of(limit: string): string | undefined {
-    return this.#newest.get(limit)?.nodeId;
+  /** Returns the node that sends for this limit, or undefined if unknown. */
+  ownerOf(limit: string): string | undefined {
+    return this.#owners.get(limit)?.nodeId;
   }
 
   /**
-   * When this node may send for the limit at the earliest, by the monotonic clock, if its callbacks need this pause.
-   * Null if another node sends for it.
+   * Returns the earliest time at which this node may send for the limit, by the monotonic clock, given the interval
+   * between callbacks. Null if another node owns the limit.
    */
-  firstAtMs(limit: string, pauseMs: number): number | null {
-    const newest = this.#newest.get(limit);
-    if (newest?.key !== keyOfHolder(this.#options.self)) return null;
-    return Math.max(newest.aloneFromMs + Math.min(pauseMs, LIMIT_PAUSE_MAX_MS), newest.beforeMs + pauseMs);
+  earliestSendAtMs(limit: string, pauseMs: number): number | null {
+    const owner = this.#owners.get(limit);
+    if (owner?.key !== keyOfHolder(this.#options.self)) return null;
+    return Math.max(owner.exclusiveFromMs + Math.min(pauseMs, LIMIT_PAUSE_MAX_MS), owner.previousClaimAtMs + pauseMs);
   }
 }

@@ -6,26 +6,26 @@ import { isReceiverUrl, receiverNameOf } from '../../tasks/receiver.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { YoungMap } from '../../young-map.ts';
 import {
-  AHEAD_BONUS_MAX,
-  FAILED_LATELY_MS,
   LOOK_AHEAD_MS,
+  PRECLAIM_BONUS_MAX,
+  RECENT_FAILURE_WINDOW_MS,
   RESERVED_SLOTS_PER_TARGET,
   TARGET_CLAIMS_MAX,
-  TARGET_LINE_MAX,
-  TARGET_LINE_PER_SLOT,
-  TARGET_LINE_SHORT,
-  TASK_PLACES_MIN,
+  TARGET_QUEUE_LOW_WATERMARK,
+  TARGET_QUEUE_MAX,
+  TARGET_QUEUE_PER_SLOT,
+  TASK_SLOTS_MIN,
 } from '../limits.ts';
 import { Heap } from '../queues.ts';
-import { ClaimHolders, type Holder } from './claim-holders.ts';
-import { LimitGates } from './limit-rates.ts';
-import { type PoolKey, poolOf, type SlotKey } from './queue-key.ts';
+import { ClaimHolders, type CountedHolder } from './claim-holders.ts';
+import { RateLimiter } from './limit-rates.ts';
+import { type PoolKey, poolIdOf, type SlotKey } from './queue-key.ts';
 import type { WaitReason } from './queue-kinds.ts';
 import type { QueueView } from './queue-stats.ts';
-import type { Priority } from './run-queues.ts';
+import type { QueuePriority } from './run-queues.ts';
 
 /**
- * Counts open claims, and decides whether another run may start. Four things limit that:
+ * The concurrency limiter counts open claims and decides whether another run may start. Four limits apply:
  *
  * - the concurrency of the target's pool, plus a short local queue at the senders (decision 0023);
  * - the task's share of that pool;
@@ -38,38 +38,41 @@ import type { Priority } from './run-queues.ts';
  */
 
 /**
- * Dynamic thresholds, as switches use them for shared buffers: a namespace may hold this many times the slots that are
- * still free. Alone, it gets 3/4 of all slots for a backlog, and 7/8 or 15/16 for targets that hold few.
+ * Dynamic thresholds, as in the shared buffers of network switches: a namespace may hold this many times the slots that
+ * are still free. A single namespace gets 3/4 of all slots for a backlog, and 7/8 or 15/16 for targets that hold few
+ * slots.
  */
-const TIMES_FREE: Readonly<Record<Priority, number>> = {
+const FREE_SLOT_MULTIPLIER: Readonly<Record<QueuePriority, number>> = {
   responsive: 15,
   on_time: 7,
   catching_up: 15,
   below_share: 3,
   backlog: 3,
 };
-const BACKLOG_SHARE = TIMES_FREE.backlog / (TIMES_FREE.backlog + 1);
+const BACKLOG_SHARE = FREE_SLOT_MULTIPLIER.backlog / (FREE_SLOT_MULTIPLIER.backlog + 1);
 
-/** How many requests the connected workers of a name take at a time: in total, and at one node. */
+/** The concurrency of the connected workers with a given name: across the cluster, and at one node. */
 export interface WorkerSlots {
   of(worker: string): number;
   at(nodeId: string, worker: string): number;
 }
 
-export interface Capacity {
-  /** The nodes that get claims now. */
+export interface ClusterCapacity {
+  /** The number of nodes that are eligible for claims. */
   readonly nodes: number;
-  /** The nodes that share the concurrency of a target, including unreachable ones. */
+  /** The number of nodes that share the concurrency of a target, including unreachable ones. */
   readonly members: number;
-  /** The requests that `nodes` may have in flight together. */
+  /** The total in-flight request limit of the eligible nodes. */
   readonly slots: number;
   readonly targets: StateMeta['targets'];
 }
 
-interface LimiterOptions {
+interface ConcurrencyLimiterOptions {
   readonly limits: () => StateMeta['limits'];
   readonly workers: WorkerSlots;
-  /** Whether queued runs need a free slot of this pool. Until they have one, the local queues are not refilled. */
+  /**
+   * Whether queued runs need a free slot of this pool. Until they get one, the senders' local queues are not refilled.
+   */
   readonly needsFreeSlot: (pool: string) => boolean;
   readonly onSlotFreed: (pool: string) => void;
 }
@@ -87,21 +90,30 @@ interface TargetUsage extends Usage {
 interface Pool {
   readonly id: string;
   claims: number;
-  /** How many of `claims` are not due yet. */
+  /** How many of `claims` are preclaims that are not due yet. */
   ahead: number;
   failing: number;
   readonly dueByNode: Map<string, number>;
-  /** When the last request of a node got no response. */
+  /** Per node: when its last request failed without a response. */
   readonly failedAtMs: Map<string, number>;
-  /** How many requests got a response in the window that began at `windowAtMs`, and in the one before. */
+  /** How many requests got a response in the window that began at `windowAtMs`, and in the previous window. */
   completed: number;
   completedBefore: number;
   windowAtMs: number;
 }
 
-/** `job`: the target has accepted the run and works on it. The run holds no slot, but counts for its named limit. */
+/**
+ * In state `job`, the target has accepted the run and is executing it. The run holds no slot, but counts against its
+ * named limit.
+ */
 type Claim = { readonly limit: string | null; readonly sinceMs: number } & (
-  | { state: 'ahead' | 'due' | 'released'; readonly dueAtMs: number; key: SlotKey; pool: Pool; readonly holder: Holder }
+  | {
+      state: 'ahead' | 'due' | 'released';
+      readonly dueAtMs: number;
+      key: SlotKey;
+      pool: Pool;
+      readonly holder: CountedHolder;
+    }
   | { readonly state: 'job' }
 );
 type NodeClaim = Exclude<Claim, { state: 'job' }>;
@@ -111,30 +123,30 @@ type LimitKey = Pick<PoolKey, 'limit' | 'lane'>;
 const FAILING_SHARE = 1 / 2;
 const NO_CLAIMS: readonly Claim[] = [];
 
-export class Limiter {
-  readonly #options: LimiterOptions;
+export class ConcurrencyLimiter {
+  readonly #options: ConcurrencyLimiterOptions;
   readonly #pools = new Map<string, Pool>();
   readonly #targets = new Map<string, TargetUsage>();
   readonly #claims = new YoungMap<TaskId, Map<number, Claim>>();
   readonly #holders = new ClaimHolders();
   readonly #ahead = new Heap<NodeClaim>((a, b) => a.dueAtMs - b.dueAtMs);
-  readonly #limits: LimitGates;
+  readonly #limits: RateLimiter;
   readonly #openByLimit = new Map<string, number>();
-  readonly #failingLimits: LimitGates;
+  readonly #failingLimits: RateLimiter;
   readonly #failingByLimit = new Map<string, number>();
   readonly #slotsByNamespace = new Map<string | null, number>();
   #slotsHeld = 0;
-  #capacity: Capacity = { nodes: 1, members: 1, slots: Number.POSITIVE_INFINITY, targets: undefined };
+  #capacity: ClusterCapacity = { nodes: 1, members: 1, slots: Number.POSITIVE_INFINITY, targets: undefined };
   #nowMs = 0;
   #monotonicMs = 0;
 
-  constructor(options: LimiterOptions) {
+  constructor(options: ConcurrencyLimiterOptions) {
     this.#options = options;
-    this.#limits = new LimitGates(options.limits);
-    this.#failingLimits = new LimitGates(options.limits, FAILING_SHARE);
+    this.#limits = new RateLimiter(options.limits);
+    this.#failingLimits = new RateLimiter(options.limits, FAILING_SHARE);
   }
 
-  /** Sets the time. Claims that were made ahead and are due now take their slots, even if that overfills a pool. */
+  /** Advances the time. Preclaims that have become due take their slots, even if that overfills a pool. */
   advance(nowMs: number, monotonicMs: number): void {
     this.#nowMs = nowMs;
     this.#monotonicMs = monotonicMs;
@@ -144,12 +156,12 @@ export class Limiter {
       if (claim.state !== 'ahead') continue;
       claim.state = 'due';
       claim.pool.ahead -= 1;
-      add(claim.pool.dueByNode, claim.holder.nodeId, 1);
+      addToCount(claim.pool.dueByNode, claim.holder.nodeId, 1);
     }
   }
 
   /** Returns whether the capacity has changed. */
-  setCapacity(capacity: Capacity): boolean {
+  setCapacity(capacity: ClusterCapacity): boolean {
     const { nodes, members, slots, targets } = this.#capacity;
     this.#capacity = capacity;
     return (
@@ -160,7 +172,9 @@ export class Limiter {
     );
   }
 
-  /** Why a run of this queue cannot start, or null. The share of its namespace is checked by `admits`. */
+  /**
+   * Returns why a run of this queue cannot start, or null if it can. `admits` checks the namespace's share separately.
+   */
   blockerOf(key: SlotKey): WaitReason | null {
     if (key.taskId !== null && this.freeForTask(key, key.taskId) <= 0) return 'task_concurrency';
     return this.#freeInPool(key, null) <= 0 ? 'target_concurrency' : this.limitBlocker(key);
@@ -171,22 +185,25 @@ export class Limiter {
     return this.nextTokenAtMs(key) === null ? 'limit_concurrency' : 'rate_limit';
   }
 
-  /** How many more claims this key may get. The claims of `replacing` end with the new one, so they do not count. */
+  /**
+   * Returns how many more claims this key may get. The claims of the task `replacing` end with the new one, so they do
+   * not count.
+   */
   free(key: SlotKey, replacing: TaskId | null = null): number {
     return Math.min(this.#freeInPool(key, replacing), this.#freeInLimit(key, replacing));
   }
 
   /**
-   * The same before the due time, when the other claims that were made ahead count as well. A busy target gets as many
-   * more as it has recently completed within the look-ahead, so a slow one never collects them.
+   * Like `free`, but for preclaims, so existing preclaims count as well. A busy target gets a bonus of as many claims
+   * as it has recently completed within the look-ahead, so preclaims never pile up for a slow target.
    */
-  freeAhead(key: SlotKey): number {
-    const pool = this.#pools.get(poolOf(key));
+  freeForPreclaims(key: SlotKey): number {
+    const pool = this.#pools.get(poolIdOf(key));
     if (pool === undefined) return this.#freeInPool(key, null);
     this.#rollWindow(pool);
     return (
       this.#freeInPool(key, null) +
-      (key.lane === 'failing' ? 0 : Math.min(AHEAD_BONUS_MAX, pool.completedBefore) - pool.ahead)
+      (key.lane === 'failing' ? 0 : Math.min(PRECLAIM_BONUS_MAX, pool.completedBefore) - pool.ahead)
     );
   }
 
@@ -198,66 +215,72 @@ export class Limiter {
     pool.windowAtMs = this.#monotonicMs;
   }
 
-  /** Half of all slots are kept for runs that are due. */
-  get admitsAhead(): boolean {
+  /** Whether another preclaim is allowed. Half of all slots are reserved for due runs. */
+  get admitsPreclaim(): boolean {
     return 2 * this.#slotsHeld < this.#capacity.slots;
   }
 
   /**
-   * How many more claims one task may get: half of the slots that the other tasks of its pool leave. Otherwise a task
-   * with slow requests would come to hold all of them. A named limit is meant for its tasks, and is not divided.
+   * Returns how many more claims one task may get: half of the slots that the other tasks of its pool leave free.
+   * Otherwise a task with slow requests would end up holding all of them. A named limit is not divided among its tasks.
    */
   freeForTask(key: SlotKey, taskId: TaskId): number {
     if (key.limit !== null) return Number.POSITIVE_INFINITY;
-    const pool = this.#pools.get(poolOf(key));
+    const pool = this.#pools.get(poolIdOf(key));
     const own = this.#countClaims(taskId, (claim) => claim.state === 'due' && claim.pool === pool);
-    const left = this.#concurrencyOf(key) - (dueIn(pool) - own);
-    return Math.max(TASK_PLACES_MIN, Math.ceil(left / 2)) - own;
+    const left = this.#concurrencyOf(key) - (dueClaimsOf(pool) - own);
+    return Math.max(TASK_SLOTS_MIN, Math.ceil(left / 2)) - own;
   }
 
-  admits(namespace: string | null, priority: Priority): boolean {
+  admits(namespace: string | null, priority: QueuePriority): boolean {
     const free = this.#capacity.slots - this.#slotsHeld;
-    return (this.#slotsByNamespace.get(namespace) ?? 0) < TIMES_FREE[priority] * free;
+    return (this.#slotsByNamespace.get(namespace) ?? 0) < FREE_SLOT_MULTIPLIER[priority] * free;
   }
 
-  /** A quarter of the slots that are reserved for runs on time. */
+  /** A quarter of the slots that are reserved for on-time runs. */
   get reservedPerSecond(): number {
     return this.#capacity.slots / 32;
   }
 
-  /** How much the pool holds, compared with an equal share of the slots. */
+  /** Classifies the pool by its claims, relative to an equal share of all slots. */
   shareOf(key: SlotKey): 'few' | 'below_share' | 'backlog' {
-    const held = this.#pools.get(poolOf(key))?.claims ?? 0;
+    const held = this.#pools.get(poolIdOf(key))?.claims ?? 0;
     const equalShare = (BACKLOG_SHARE * this.#capacity.slots) / (this.#pools.size + 1);
     if (held > 0 && held + 1 > equalShare) return 'backlog';
     return held < RESERVED_SLOTS_PER_TARGET ? 'few' : 'below_share';
   }
 
   /**
-   * Whether a node holds less than its part of this pool. A node whose requests fail frees its slots at once, and would
-   * attract every run, so it is skipped for a moment.
+   * Whether a node holds less than its share of this pool. A node whose requests fail frees its slots immediately and
+   * would attract every run, so it is skipped briefly after a failure.
    */
   mayAssign(key: SlotKey, nodeId: string): boolean {
-    const pool = this.#pools.get(poolOf(key));
+    const pool = this.#pools.get(poolIdOf(key));
     const held = pool?.dueByNode.get(nodeId) ?? 0;
     const worker = receiverNameOf(key.target);
     if (worker !== null) return held < this.#options.workers.at(nodeId, worker);
     if (pool === undefined) return true;
     const failedAtMs = pool.failedAtMs.get(nodeId) ?? Number.NEGATIVE_INFINITY;
-    const part = Math.ceil(this.#claimsMax(key) / this.#capacity.nodes);
-    return held < part && this.#monotonicMs - failedAtMs > FAILED_LATELY_MS;
+    const share = Math.ceil(this.#claimsMax(key) / this.#capacity.nodes);
+    return held < share && this.#monotonicMs - failedAtMs > RECENT_FAILURE_WINDOW_MS;
   }
 
   hasRate(limit: string): boolean {
     return this.#limits.hasRate(limit);
   }
-  /** Claims of an earlier leader have taken their token already, so `acquire` does not. */
+  /**
+   * Consumes a rate token. This is separate from `acquire`, because the claims of an earlier leader already have
+   * theirs.
+   */
   takeToken({ limit, lane }: LimitKey): void {
     if (limit === null) return;
-    this.#limits.taken(limit, this.#monotonicMs);
-    if (lane === 'failing') this.#failingLimits.taken(limit, this.#monotonicMs);
+    this.#limits.takeToken(limit, this.#monotonicMs);
+    if (lane === 'failing') this.#failingLimits.takeToken(limit, this.#monotonicMs);
   }
-  /** By the monotonic clock. Null if the limit has no rate, or is at its concurrency. */
+  /**
+   * Returns the time of the next rate token, by the monotonic clock. Null if the limit has no rate, or is at its
+   * concurrency.
+   */
   nextTokenAtMs({ limit, lane }: LimitKey): number | null {
     if (limit === null) return null;
     const atMs = this.#limits.nextAtMs(limit, this.#openByLimit.get(limit) ?? 0);
@@ -265,33 +288,33 @@ export class Limiter {
     const failingAtMs = this.#failingLimits.nextAtMs(limit, this.#failingByLimit.get(limit) ?? 0);
     return failingAtMs === null ? null : Math.max(atMs, failingAtMs);
   }
-  /** Whether the requests of this node for the limit have had no response for a while. */
+  /** Whether the node's requests for the limit have had no response for a while. */
   isFailing(limit: string, nodeId: string | undefined): boolean {
     return this.#limits.isFailing(limit, nodeId, this.#monotonicMs);
   }
 
   /**
-   * Counts the claim of a run that is due at `dueAtMs`. A run number is negative while it is provisional,
-   * because another claim may still get it; `release` accepts both signs.
+   * Counts the claim of a run that is due at `dueAtMs`. A run number is negative while it is provisional, because
+   * another claim may still take it; `release` accepts both signs.
    */
-  acquire(key: SlotKey, sender: ClaimHolder, taskId: TaskId, run: number, dueAtMs = 0, isAhead = false): void {
+  acquire(key: SlotKey, sender: ClaimHolder, taskId: TaskId, run: number, dueAtMs = 0, isPreclaim = false): void {
     const claims = this.#claimsOf(taskId);
     if (claims.has(run)) return;
     const claim: NodeClaim = {
-      state: isAhead ? 'ahead' : 'due',
+      state: isPreclaim ? 'ahead' : 'due',
       dueAtMs,
       limit: key.limit,
-      sinceMs: this.#monotonicMs + (isAhead ? dueAtMs - this.#nowMs : 0),
+      sinceMs: this.#monotonicMs + (isPreclaim ? dueAtMs - this.#nowMs : 0),
       key,
       pool: this.#poolFor(key),
-      holder: this.#holders.take(sender),
+      holder: this.#holders.acquire(sender),
     };
     claims.set(run, claim);
-    if (isAhead) this.#ahead.push(claim);
-    this.#count(claim, 1);
+    if (isPreclaim) this.#ahead.push(claim);
+    this.#updateCounts(claim, 1);
   }
 
-  /** The target has accepted the run as a job, or had done so before this node led. */
+  /** Converts a claim into a job that the target has accepted, possibly under an earlier leader. */
   acceptJob(taskId: TaskId, run: number, limit: string | null = null): void {
     const claims = this.#claims.get(taskId);
     const claim = claims?.get(run) ?? claims?.get(-run);
@@ -299,44 +322,44 @@ export class Limiter {
     this.release(taskId, run);
     if (counted === null) return;
     this.#claimsOf(taskId).set(run, { state: 'job', limit: counted, sinceMs: this.#monotonicMs });
-    add(this.#openByLimit, counted, 1);
+    addToCount(this.#openByLimit, counted, 1);
   }
 
   /**
-   * Frees the slot of an attempt that has ended or was never made. With `ended`, only a claim of that node is released:
-   * the node may have counted as lost, and then the slot belongs to the next attempt. Returns whether a turn is needed
-   * to use the slot, which is not so while the senders have a long local queue.
+   * Frees the slot of an attempt that has ended or was never sent. With `ended`, only a claim of that node is released:
+   * the node may have been declared lost, and then the slot belongs to the next attempt. Returns whether a turn is
+   * needed to refill the slot, which is not the case while the senders have a long local queue.
    */
   release(taskId: TaskId, run: number, ended?: { readonly nodeId: string; readonly didRespond: boolean }): boolean {
     const claims = this.#claims.get(taskId);
-    const number = run > 0 && claims?.has(run) === false ? -run : run;
-    const claim = claims?.get(number);
+    const claimKey = run > 0 && claims?.has(run) === false ? -run : run;
+    const claim = claims?.get(claimKey);
     if (claims === undefined || claim === undefined) return false;
     if (ended !== undefined && (claim.state === 'job' || claim.holder.nodeId !== ended.nodeId)) return false;
-    claims.delete(number);
+    claims.delete(claimKey);
     if (claims.size === 0) this.#claims.delete(taskId);
     if (claim.state === 'job') {
-      if (claim.limit !== null) add(this.#openByLimit, claim.limit, -1);
+      if (claim.limit !== null) addToCount(this.#openByLimit, claim.limit, -1);
       return true;
     }
     const { pool, limit, holder } = claim;
     if (ended !== undefined && claim.state === 'due') {
-      if (limit !== null) this.#limits.ended(limit, ended.nodeId, ended.didRespond, this.#monotonicMs);
+      if (limit !== null) this.#limits.onRequestEnded(limit, ended.nodeId, ended.didRespond, this.#monotonicMs);
       this.#rollWindow(pool);
       pool.completed += Number(ended.didRespond);
       if (ended.didRespond) pool.failedAtMs.delete(ended.nodeId);
       else pool.failedAtMs.set(ended.nodeId, this.#monotonicMs);
     }
-    this.#holders.letGo(holder);
-    this.#count(claim, -1);
+    this.#holders.release(holder);
+    this.#updateCounts(claim, -1);
     claim.state = 'released';
     this.#options.onSlotFreed(pool.id);
-    return dueIn(pool) - this.#concurrencyOf(claim.key) <= TARGET_LINE_SHORT;
+    return dueClaimsOf(pool) - this.#concurrencyOf(claim.key) <= TARGET_QUEUE_LOW_WATERMARK;
   }
 
   /**
-   * Paths of these origins have turned out to be slow. Their open claims move to the slow lane, as they do at their
-   * senders, so that they do not keep the quick paths waiting.
+   * Moves the open claims for newly slow paths of these origins to the slow lane, as their senders do, so that they do
+   * not block the fast paths.
    */
   moveToSlowLane(targets: ReadonlySet<string>, isSlow: (taskId: TaskId) => boolean): void {
     for (const [taskId, claims] of this.#claims)
@@ -344,15 +367,18 @@ export class Limiter {
         if (claim.state === 'job' || !targets.has(claim.key.target)) continue;
         const { key, pool } = claim;
         if (key.limit !== null || (key.lane !== null && key.lane !== 'other paths') || !isSlow(taskId)) continue;
-        this.#count(claim, -1);
+        this.#updateCounts(claim, -1);
         claim.key = { ...key, lane: 'slow paths' };
         claim.pool = this.#poolFor(claim.key);
-        this.#count(claim, 1);
+        this.#updateCounts(claim, 1);
         this.#options.onSlotFreed(pool.id);
       }
   }
 
-  /** The task was cancelled. Only this process will still report the end of its requests. */
+  /**
+   * Releases the claims of a cancelled task, except this process's own: only this process still reports the end of its
+   * requests.
+   */
   releaseOthers(taskId: TaskId, self: ClaimHolder): void {
     const isOwn = ({ nodeId, incarnation, instance = self.instance }: ClaimHolder): boolean =>
       nodeId === self.nodeId && incarnation === self.incarnation && instance === self.instance;
@@ -379,10 +405,10 @@ export class Limiter {
   get openClaims(): number {
     return this.#holders.open;
   }
-  openOf(nodeId: string): number {
-    return this.#holders.openOf(nodeId);
+  openClaimsOf(nodeId: string): number {
+    return this.#holders.openClaimsOf(nodeId);
   }
-  /** The incarnations of nodes that have claims. */
+  /** The node incarnations that have open claims. */
   get holders(): readonly ClaimHolder[] {
     return this.#holders.all;
   }
@@ -394,13 +420,13 @@ export class Limiter {
     return [...new Set(claims.flatMap((claim) => (claim.state === 'job' ? [] : claim.holder.nodeId)))];
   }
 
-  /** Tasks with a request that has been in flight since this time, by the monotonic clock. */
+  /** Returns the tasks with a request that has been in flight since this time, by the monotonic clock. */
   inFlightSince(ms: number): readonly TaskId[] {
     const isOld = ({ state, sinceMs }: Claim): boolean => state === 'due' && sinceMs <= ms;
     return [...this.#claims].filter(([, claims]) => [...claims.values()].some(isOld)).map(([taskId]) => taskId);
   }
 
-  /** Open claims that became due within this span, by the monotonic clock. */
+  /** Returns the open claims that became due in this interval, by the monotonic clock. */
   claimsBetween(afterMs: number, throughMs: number): readonly RunRef[] {
     const found: RunRef[] = [];
     for (const [taskId, claims] of this.#claims)
@@ -417,9 +443,9 @@ export class Limiter {
   }
 
   #freeInPool(key: SlotKey, replacing: TaskId | null): number {
-    const pool = this.#pools.get(poolOf(key));
+    const pool = this.#pools.get(poolIdOf(key));
     const replaced = this.#countClaims(replacing, (claim) => claim.state === 'due' && claim.pool === pool);
-    const free = this.#claimsMax(key) - dueIn(pool) + replaced;
+    const free = this.#claimsMax(key) - dueClaimsOf(pool) + replaced;
     if (key.lane !== 'failing') return free;
     const concurrency = this.#concurrencyOf({ target: key.target, limit: null, lane: null });
     return Math.min(free, Math.max(1, Math.floor(FAILING_SHARE * concurrency)) - (pool?.failing ?? 0) + replaced);
@@ -428,47 +454,50 @@ export class Limiter {
   #freeInLimit({ limit, lane }: LimitKey, replacing: TaskId | null): number {
     if (limit === null) return Number.POSITIVE_INFINITY;
     const replaced = this.#countClaims(replacing, (claim) => claim.limit === limit);
-    const free = this.#limits.roomOf(limit, (this.#openByLimit.get(limit) ?? 0) - replaced, this.#monotonicMs);
+    const free = this.#limits.freeSlots(limit, (this.#openByLimit.get(limit) ?? 0) - replaced, this.#monotonicMs);
     if (lane !== 'failing') return free;
     const failing = (this.#failingByLimit.get(limit) ?? 0) - replaced;
-    return Math.min(free, this.#failingLimits.roomOf(limit, failing, this.#monotonicMs));
+    return Math.min(free, this.#failingLimits.freeSlots(limit, failing, this.#monotonicMs));
   }
 
-  /** A worker has no local queue, because a worker at another node may be free sooner. */
+  /**
+   * Returns the claim limit of a pool. A worker gets no local queue, because a worker at another node may be free
+   * sooner.
+   */
   #claimsMax(key: SlotKey): number {
     const queuedAtSenders = this.#holders.open - this.#slotsHeld;
     const mayQueue =
       !key.needsFreeSlot &&
       !isReceiverUrl(key.target) &&
       queuedAtSenders < this.#capacity.slots &&
-      !this.#options.needsFreeSlot(poolOf(key));
+      !this.#options.needsFreeSlot(poolIdOf(key));
     const concurrency = this.#concurrencyOf(key);
-    return concurrency + (mayQueue ? Math.min(TARGET_LINE_MAX, TARGET_LINE_PER_SLOT * concurrency) : 0);
+    return concurrency + (mayQueue ? Math.min(TARGET_QUEUE_MAX, TARGET_QUEUE_PER_SLOT * concurrency) : 0);
   }
 
-  /** How many requests the nodes that get claims may send to this pool at a time. */
+  /** Returns how many concurrent requests the eligible nodes may send to this pool. */
   #concurrencyOf({ target, limit, lane }: PoolKey): number {
     const worker = receiverNameOf(target);
     if (worker !== null) return this.#options.workers.of(worker);
     const { nodes, members, targets } = this.#capacity;
-    const places = nodes * slotsPerNode(targets?.[target]?.concurrency ?? TARGET_CLAIMS_MAX, members);
-    return freeTargetSlots({ slots: places, inFlight: 0, inLane: (limit ?? lane) === null ? null : 0 });
+    const totalSlots = nodes * slotsPerNode(targets?.[target]?.concurrency ?? TARGET_CLAIMS_MAX, members);
+    return freeTargetSlots({ slots: totalSlots, inFlight: 0, inLane: (limit ?? lane) === null ? null : 0 });
   }
 
-  #count({ state, key, pool, holder }: NodeClaim, change: 1 | -1): void {
+  #updateCounts({ state, key, pool, holder }: NodeClaim, change: 1 | -1): void {
     const concurrency = this.#concurrencyOf({ target: key.target, limit: null, lane: null });
     const target = this.#targets.get(key.target) ?? { claims: 0, slots: 0, byNamespace: new Map() };
-    const ofNamespace = target.byNamespace.get(key.namespace) ?? { claims: 0, slots: 0 };
-    this.#slotsHeld += use(target, change, concurrency);
-    add(this.#slotsByNamespace, key.namespace, use(ofNamespace, change, concurrency));
-    keepIfUsed(target.byNamespace, key.namespace, ofNamespace);
-    keepIfUsed(this.#targets, key.target, target);
+    const namespaceUsage = target.byNamespace.get(key.namespace) ?? { claims: 0, slots: 0 };
+    this.#slotsHeld += updateUsage(target, change, concurrency);
+    addToCount(this.#slotsByNamespace, key.namespace, updateUsage(namespaceUsage, change, concurrency));
+    storeOrDeleteUsage(target.byNamespace, key.namespace, namespaceUsage);
+    storeOrDeleteUsage(this.#targets, key.target, target);
     pool.claims += change;
     if (key.lane === 'failing') pool.failing += change;
-    if (key.lane === 'failing' && key.limit !== null) add(this.#failingByLimit, key.limit, change);
+    if (key.lane === 'failing' && key.limit !== null) addToCount(this.#failingByLimit, key.limit, change);
     if (state === 'ahead') pool.ahead += change;
-    else add(pool.dueByNode, holder.nodeId, change);
-    if (key.limit !== null) add(this.#openByLimit, key.limit, change);
+    else addToCount(pool.dueByNode, holder.nodeId, change);
+    if (key.limit !== null) addToCount(this.#openByLimit, key.limit, change);
     if (pool.claims === 0) this.#pools.delete(pool.id);
   }
 
@@ -486,7 +515,7 @@ export class Limiter {
   }
 
   #poolFor(key: SlotKey): Pool {
-    const id = poolOf(key);
+    const id = poolIdOf(key);
     let pool = this.#pools.get(id);
     if (pool === undefined) {
       pool = {
@@ -506,22 +535,22 @@ export class Limiter {
   }
 }
 
-const dueIn = (pool: Pool | undefined): number => (pool === undefined ? 0 : pool.claims - pool.ahead);
+const dueClaimsOf = (pool: Pool | undefined): number => (pool === undefined ? 0 : pool.claims - pool.ahead);
 
-/** Returns how many more slots the claims hold afterwards. */
-function use(usage: Usage, change: number, concurrency: number): number {
+/** Updates the usage, and returns the change in slots held. */
+function updateUsage(usage: Usage, change: number, concurrency: number): number {
   const before = usage.slots;
   usage.claims += change;
   usage.slots = Math.min(usage.claims, concurrency);
   return usage.slots - before;
 }
 
-function keepIfUsed<Key, Used extends Usage>(usages: Map<Key, Used>, key: Key, usage: Used): void {
+function storeOrDeleteUsage<Key, Used extends Usage>(usages: Map<Key, Used>, key: Key, usage: Used): void {
   if (usage.claims === 0) usages.delete(key);
   else if (usage.claims === 1) usages.set(key, usage);
 }
 
-function add<Key>(counts: Map<Key, number>, key: Key, change: number): void {
+function addToCount<Key>(counts: Map<Key, number>, key: Key, change: number): void {
   const count = (counts.get(key) ?? 0) + change;
   if (count === 0) counts.delete(key);
   else counts.set(key, count);

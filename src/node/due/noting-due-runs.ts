@@ -3,11 +3,11 @@ import { featureLevelOf } from '../../raft/membership.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import { decidePreclaimDue } from '../../tasks/claim.ts';
 import { PRECLAIM_STATE_LEVEL } from '../../tasks/entry-version.ts';
-import { FALLEN_DUE_AFTER_MS, HELD_LOOK_MS } from '../limits.ts';
+import { PRECLAIM_MARK_DUE_AFTER_MS, PRECLAIM_POLL_INTERVAL_MS } from '../limits.ts';
 import type { Replica } from '../log/replica.ts';
 import type { Scheduler } from './scheduler.ts';
 
-interface NotingOptions {
+interface PreclaimMarkerOptions {
   readonly projection: Projection;
   readonly replica: Replica;
   readonly clock: Clock;
@@ -16,30 +16,34 @@ interface NotingOptions {
 }
 
 /**
- * Writes down that a held run has fallen due, if its result does not come soon. Otherwise the log would only say that it
- * was claimed ahead, and after a crash a request that was under way for minutes would count as missed (0012).
+ * Leader service that records in the log that a preclaimed run has become due, if its result does not arrive soon.
+ * Otherwise the log would show only the preclaim, and after a crash a request that was in flight for minutes would
+ * count as missed (decision 0012).
  */
-export class NotingDueRuns {
-  readonly #options: NotingOptions;
-  /** Claims that began up to this time were looked at, by the monotonic clock. Null while this node does not lead. */
+export class PreclaimMarker {
+  readonly #options: PreclaimMarkerOptions;
+  /**
+   * Claims that became due up to this time have been checked, by the monotonic clock. Null while this node is not the
+   * leader.
+   */
   #throughMs: number | null = null;
 
-  constructor(options: NotingOptions) {
+  constructor(options: PreclaimMarkerOptions) {
     this.#options = options;
   }
 
-  begin(): void {
+  start(): void {
     this.#throughMs = Number.NEGATIVE_INFINITY;
   }
 
-  end(): void {
+  stop(): void {
     this.#throughMs = null;
   }
 
-  turned(): void {
+  afterTurn(): void {
     const { projection, replica, clock, scheduler, failed } = this.#options;
-    const throughMs = replica.core.monotonicMs - FALLEN_DUE_AFTER_MS;
-    if (this.#throughMs === null || throughMs < this.#throughMs + HELD_LOOK_MS) return;
+    const throughMs = replica.core.monotonicMs - PRECLAIM_MARK_DUE_AFTER_MS;
+    if (this.#throughMs === null || throughMs < this.#throughMs + PRECLAIM_POLL_INTERVAL_MS) return;
     if (featureLevelOf(replica.core.configuration) < PRECLAIM_STATE_LEVEL) return;
     const claims = scheduler.claimsBetween(this.#throughMs, throughMs);
     if (claims === null) return;
@@ -54,7 +58,7 @@ export class NotingDueRuns {
           if (pair !== null) replica.propose(pair, () => {});
         })
         .catch((error: Error) => {
-          // The node may be stopping, and the state may be closed already.
+          // During a shutdown, the store may already be closed.
           if (this.#throughMs !== null) failed(error);
         });
   }

@@ -1,5 +1,5 @@
 import { Heap } from '../queues.ts';
-import type { Entry, PositionStore } from './position-store.ts';
+import type { PositionEntry, PositionStore } from './position-store.ts';
 
 const CAPACITY_MIN = 4;
 
@@ -16,18 +16,18 @@ export class PositionHeap {
   get size(): number {
     return this.#size;
   }
-  /** The heap must not be empty. */
-  get head(): Entry {
+  /** The earliest entry. The heap must not be empty. */
+  get head(): PositionEntry {
     return this.#at(0);
   }
 
-  push(entry: Entry): void {
+  push(entry: PositionEntry): void {
     if (this.#size === this.#entries.length) this.#resize(2 * this.#size);
     this.#size += 1;
     this.#siftUp(entry, this.#size - 1);
   }
 
-  remove(entry: Entry): void {
+  remove(entry: PositionEntry): void {
     this.#size -= 1;
     const last = this.#at(this.#size);
     if (last !== entry) this.#siftUp(last, this.#siftDown(last, this.#store.heapIndex(entry)));
@@ -35,9 +35,9 @@ export class PositionHeap {
   }
 
   /** Returns the earliest entries, in order, without removing them. */
-  peek(count: number): readonly Entry[] {
+  peek(count: number): readonly PositionEntry[] {
     const frontier = new Heap<number>((a, b) => this.#store.compare(this.#at(a), this.#at(b)));
-    const found: Entry[] = [];
+    const found: PositionEntry[] = [];
     for (let index: number | undefined = 0; index !== undefined && found.length < count; index = frontier.pop()) {
       found.push(this.#at(index));
       for (const child of [2 * index + 1, 2 * index + 2]) if (child < this.#size) frontier.push(child);
@@ -45,13 +45,13 @@ export class PositionHeap {
     return found;
   }
 
-  /** Counts the entries that are due by this time. It visits no subtree of a later entry. */
+  /** Counts the entries that are due by this time, skipping the subtrees of later entries. */
   countDue(nowMs: number, index = 0): number {
     if (index >= this.#size || this.#store.dueAtMs(this.#at(index)) > nowMs) return 0;
     return 1 + this.countDue(nowMs, 2 * index + 1) + this.countDue(nowMs, 2 * index + 2);
   }
 
-  #siftUp(entry: Entry, from: number): void {
+  #siftUp(entry: PositionEntry, from: number): void {
     let index = from;
     while (index > 0) {
       const parent = (index - 1) >> 1;
@@ -63,7 +63,7 @@ export class PositionHeap {
   }
 
   /** Moves smaller children up, and returns the index that this leaves for the entry. */
-  #siftDown(entry: Entry, from: number): number {
+  #siftDown(entry: PositionEntry, from: number): number {
     let index = from;
     for (let child = 2 * index + 1; child < this.#size; child = 2 * index + 1) {
       if (child + 1 < this.#size && this.#store.compare(this.#at(child + 1), this.#at(child)) < 0) child += 1;
@@ -80,10 +80,10 @@ export class PositionHeap {
     this.#entries = entries;
   }
 
-  #at(index: number): Entry {
-    return this.#entries[index] as Entry;
+  #at(index: number): PositionEntry {
+    return this.#entries[index] as PositionEntry;
   }
-  #put(entry: Entry, index: number): void {
+  #put(entry: PositionEntry, index: number): void {
     this.#entries[index] = entry;
     this.#store.setHeapIndex(entry, index);
   }

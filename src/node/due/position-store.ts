@@ -7,13 +7,13 @@ import type { TaskId } from '../../tasks/task.ts';
  */
 
 /** The index of an entry in a `PositionStore`. */
-export type Entry = number;
-export const NO_ENTRY: Entry = -1;
+export type PositionEntry = number;
+export const NO_ENTRY: PositionEntry = -1;
 
 /** Entries are allocated in chunks, so growing copies nothing. */
 const CHUNK_BITS = 10;
 const CHUNK_ENTRIES = 1 << CHUNK_BITS;
-const WORDS = 8;
+const WORDS_PER_ENTRY = 8;
 /** The 32-bit words of an entry. The first two hold the due time. `NEXT` links a hash chain, or the free list. */
 const [ID_LOW, ID_HIGH, RUN, QUEUE, HEAP_INDEX, NEXT] = [2, 3, 4, 5, 6, 7];
 const BUCKETS_MIN = 256;
@@ -32,12 +32,12 @@ export class PositionStore {
     return this.#size;
   }
 
-  find(taskId: TaskId, run: number): Entry {
+  find(taskId: TaskId, run: number): PositionEntry {
     if (this.#size === 0) return NO_ENTRY;
     idView.setBigUint64(0, BigInt(taskId));
     const high = idView.getInt32(0);
     const low = idView.getInt32(4);
-    let entry = this.#buckets[this.#bucketOf(low, high, run)] as Entry;
+    let entry = this.#buckets[this.#bucketOf(low, high, run)] as PositionEntry;
     while (
       entry !== NO_ENTRY &&
       (this.#get(entry, ID_LOW) !== low || this.#get(entry, ID_HIGH) !== high || this.#get(entry, RUN) >>> 0 !== run)
@@ -46,12 +46,12 @@ export class PositionStore {
     return entry;
   }
 
-  /** The caller ensures that the run has no entry yet. */
-  add({ dueAtMs, taskId, run }: DuePosition, queueId: number): Entry {
+  /** Adds an entry. The run must not have one already. */
+  add({ dueAtMs, taskId, run }: DuePosition, queueId: number): PositionEntry {
     if (this.#size >= 2 * this.#buckets.length) this.#rehash();
     const entry = this.#allocate();
     idView.setBigUint64(0, BigInt(taskId));
-    (this.#times[entry >> CHUNK_BITS] as Float64Array)[(entry & (CHUNK_ENTRIES - 1)) * (WORDS / 2)] = dueAtMs;
+    (this.#times[entry >> CHUNK_BITS] as Float64Array)[(entry & (CHUNK_ENTRIES - 1)) * (WORDS_PER_ENTRY / 2)] = dueAtMs;
     this.#set(entry, ID_HIGH, idView.getInt32(0));
     this.#set(entry, ID_LOW, idView.getInt32(4));
     this.#set(entry, RUN, run);
@@ -61,9 +61,9 @@ export class PositionStore {
     return entry;
   }
 
-  delete(entry: Entry): void {
+  delete(entry: PositionEntry): void {
     const bucket = this.#bucketOfEntry(entry);
-    let previous = this.#buckets[bucket] as Entry;
+    let previous = this.#buckets[bucket] as PositionEntry;
     if (previous === entry) this.#buckets[bucket] = this.#get(entry, NEXT);
     else {
       while (this.#get(previous, NEXT) !== entry) previous = this.#get(previous, NEXT);
@@ -84,27 +84,29 @@ export class PositionStore {
     this.#size = 0;
   }
 
-  dueAtMs(entry: Entry): number {
-    return (this.#times[entry >> CHUNK_BITS] as Float64Array)[(entry & (CHUNK_ENTRIES - 1)) * (WORDS / 2)] as number;
+  dueAtMs(entry: PositionEntry): number {
+    return (this.#times[entry >> CHUNK_BITS] as Float64Array)[
+      (entry & (CHUNK_ENTRIES - 1)) * (WORDS_PER_ENTRY / 2)
+    ] as number;
   }
-  position(entry: Entry): DuePosition {
+  position(entry: PositionEntry): DuePosition {
     idView.setInt32(0, this.#get(entry, ID_HIGH));
     idView.setInt32(4, this.#get(entry, ID_LOW));
     const taskId = String(idView.getBigUint64(0)) as TaskId;
     return { dueAtMs: this.dueAtMs(entry), taskId, run: this.#get(entry, RUN) >>> 0 };
   }
-  queueId(entry: Entry): number {
+  queueId(entry: PositionEntry): number {
     return this.#get(entry, QUEUE);
   }
-  heapIndex(entry: Entry): number {
+  heapIndex(entry: PositionEntry): number {
     return this.#get(entry, HEAP_INDEX);
   }
-  setHeapIndex(entry: Entry, index: number): void {
+  setHeapIndex(entry: PositionEntry, index: number): void {
     this.#set(entry, HEAP_INDEX, index);
   }
 
   /** The same order as `compareDue`. Task ids have 63 bits, so the high word is never negative. */
-  compare(a: Entry, b: Entry): number {
+  compare(a: PositionEntry, b: PositionEntry): number {
     return (
       this.dueAtMs(a) - this.dueAtMs(b) ||
       this.#get(a, ID_HIGH) - this.#get(b, ID_HIGH) ||
@@ -113,14 +115,14 @@ export class PositionStore {
     );
   }
 
-  #allocate(): Entry {
+  #allocate(): PositionEntry {
     const reused = this.#free;
     if (reused !== NO_ENTRY) {
       this.#free = this.#get(reused, NEXT);
       return reused;
     }
     if (this.#allocated === this.#words.length * CHUNK_ENTRIES) {
-      const words = new Int32Array(CHUNK_ENTRIES * WORDS);
+      const words = new Int32Array(CHUNK_ENTRIES * WORDS_PER_ENTRY);
       this.#words.push(words);
       this.#times.push(new Float64Array(words.buffer));
     }
@@ -128,19 +130,22 @@ export class PositionStore {
     return this.#allocated - 1;
   }
 
-  #link(entry: Entry): void {
+  #link(entry: PositionEntry): void {
     const bucket = this.#bucketOfEntry(entry);
-    this.#set(entry, NEXT, this.#buckets[bucket] as Entry);
+    this.#set(entry, NEXT, this.#buckets[bucket] as PositionEntry);
     this.#buckets[bucket] = entry;
   }
 
-  /** The store is larger than ever before, so the free list is empty and every allocated entry is live. */
+  /**
+   * Grows the hash table. The store is at its largest size so far, so the free list is empty and every allocated entry
+   * is live.
+   */
   #rehash(): void {
     this.#buckets = new Int32Array(4 * this.#buckets.length).fill(NO_ENTRY);
     for (let entry = 0; entry < this.#allocated; entry += 1) this.#link(entry);
   }
 
-  #bucketOfEntry(entry: Entry): number {
+  #bucketOfEntry(entry: PositionEntry): number {
     return this.#bucketOf(this.#get(entry, ID_LOW), this.#get(entry, ID_HIGH), this.#get(entry, RUN));
   }
   /** Multiplicative hashing: the top bits of the product select the bucket. */
@@ -149,10 +154,12 @@ export class PositionStore {
     return hash >>> (Math.clz32(this.#buckets.length) + 1);
   }
 
-  #get(entry: Entry, word: number): number {
-    return (this.#words[entry >> CHUNK_BITS] as Int32Array)[(entry & (CHUNK_ENTRIES - 1)) * WORDS + word] as number;
+  #get(entry: PositionEntry, word: number): number {
+    return (this.#words[entry >> CHUNK_BITS] as Int32Array)[
+      (entry & (CHUNK_ENTRIES - 1)) * WORDS_PER_ENTRY + word
+    ] as number;
   }
-  #set(entry: Entry, word: number, value: number): void {
-    (this.#words[entry >> CHUNK_BITS] as Int32Array)[(entry & (CHUNK_ENTRIES - 1)) * WORDS + word] = value;
+  #set(entry: PositionEntry, word: number, value: number): void {
+    (this.#words[entry >> CHUNK_BITS] as Int32Array)[(entry & (CHUNK_ENTRIES - 1)) * WORDS_PER_ENTRY + word] = value;
   }
 }

@@ -4,8 +4,11 @@ import type { Sender } from '../../dispatch/sender.ts';
 import { HEALTH_CHECK_TIMEOUT_MS, PROBES_IN_FLIGHT_MAX } from '../limits.ts';
 import type { CircuitBreaker } from './circuit-breaker.ts';
 
-/** A GET request that is no callback, and has none of its headers. `key` must be unique on this node. */
-export const plainRequest = (url: string, key: string, nowMs: number, timeoutMs: number): CallbackRequest => ({
+/**
+ * Creates a GET request without callback headers, for health checks and watchdog pings. `key` must be unique on this
+ * node.
+ */
+export const createProbeRequest = (url: string, key: string, nowMs: number, timeoutMs: number): CallbackRequest => ({
   key,
   executionId: '',
   taskId: '',
@@ -41,7 +44,10 @@ export class Prober {
     return this.#inFlight > 0;
   }
 
-  /** Past the limit, the probe stays due. Health checks are few, and never wait for connection attempts. */
+  /**
+   * Starts a probe. Over the in-flight limit, the probe is skipped and stays due. Health checks are few, and are exempt
+   * from that limit.
+   */
   probe(breaker: CircuitBreaker): void {
     const { sender, clock, onResult } = this.#options;
     const { kind, name } = breaker;
@@ -58,8 +64,13 @@ export class Prober {
       return;
     }
     this.#checks += 1;
-    const request = plainRequest(kind.url, `health check ${this.#checks}`, clock.nowMs(), HEALTH_CHECK_TIMEOUT_MS);
-    // A new connection, and a queue of its own, keep the check independent of the requests of runs.
+    const request = createProbeRequest(
+      kind.url,
+      `health check ${this.#checks}`,
+      clock.nowMs(),
+      HEALTH_CHECK_TIMEOUT_MS,
+    );
+    // A new connection and a separate queue keep the health check independent of callbacks.
     const independent = { ...request, atMostOnce: true, limit: 'health checks' };
     sender.send(
       independent,
@@ -69,7 +80,10 @@ export class Prober {
   }
 }
 
-/** A check that found no slot leaves the state as it is. */
+/**
+ * Returns the failure reason of a health check, or null if it passed. A check that got no slot keeps the breaker's
+ * current state.
+ */
 function failureOf(outcome: CallbackOutcome, { state, reason }: CircuitBreaker): string | null {
   if (outcome.kind === 'withheld') return state === 'down' ? reason : null;
   if (outcome.kind === 'error') return outcome.error;

@@ -12,14 +12,14 @@ export type QueueKind = (typeof QUEUE_KINDS)[number];
 export const WAIT_REASONS = [
   /** The target has as many requests in flight as its concurrency allows. */
   'target_concurrency',
-  /** The task holds its share of the target's slots. */
+  /** The task has used up its share of the target's slots. */
   'task_concurrency',
   'limit_concurrency',
   'rate_limit',
-  /** The namespace holds its share of the slots of all nodes (`--max-in-flight`). */
+  /** The namespace has used up its share of the slots of all nodes (`--max-in-flight`). */
   'node_concurrency',
   'target_down',
-  /** Nothing succeeds on the route, so it gets only a few retries a second. */
+  /** No request on the route succeeds, so it gets only a few retries a second. */
   'retry_budget',
   /** Scheduling is paused, or every node is drained or unreachable. */
   'no_sender',

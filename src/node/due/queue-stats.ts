@@ -1,7 +1,7 @@
 import type { QueueKey } from './queue-key.ts';
 import type { QueueKind, WaitReason } from './queue-kinds.ts';
 
-/** What the scheduler reports about its queues: to the API, the metrics and the log. */
+/** The statistics of one queue, for the API, the metrics and the log. */
 
 export interface QueueStats {
   readonly namespace: string | null;
@@ -14,7 +14,7 @@ export interface QueueStats {
   /** The number of runs that are due. Never 0. */
   readonly depth: number;
   readonly oldestDueAtMs: number;
-  /** Null if nothing blocks the queue: it only waits for its turn. */
+  /** Why the queue is blocked. Null if it is only waiting to be served. */
   readonly blockedBy: WaitReason | null;
 }
 
@@ -27,7 +27,7 @@ export interface QueueView extends Pick<QueueStats, 'depth' | 'oldestDueAtMs' | 
 }
 
 /** Merges the queues that differ only in internal parts of their keys. */
-export function collectStats(queues: Iterable<QueueView>, hasSender: boolean): readonly QueueStats[] {
+export function collectQueueStats(queues: Iterable<QueueView>, hasSender: boolean): readonly QueueStats[] {
   const merged = new Map<string, QueueStats>();
   const add = (stats: QueueStats): void => {
     const id = JSON.stringify([stats.namespace, stats.target, stats.limit, stats.kind, stats.isSlowPath]);

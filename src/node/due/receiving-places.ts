@@ -2,90 +2,96 @@ import type { ConnectedWorkers, LocalWorkers } from '../../dispatch/receivers.ts
 import { featureLevelOf } from '../../raft/membership.ts';
 import type { MemberId } from '../../raft/types.ts';
 import { RECEIVERS_LEVEL } from '../../tasks/entry-version.ts';
-import { SIGHTINGS_EVERY_MS } from '../limits.ts';
-import { type MeasuredNote, measured } from '../log/peer-notes.ts';
-import type { SharedParts } from '../shared-parts.ts';
+import { PEER_STATUS_INTERVAL_MS } from '../limits.ts';
+import { type SizedRpcMessage, withSize } from '../log/peer-notes.ts';
+import type { SharedDeps } from '../shared-parts.ts';
 
-interface ReceivingPlacesOptions extends Pick<SharedParts, 'core' | 'identity' | 'leadership' | 'meta' | 'replica'> {
+interface ReceiverCapacityOptions extends Pick<SharedDeps, 'core' | 'identity' | 'leadership' | 'meta' | 'replica'> {
   readonly receivers?: LocalWorkers | undefined;
-  /** Without `isNews`, the note can wait for the next message. */
-  readonly send: (to: MemberId, note: MeasuredNote, isNews: boolean) => void;
+  /** Unless `isUrgent` is set, the report may be sent along with the next message. */
+  readonly send: (to: MemberId, message: SizedRpcMessage, isUrgent: boolean) => void;
 }
 
-/** Connections end with the process, so this holds for one start of a node. */
-interface Told {
+/** The workers of one node. Connections end with the process, so a report is valid for one incarnation only. */
+interface CapacityReport {
   readonly programs: ConnectedWorkers;
   readonly incarnation: number;
 }
 
 /**
- * How many callbacks the programs that are connected to each node take at a time, by name. Each node tells its leader
- * when that changes, and once a second, so a new leader knows it soon. Nothing of this is in the log.
+ * Tracks the concurrency of the workers that are connected to each node, by worker name. Each node reports it to the
+ * leader on every change and once a second, so a new leader learns it quickly. None of this is in the log.
  */
-export class ReceivingPlaces {
-  readonly #options: ReceivingPlacesOptions;
-  readonly #told = new Map<string, Told>();
-  #toldTo: MemberId | null = null;
-  /** Most nodes never have a program, and tell nothing. */
-  #tellAtMs = Number.POSITIVE_INFINITY;
-  /** Called when programs have come or gone. */
-  changed: () => void = () => {};
+export class ReceiverCapacity {
+  readonly #options: ReceiverCapacityOptions;
+  readonly #reports = new Map<string, CapacityReport>();
+  #reportedTo: MemberId | null = null;
+  /** Starts at infinity, because most nodes never have a worker and send no reports. */
+  #nextReportAtMs = Number.POSITIVE_INFINITY;
+  /** Called when a worker connects or disconnects. */
+  onChanged: () => void = () => {};
 
-  constructor(options: ReceivingPlacesOptions) {
+  constructor(options: ReceiverCapacityOptions) {
     this.#options = options;
-    options.receivers?.onChanged((_receiver, haveMoved) => {
-      if (!haveMoved) return;
-      this.#tellAtMs = 0;
-      this.changed();
+    options.receivers?.onChanged((_receiver, didCapacityChange) => {
+      if (!didCapacityChange) return;
+      this.#nextReportAtMs = 0;
+      this.onChanged();
       options.replica.wake();
     });
   }
 
-  /** Called after each turn. */
-  turned(): void {
+  afterTurn(): void {
     const { core, identity, leadership, receivers, send } = this.#options;
-    const { elsewhere } = leadership;
-    if (receivers === undefined || this.#tellAtMs === Number.POSITIVE_INFINITY) return;
-    if (core.monotonicMs < this.#tellAtMs && elsewhere === this.#toldTo) return;
-    const isNews = this.#tellAtMs === 0 || elsewhere !== this.#toldTo;
-    this.#tellAtMs = core.monotonicMs + SIGHTINGS_EVERY_MS;
-    this.#toldTo = elsewhere;
+    const { remoteLeader } = leadership;
+    if (receivers === undefined || this.#nextReportAtMs === Number.POSITIVE_INFINITY) return;
+    if (core.monotonicMs < this.#nextReportAtMs && remoteLeader === this.#reportedTo) return;
+    const isUrgent = this.#nextReportAtMs === 0 || remoteLeader !== this.#reportedTo;
+    this.#nextReportAtMs = core.monotonicMs + PEER_STATUS_INTERVAL_MS;
+    this.#reportedTo = remoteLeader;
     const { workers } = receivers;
-    if (elsewhere === null) this.changed();
+    if (remoteLeader === null) this.onChanged();
     else if (featureLevelOf(core.configuration) >= RECEIVERS_LEVEL)
-      send(elsewhere, measured({ kind: 'receiving', programs: workers, incarnation: identity.incarnation }), isNews);
+      send(
+        remoteLeader,
+        withSize({ kind: 'receiving', programs: workers, incarnation: identity.incarnation }),
+        isUrgent,
+      );
   }
 
-  /** Even if the programs are the same, their node may get claims only since a moment ago. */
-  heard(from: MemberId, told: Told): void {
-    this.#told.set(nodeIdOf(from), told);
-    this.changed();
+  /**
+   * Stores a peer's report. Calls `onChanged` even for an unchanged report, because the peer may have just become
+   * eligible for claims.
+   */
+  onReport(from: MemberId, report: CapacityReport): void {
+    this.#reports.set(nodeIdOf(from), report);
+    this.onChanged();
   }
 
-  #at(nodeId: string): ConnectedWorkers {
+  #workersOf(nodeId: string): ConnectedWorkers {
     const { core, receivers, meta } = this.#options;
     if (nodeId === nodeIdOf(core.self)) return receivers?.workers ?? {};
-    const told = this.#told.get(nodeId);
-    return told?.incarnation === meta().nodes[nodeId]?.incarnation ? (told?.programs ?? {}) : {};
+    const report = this.#reports.get(nodeId);
+    return report?.incarnation === meta().nodes[nodeId]?.incarnation ? (report?.programs ?? {}) : {};
   }
 
-  /** The programs that are connected to any of these nodes. */
-  programsAt(nodeIds: readonly string[]): ConnectedWorkers {
+  /** Returns the workers that are connected to any of these nodes. */
+  workersAt(nodeIds: readonly string[]): ConnectedWorkers {
     const all: Record<string, ConnectedWorkers[string]> = {};
     for (const nodeId of nodeIds)
-      for (const [receiver, { places, sinceMs }] of Object.entries(this.#at(nodeId))) {
+      for (const [receiver, { places: slots, sinceMs }] of Object.entries(this.#workersOf(nodeId))) {
         const known = all[receiver] ?? { places: 0, sinceMs };
-        all[receiver] = { places: known.places + places, sinceMs: Math.min(known.sinceMs, sinceMs) };
+        all[receiver] = { places: known.places + slots, sinceMs: Math.min(known.sinceMs, sinceMs) };
       }
     return all;
   }
 
-  /** How many callbacks the programs take that are connected to this node. */
-  at(nodeId: string, receiver: string): number {
+  /** Returns the concurrency of the workers with this name at one node. */
+  slotsAt(nodeId: string, receiver: string): number {
     const { core, receivers } = this.#options;
     return nodeId === nodeIdOf(core.self)
       ? (receivers?.slotsOf(receiver) ?? 0)
-      : (this.#at(nodeId)[receiver]?.places ?? 0);
+      : (this.#workersOf(nodeId)[receiver]?.places ?? 0);
   }
 }
 

@@ -1,12 +1,12 @@
 import { BUDGET_CREDITS_MAX, BUDGET_WINDOW_MS, RETRIES_PER_WINDOW } from '../limits.ts';
 
-/** Admits `RETRIES_PER_WINDOW` requests in any window. */
+/** A sliding-window rate limiter that admits `RETRIES_PER_WINDOW` requests in any window. */
 export class SlidingWindow {
   readonly #takenAtMs: number[] = [];
 
   nextAtMs(nowMs: number): number {
     const [oldestMs = nowMs] = this.#takenAtMs;
-    // A time in the future comes from a clock that was set back.
+    // A time in the future is the result of a backward clock step.
     const isFull = this.#takenAtMs.length === RETRIES_PER_WINDOW && oldestMs <= nowMs;
     return isFull ? Math.max(nowMs, oldestMs + BUDGET_WINDOW_MS) : nowMs;
   }
@@ -28,7 +28,7 @@ export class RetryBudget {
   #credits = 0;
   #pausedUntilMs = 0;
   #earnedAtMs = Number.NEGATIVE_INFINITY;
-  /** The target has failed again during its recovery, perhaps under the load. */
+  /** Set when the target has failed again during its recovery, possibly from the load. */
   isCautious = false;
 
   constructor(minimum = new SlidingWindow()) {
@@ -48,7 +48,7 @@ export class RetryBudget {
     else this.#minimum.take(nowMs);
   }
 
-  /** Admits nothing at the minimum rate until then, which must be within one window. */
+  /** Suspends the minimum rate until `atMs`, which must be within one window. */
   pauseUntil(atMs: number): void {
     this.#pausedUntilMs = atMs;
   }

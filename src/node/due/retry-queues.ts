@@ -12,22 +12,29 @@ import {
 } from '../../tasks/retrying.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { supersededAtMs } from '../../tasks/waiting-for-target.ts';
-import { CLAIM_BATCH, DOWN_FAILURES, FAILING_TASKS_MAX, OWN_FAILURES_MAX, RELAPSE_MS, WAKE_MS } from '../limits.ts';
+import {
+  CLAIM_BATCH_SIZE,
+  DOWN_FAILURES,
+  FAILING_TASKS_MAX,
+  OWN_FAILURES_MAX,
+  RELAPSE_MS,
+  WAKE_MS,
+} from '../limits.ts';
 import type { CircuitBreaker } from './circuit-breaker.ts';
 import { PositionHeap } from './position-heap.ts';
 import { NO_ENTRY, PositionStore } from './position-store.ts';
-import { type Gate, keyOfPosition, type QueueKey, SHARED_KEY } from './queue-key.ts';
+import { type Gate, keyOfPosition, type QueueKey, SHARED_QUEUE_KEY } from './queue-key.ts';
 import { RetryBudget } from './retry-budget.ts';
-import type { RouteUse } from './route.ts';
+import type { NamespaceRoute } from './route.ts';
 import type { RunQueues } from './run-queues.ts';
 import type { AttemptResult, TargetHealth } from './target-health.ts';
 import type { TrackedTarget } from './tracked-target.ts';
 
 /**
- * The runs that wait for a target on the leader: retries in the `backoff` queues of their route, however far away their
- * time is, and runs in the queues of an open circuit breaker.
+ * Manages the runs that wait for a target on the leader: retries in the `backoff` queues of their route, however far in
+ * the future they are, and runs in the queues of an open circuit breaker.
  *
- * A retry leaves its queue when its time has come and the route's budget admits it, or early when it is woken. Waking
+ * A retry leaves its queue when it is due and the route's retry budget admits it, or earlier when it is woken. Waking
  * moves retries to a `released` queue with slow start, and stops a few seconds after the last success.
  */
 interface RetryQueuesOptions {
@@ -37,16 +44,16 @@ interface RetryQueuesOptions {
 }
 
 /** The retries of one namespace and origin that are being woken. */
-interface Wake {
+interface WakeUp {
   readonly released: QueueKey;
-  /** How many runs each queue may still give. A woken run that fails again needs another success. */
+  /** How many runs each queue may still release. A woken run that fails again needs another success to wake it. */
   readonly pending: Map<QueueKey, number>;
   readonly budget: RetryBudget;
   untilMs: number;
-  failuresInARow: number;
+  consecutiveFailures: number;
 }
 
-/** A waiting run whose owner wants a notification if it waits for long. */
+/** A waiting run whose owner is notified if it waits a long time. */
 export interface WatchedRun {
   readonly position: DuePosition;
   readonly alarm: BacklogAlert;
@@ -55,18 +62,20 @@ export interface WatchedRun {
   readonly waitingSinceMs: number;
 }
 
-const wakeIdOf = ({ namespace, route }: RouteUse): string => `${namespace ?? ''} ${route.origin}`;
+const wakeIdOf = ({ namespace, route }: NamespaceRoute): string => `${namespace ?? ''} ${route.origin}`;
 
 export class RetryQueues {
   readonly #options: RetryQueuesOptions;
-  /** When a waiting run needs a decision although it may not leave its queue: it expires, or becomes stale. */
+  /**
+   * The times at which waiting runs expire or become stale, and so need a decision even though their queue is blocked.
+   */
   readonly #deadlineStore = new PositionStore();
   #deadlines = new PositionHeap(this.#deadlineStore);
-  readonly #wakes = new Map<string, Wake>();
-  readonly #activeWakes = new Set<Wake>();
-  /** How often in a row each run has failed although its route had succeeded in between. */
+  readonly #wakes = new Map<string, WakeUp>();
+  readonly #activeWakes = new Set<WakeUp>();
+  /** Per run: its consecutive failures despite successes on its route in between. */
   readonly #ownFailures = new Map<string, number>();
-  /** Runs that may pass an open circuit breaker once, and whether a pruning has already spared them. */
+  /** Runs that may pass an open circuit breaker once, and whether each has survived one pruning pass. */
   readonly #trials = new Map<string, boolean>();
   readonly #watched = new Map<string, WatchedRun>();
   #prunedAtMs = 0;
@@ -77,7 +86,7 @@ export class RetryQueues {
 
   /**
    * Queues a run that waits for its next attempt. Returns false for other runs, and if too many routes are tracked.
-   * `isChecked` says that the claimer has just evaluated the run.
+   * `isChecked` means that the claimer has just evaluated the run.
    */
   park(task: Task, execution: Execution, nowMs: number, isChecked = false): boolean {
     const { queues, health, planner } = this.#options;
@@ -90,22 +99,25 @@ export class RetryQueues {
       mayExpediteRetry(task, execution, 'success') &&
       (this.#ownFailures.get(keyOfPosition(position)) ?? 0) < OWN_FAILURES_MAX;
     queues.put(isWakeable ? use.wakeable : use.dormant, position, 'pinned');
-    noteOldest(use.gate, scheduledAtMs);
-    const isOfTarget = failureKindOf(last) !== null;
+    updateOldest(use.gate, scheduledAtMs);
+    const isTargetFailure = failureKindOf(last) !== null;
     const deadlines = [
       finalAttemptAtMs(task, execution),
-      isOfTarget ? supersededAtMs(task, execution, planner) : Number.POSITIVE_INFINITY,
+      isTargetFailure ? supersededAtMs(task, execution, planner) : Number.POSITIVE_INFINITY,
     ];
     this.#setDeadline(position, Math.min(...deadlines.filter((atMs) => !isChecked || atMs > nowMs)));
-    if (isOfTarget) this.#watch(position, task, execution, use.route, runStartedAtMs(execution));
-    // The target came back while this request was in flight, or before this node had read the run.
+    if (isTargetFailure) this.#watch(position, task, execution, use.route, runStartedAtMs(execution));
+    // The target recovered while this request was in flight, or before this node had read the run.
     if (isWakeable && !isChecked && use.wokenAtMs > last.claimedAtMs) this.wake([use], nowMs);
     return true;
   }
 
-  /** A retry whose time has come has a slot. Returns false, and queues the run again, if its route gets too many. */
+  /**
+   * Applies the route's claim rate to a due retry that has a slot. Over the rate, it requeues the run and returns
+   * false.
+   */
   admitClaim(task: Task, execution: Execution, nowMs: number): boolean {
-    const use = this.#options.health.useOf(task.definition);
+    const use = this.#options.health.namespaceRouteOf(task.definition);
     if (use === undefined || use.budget.isEarning(nowMs) || nowMs >= finalAttemptAtMs(task, execution)) return true;
     const { claimRate } = use.route;
     if (claimRate.nextAtMs(nowMs) > nowMs) {
@@ -126,7 +138,7 @@ export class RetryQueues {
   ): void {
     const { name: target, gate, sinceMs } = breaker;
     const key: QueueKey = {
-      ...SHARED_KEY,
+      ...SHARED_QUEUE_KEY,
       namespace: task.definition.namespace ?? null,
       target,
       kind: 'circuit_breaker',
@@ -134,7 +146,7 @@ export class RetryQueues {
     };
     const dueAtMs = Math.min(position.dueAtMs, execution === undefined ? position.dueAtMs : runStartedAtMs(execution));
     this.#options.queues.put(key, { ...position, dueAtMs }, 'pinned');
-    noteOldest(gate, execution?.scheduledAtMs ?? dueAtMs);
+    updateOldest(gate, execution?.scheduledAtMs ?? dueAtMs);
     this.#setDeadline(position, untilMs);
     this.#watch({ ...position, dueAtMs }, task, execution, breaker, Math.max(dueAtMs, sinceMs));
   }
@@ -146,16 +158,16 @@ export class RetryQueues {
     return this.#trials.size > 0 && this.#trials.has(keyOfPosition(position));
   }
 
-  /** The run has been claimed, or has ended. */
+  /** Drops the deadline and the trial permit of a run that was claimed or has ended. */
   forget(taskId: TaskId, run: number): void {
     const position = { dueAtMs: 0, taskId, run };
     this.#setDeadline(position, Number.POSITIVE_INFINITY);
     if (this.#trials.size > 0) this.#trials.delete(keyOfPosition(position));
   }
 
-  /** Call this before `TargetHealth.record`. */
+  /** Updates failure counts and slow start with the result of a retry. Call it before `TargetHealth.record`. */
   onResult(task: Task, execution: Execution, { kind }: AttemptResult, nowMs: number): void {
-    const use = execution.attempts.length > 1 ? this.#options.health.useOf(task.definition) : undefined;
+    const use = execution.attempts.length > 1 ? this.#options.health.namespaceRouteOf(task.definition) : undefined;
     if (use === undefined) return;
     const key = keyOfPosition({ dueAtMs: 0, ...execution });
     const before = this.#ownFailures.get(key) ?? 0;
@@ -165,8 +177,8 @@ export class RetryQueues {
     const wake = this.#wakes.get(wakeIdOf(use));
     if (wake === undefined) return;
     const didRespond = kind === 'success' || kind === 'response';
-    wake.failuresInARow = didRespond ? 0 : wake.failuresInARow + 1;
-    if (wake.failuresInARow >= DOWN_FAILURES && nowMs <= wake.untilMs) {
+    wake.consecutiveFailures = didRespond ? 0 : wake.consecutiveFailures + 1;
+    if (wake.consecutiveFailures >= DOWN_FAILURES && nowMs <= wake.untilMs) {
       wake.budget.isCautious = true;
       wake.untilMs = nowMs;
     }
@@ -175,8 +187,8 @@ export class RetryQueues {
     if (wake.pending.size > 0) this.#activate(wake, nowMs);
   }
 
-  /** An operator also wakes the dormant retries. */
-  wake(uses: Iterable<RouteUse>, nowMs: number, by: 'success' | 'operator' = 'success'): void {
+  /** Starts releasing the retries of these routes early. An operator also wakes the dormant retries. */
+  wake(uses: Iterable<NamespaceRoute>, nowMs: number, by: 'success' | 'operator' = 'success'): void {
     const { queues } = this.#options;
     for (const use of uses)
       for (const key of use.gate.waiting === 0
@@ -187,11 +199,11 @@ export class RetryQueues {
         const size = queues.sizeOf(key);
         if (size === 0) continue;
         const wake = this.#wakes.get(wakeIdOf(use)) ?? {
-          released: { ...SHARED_KEY, namespace: use.namespace, target: use.route.origin, kind: 'released' },
+          released: { ...SHARED_QUEUE_KEY, namespace: use.namespace, target: use.route.origin, kind: 'released' },
           pending: new Map(),
           budget: new RetryBudget(),
           untilMs: nowMs,
-          failuresInARow: 0,
+          consecutiveFailures: 0,
         };
         this.#wakes.set(wakeIdOf(use), wake);
         wake.pending.set(key, size);
@@ -199,13 +211,13 @@ export class RetryQueues {
       }
   }
 
-  #activate(wake: Wake, nowMs: number): void {
+  #activate(wake: WakeUp, nowMs: number): void {
     wake.untilMs = nowMs + WAKE_MS;
-    wake.failuresInARow = 0;
+    wake.consecutiveFailures = 0;
     this.#activeWakes.add(wake);
   }
 
-  /** When `advance` has something to do. */
+  /** Returns when `advance` next has work to do. */
   nextAtMs(nowMs: number): number {
     let nextMs =
       this.#deadlines.size === 0 ? Number.POSITIVE_INFINITY : this.#deadlineStore.dueAtMs(this.#deadlines.head);
@@ -213,10 +225,10 @@ export class RetryQueues {
     return nextMs;
   }
 
-  /** Releases woken retries, and calls `recheck` for the waiting runs whose deadline has come. */
+  /** Releases woken retries, and calls `recheck` for each waiting run whose deadline has passed. */
   advance(nowMs: number, recheck: (position: DuePosition) => void): void {
     const { queues } = this.#options;
-    for (let count = 0; count < CLAIM_BATCH && this.#deadlines.size > 0; count += 1) {
+    for (let count = 0; count < CLAIM_BATCH_SIZE && this.#deadlines.size > 0; count += 1) {
       const position = this.#deadlineStore.position(this.#deadlines.head);
       if (position.dueAtMs > nowMs) break;
       this.#setDeadline(position, Number.POSITIVE_INFINITY);
@@ -232,7 +244,7 @@ export class RetryQueues {
       else this.#trials.set(key, true);
   }
 
-  #release(wake: Wake, nowMs: number): void {
+  #release(wake: WakeUp, nowMs: number): void {
     const { queues } = this.#options;
     const { pending, budget, released } = wake;
     if (nowMs >= wake.untilMs) {
@@ -254,7 +266,7 @@ export class RetryQueues {
     this.#activeWakes.delete(wake);
   }
 
-  /** Returns the waiting runs with an alarm, and forgets those that no longer wait. */
+  /** Returns the waiting runs that have an alarm, and drops the runs that no longer wait. */
   listWatched(): readonly WatchedRun[] {
     for (const [key, { position }] of this.#watched)
       if (this.#options.queues.find(position.taskId, position.run)?.key.gate == null) this.#watched.delete(key);
@@ -291,11 +303,11 @@ export class RetryQueues {
   }
 }
 
-function noteOldest(gate: Gate, scheduledAtMs: number): void {
+function updateOldest(gate: Gate, scheduledAtMs: number): void {
   gate.oldestScheduledAtMs = Math.min(gate.waiting > 1 ? gate.oldestScheduledAtMs : scheduledAtMs, scheduledAtMs);
 }
 
-/** Evicts the oldest entry of a full map. */
+/** Sets a map entry, evicting the oldest one if the map is full. */
 function setBounded<Value>(map: Map<string, Value>, key: string, value: Value): void {
   const [oldest] = map.size < FAILING_TASKS_MAX || map.has(key) ? [] : map.keys();
   if (oldest !== undefined) map.delete(oldest);

@@ -1,11 +1,11 @@
 import type { TaskId } from '../../tasks/task.ts';
 import { DOWN_FAILURES, DOWN_SLOW_FAILURES, DOWN_SLOW_MS } from '../limits.ts';
 import type { CircuitBreaker } from './circuit-breaker.ts';
-import { createGate, type Gate, type QueueKey, SHARED_KEY } from './queue-key.ts';
+import { createGate, type Gate, type QueueKey, SHARED_QUEUE_KEY } from './queue-key.ts';
 import { RetryBudget, SlidingWindow } from './retry-budget.ts';
 import { TrackedTarget } from './tracked-target.ts';
 
-/** Gateway errors and timeouts without a response of the application in between. */
+/** Consecutive gateway errors and timeouts, with no response from the application in between. */
 class FailureStreak {
   count = 0;
   sinceMs = 0;
@@ -32,15 +32,15 @@ class FailureStreak {
 }
 
 /**
- * An origin and a path, with ids folded together. A route that is down is listed and reported, but holds no run. All
- * namespaces share its minimum rate of retries.
+ * An origin and a path, with ids normalized. A route that is down is listed and reported, but blocks no run. All
+ * namespaces share its minimum retry rate.
  */
 export class Route extends TrackedTarget {
   readonly origin: string;
   readonly streak = new FailureStreak();
-  readonly namespaces = new Map<string | null, RouteUse>();
+  readonly namespaces = new Map<string | null, NamespaceRoute>();
   readonly minimumRate = new SlidingWindow();
-  /** Retries that the budget has admitted may pile up while they wait for a slot. This limits their claims. */
+  /** Limits the claims of retries, which can pile up waiting for a slot after the budget has admitted them. */
   readonly claimRate = new SlidingWindow();
   respondedAtMs = 0;
 
@@ -64,21 +64,21 @@ export class Route extends TrackedTarget {
   }
 }
 
-/** What one namespace's runs have shown about a route, and the queues of their retries. */
-export class RouteUse {
+/** The health of a route as one namespace sees it, and the queues of that namespace's retries. */
+export class NamespaceRoute {
   readonly route: Route;
   readonly namespace: string | null;
   readonly streak = new FailureStreak();
-  /** Admits the retries whose time has come. */
+  /** Admits the retries that are due. */
   readonly budget: RetryBudget;
   readonly gate: Gate;
-  /** The retries that a success wakes, and those that only an operator does. */
+  /** The queue of retries that a success wakes. Only an operator wakes those in `dormant`. */
   readonly wakeable: QueueKey;
   readonly dormant: QueueKey;
   respondedAtMs = 0;
   /** When a success, on this route or after an outage of its origin, last woke the retries. */
   wokenAtMs = 0;
-  /** For `at_most_once` runs. */
+  /** The circuit breaker for `at_most_once` runs. */
   breaker: CircuitBreaker | null = null;
 
   constructor(route: Route, namespace: string | null) {
@@ -90,7 +90,7 @@ export class RouteUse {
       (nowMs) => this.budget.nextAtMs(nowMs),
       (nowMs) => this.budget.take(nowMs),
     );
-    this.wakeable = { ...SHARED_KEY, namespace, target: route.name, kind: 'backoff', gate: this.gate };
+    this.wakeable = { ...SHARED_QUEUE_KEY, namespace, target: route.name, kind: 'backoff', gate: this.gate };
     this.dormant = { ...this.wakeable, lane: 'failing' };
   }
 }

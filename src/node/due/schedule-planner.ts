@@ -8,43 +8,43 @@ import type { Calendars, CronSchedule, Schedule, ScheduleContext } from '../../s
 import type { SchedulePlanner } from '../../tasks/due-times.ts';
 
 /**
- * Many tasks have the same schedule, so a crontab line is parsed only once. That does not work for `H`, `~`, intervals
- * and instants, which depend on the task or on the present time. There are three levels of maps because one key of all
- * three parts would be a new string for each task.
+ * The size of the cache of parsed schedules. Many tasks share a schedule, so each cron expression is parsed only once.
+ * `H`, `~`, intervals and instants are not cached, because they depend on the task or the current time. The cache has
+ * three levels of maps, because a composite key would allocate a string for each task.
  */
-const LINES_MAX = 2_000;
-const understood = new Map<string, Map<string, Map<string, CronSchedule>>>();
-let lines = 0;
+const CACHED_SCHEDULES_MAX = 2_000;
+const cache = new Map<string, Map<string, Map<string, CronSchedule>>>();
+let cacheSize = 0;
 const HASH = /[h~]/i;
 
-function remember(format: string, { timezone, dst }: ScheduleContext, schedule: CronSchedule): void {
-  if (lines >= LINES_MAX) {
-    understood.clear();
-    lines = 0;
+function addToCache(format: string, { timezone, dst }: ScheduleContext, schedule: CronSchedule): void {
+  if (cacheSize >= CACHED_SCHEDULES_MAX) {
+    cache.clear();
+    cacheSize = 0;
   }
-  lines += 1;
-  const ofZone = understood.get(timezone) ?? new Map<string, Map<string, CronSchedule>>();
-  understood.set(timezone, ofZone);
-  const ofRule = ofZone.get(dst) ?? new Map<string, CronSchedule>();
-  ofZone.set(dst, ofRule);
-  ofRule.set(format, schedule);
+  cacheSize += 1;
+  const byDstRule = cache.get(timezone) ?? new Map<string, Map<string, CronSchedule>>();
+  cache.set(timezone, byDstRule);
+  const byExpression = byDstRule.get(dst) ?? new Map<string, CronSchedule>();
+  byDstRule.set(dst, byExpression);
+  byExpression.set(format, schedule);
 }
 
-/** Gives the pure folder `tasks` access to the folder `schedule`. */
+/** Adapts `src/schedule` to the interface that the pure `src/tasks` module depends on. */
 export const schedulePlanner: SchedulePlanner = {
   get tzdata() {
     return getZoneData()?.version ?? process.versions.tz ?? 'unknown';
   },
   parse(format, context) {
-    const known = understood.get(context.timezone)?.get(context.dst)?.get(format);
-    if (known !== undefined) return applyRestrictions(known, context);
+    const cached = cache.get(context.timezone)?.get(context.dst)?.get(format);
+    if (cached !== undefined) return applyRestrictions(cached, context);
     const parsed = parseSchedule(format, context);
-    const isShared =
+    const isCacheable =
       parsed.ok &&
       parsed.value.kind === 'cron' &&
       context.within === undefined &&
       !HASH.test(normalizeScheduleText(format));
-    if (isShared) remember(format, context, parsed.value);
+    if (isCacheable) addToCache(format, context, parsed.value);
     return parsed;
   },
   nextFireMs,
@@ -57,21 +57,25 @@ export const schedulePlanner: SchedulePlanner = {
 
 const NO_CALENDARS: Calendars = {};
 
-/** The same for a node, which knows the calendars that schedules name. */
-export function plannerWith(planner: SchedulePlanner, known: () => Calendars | undefined): SchedulePlanner {
-  const calendars = (): Calendars => known() ?? NO_CALENDARS;
-  const whole = (schedule: Schedule): Schedule => inlineCalendars(schedule, calendars());
+/** Wraps a planner so that it resolves the calendars that schedules refer to by name. */
+export function createCalendarPlanner(
+  planner: SchedulePlanner,
+  getCalendars: () => Calendars | undefined,
+): SchedulePlanner {
+  const calendars = (): Calendars => getCalendars() ?? NO_CALENDARS;
+  const resolveCalendars = (schedule: Schedule): Schedule => inlineCalendars(schedule, calendars());
   return {
     get tzdata() {
       return planner.tzdata;
     },
     parse: (format, context) =>
       planner.parse(format, context.within === undefined ? context : { ...context, calendars: calendars() }),
-    nextFireMs: (schedule, afterMs) => planner.nextFireMs(whole(schedule), afterMs),
-    latestFireMs: (schedule, ...about) => planner.latestFireMs(whole(schedule), ...about),
-    movedFireMs: (before, after, fireMs) => planner.movedFireMs(whole(before), whole(after), fireMs),
-    offUntilMs: (schedule, atMs) => planner.offUntilMs(whole(schedule), atMs),
-    isSameRun: (schedule, ...about) => planner.isSameRun(whole(schedule), ...about),
-    resolveCalendars: whole,
+    nextFireMs: (schedule, afterMs) => planner.nextFireMs(resolveCalendars(schedule), afterMs),
+    latestFireMs: (schedule, ...rest) => planner.latestFireMs(resolveCalendars(schedule), ...rest),
+    movedFireMs: (before, after, fireMs) =>
+      planner.movedFireMs(resolveCalendars(before), resolveCalendars(after), fireMs),
+    offUntilMs: (schedule, atMs) => planner.offUntilMs(resolveCalendars(schedule), atMs),
+    isSameRun: (schedule, ...rest) => planner.isSameRun(resolveCalendars(schedule), ...rest),
+    resolveCalendars,
   };
 }

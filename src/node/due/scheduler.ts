@@ -17,48 +17,49 @@ import { OPEN_RUNS_MAX } from '../../tasks/limits.ts';
 import { isReceiverUrl, receiverNameOf } from '../../tasks/receiver.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import {
-  AHEAD_TOGETHER_MS,
-  ALONE_AHEAD_MS,
-  CLAIM_BATCH,
-  CLAIMING_MS,
+  CLAIM_BATCH_SIZE,
+  CLAIM_TIME_BUDGET_MS,
   LOOK_AHEAD_MAX_MS,
+  PRECLAIM_BATCH_WINDOW_MS,
   QUEUE_LIMITS,
   type QueueLimits,
-  SEND_LEASE_OVER_MS,
+  SEND_LEASE_EXPIRY_WAIT_MS,
+  SINGLE_NODE_LOOK_AHEAD_MS,
 } from '../limits.ts';
 import type { Replica } from '../log/replica.ts';
-import { resultOf } from './attempt-result.ts';
-import { Claimer, type DecidingJobs } from './claimer.ts';
+import { attemptResultOf } from './attempt-result.ts';
+import { Claimer, type JobDeciders } from './claimer.ts';
 import { DueScanner } from './due-scanner.ts';
 import { DueTimer } from './due-timer.ts';
-import { Limiter, type WorkerSlots } from './limiter.ts';
+import { ConcurrencyLimiter, type WorkerSlots } from './limiter.ts';
 import { Prober } from './prober.ts';
-import { hasSlots, type QueueKey, QueueRouter } from './queue-key.ts';
+import { isSlotKey, type QueueKey, QueueRouter } from './queue-key.ts';
 import type { WaitReason } from './queue-kinds.ts';
-import { collectStats, type QueueStats, type RunLocation } from './queue-stats.ts';
-import type { ReceivingPlaces } from './receiving-places.ts';
+import { collectQueueStats, type QueueStats, type RunLocation } from './queue-stats.ts';
+import type { ReceiverCapacity } from './receiving-places.ts';
 import { RetryQueues } from './retry-queues.ts';
 import { Route } from './route.ts';
-import { type Priority, RunQueues } from './run-queues.ts';
-import { FormerHolders, type Senders } from './senders.ts';
+import { type QueuePriority, RunQueues } from './run-queues.ts';
+import { FormerHolders, type SenderPool } from './senders.ts';
 import type { TargetHealth } from './target-health.ts';
 import type { TrackedTarget } from './tracked-target.ts';
 
 /**
- * The scheduler turns due runs into claims while this node leads. A claim is in the log before its request is sent
- * (I6). If the state has changed since the decision, the claim is rejected when it is applied (I5).
+ * The scheduler turns due runs into claims while this node is the leader. A claim is in the log before its request is
+ * sent (I6). If the state has changed since the decision, the claim is rejected when it is applied (I5).
  *
  *   state --DueScanner--> RunQueues --head of a queue--> Claimer --claim--> log
  *                             ^                             |
- *                             '---------- must wait --------'        Limiter: counts claims, wakes queues
+ *                             '---------- must wait --------'        ConcurrencyLimiter: counts claims, wakes queues
  *
  * Every run that is due by the scanner's horizon is in a queue: one per namespace, target, named limit, lane and kind
  * (`queue-key.ts`). A queue that has no slot or rate token is blocked as a whole and costs nothing until it is woken,
  * so a backlog delays only the runs behind it. Queues hold positions, and rows are loaded only near their heads. They
- * live in the leader's memory: the next leader finds the same runs with its own scan.
+ * live in the leader's memory: the next leader finds the same runs with its own scan. A preclaim is a claim that is
+ * made up to `lookAheadMs` before the due time.
  *
  * Invariants:
- * - Q1: No cursor of the scan moves back. An election, a repair, or a clock that was set back restarts the scan.
+ * - Q1: No cursor of the scan moves back. An election, a repair, or a backward clock step restarts the scan.
  * - Q2: A run is in at most one queue. An entry is a hint: the state and the log's preconditions decide.
  * - Q3: A run never leaves its queue because its rows are not in memory.
  * - Q4: Whatever blocks a queue wakes it. The limiter wakes a pool that frees a slot, a circuit breaker or a retry
@@ -67,21 +68,21 @@ import type { TrackedTarget } from './tracked-target.ts';
  * - Q6: A run that cannot start goes to a queue that is blocked, or is postponed. So no turn spins.
  * - Q7: The number of queues is bounded.
  */
-interface SchedulerOptions extends DecidingJobs {
-  readonly isAlone: () => boolean;
+interface SchedulerOptions extends JobDeciders {
+  readonly isSingleNode: () => boolean;
   readonly projection: Projection;
   readonly replica: Replica;
   readonly planner: SchedulePlanner;
   readonly clock: Clock;
   readonly self: ClaimHolder;
-  /** How long before its due time a task is claimed, where that is allowed. 0 means never. */
+  /** How long before its due time a run may be preclaimed. 0 disables preclaims. */
   readonly lookAheadMs: number;
   readonly queueLimits?: QueueLimits;
-  /** Creates the list of nodes that may get claims. `openOf` returns how many a node has. */
-  readonly senders: (openOf: (nodeId: string) => number) => Senders;
+  /** Creates the pool of nodes that may get claims. `openClaimsOf` returns the number of open claims of a node. */
+  readonly senders: (openClaimsOf: (nodeId: string) => number) => SenderPool;
   readonly health: TargetHealth;
   readonly sender: Pick<Sender, 'send' | 'connect'>;
-  readonly places?: Pick<ReceivingPlaces, 'at' | 'programsAt'>;
+  readonly receiverCapacity?: Pick<ReceiverCapacity, 'slotsAt' | 'workersAt'>;
   readonly failed: (error: Error) => void;
 }
 
@@ -92,35 +93,35 @@ export class Scheduler {
   readonly #clock: Clock;
   readonly #self: ClaimHolder;
   readonly #lookAheadMs: number;
-  readonly #senders: Senders;
+  readonly #senders: SenderPool;
   readonly #scanner: DueScanner;
   readonly #queues: RunQueues;
   readonly #router: QueueRouter;
-  readonly #limiter: Limiter;
+  readonly #limiter: ConcurrencyLimiter;
   readonly #speeds = new PathSpeeds();
   readonly #health: TargetHealth;
   readonly #prober: Prober;
   readonly retries: RetryQueues;
   readonly #workers: WorkerSlots;
-  readonly #places: NonNullable<SchedulerOptions['places']>;
+  readonly #receiverCapacity: NonNullable<SchedulerOptions['receiverCapacity']>;
   readonly claimer: Claimer;
-  /** Whether open claims are counted. That begins before this leader makes any. */
-  #counting = false;
-  #active = false;
+  /** Whether open claims are being counted. Counting starts before this leader makes any claim. */
+  #isCounting = false;
+  #isActive = false;
   #activeSinceMs = 0;
   #turnAtMs = 0;
-  /** Since when no due time was missed, by the wall clock. A pause of all scheduling counts as downtime (0013). */
+  /** The end of the last downtime, by the wall clock. A pause of all scheduling counts as downtime (decision 0013). */
   #presentSinceMs = 0;
-  /** When a due run last found no node that gets claims, by the wall clock. */
+  /** When a due run last found no eligible sender, by the wall clock. */
   #noSenderAtMs = 0;
-  readonly #former = new FormerHolders();
-  /** Whether no node takes another claim, and whether none takes one ahead of time. */
+  readonly #formerHolders = new FormerHolders();
+  /** Whether all senders are at their limit for claims, and for preclaims. */
   #areSendersFull = false;
-  #isAheadFull = false;
+  #arePreclaimsFull = false;
   readonly #timer: DueTimer;
 
   constructor(options: SchedulerOptions) {
-    const { clock, projection, places = NO_PLACES, queueLimits = QUEUE_LIMITS } = options;
+    const { clock, projection, receiverCapacity = NO_RECEIVER_CAPACITY, queueLimits = QUEUE_LIMITS } = options;
     invariant(options.lookAheadMs <= LOOK_AHEAD_MAX_MS, 'I10', `a look-ahead of ${options.lookAheadMs} ms`);
     this.#projection = projection;
     this.#replica = options.replica;
@@ -128,22 +129,22 @@ export class Scheduler {
     this.#clock = clock;
     this.#self = options.self;
     this.#lookAheadMs = options.lookAheadMs;
-    this.#places = places;
+    this.#receiverCapacity = receiverCapacity;
     this.#health = options.health;
     this.#prober = new Prober({
       ...options,
       onResult: (breaker, failure) => {
         this.#health.onProbed(breaker, failure, clock.nowMs());
-        this.#arm();
+        this.#armTimer();
       },
     });
-    // A node that gets no claims does not count, even if workers are connected to it.
+    // Only nodes that are eligible for claims count, even if other nodes have connected workers.
     this.#workers = {
-      at: (nodeId, worker) => places.at(nodeId, worker),
-      of: (worker) => this.#senders.nodeIds.reduce((sum, nodeId) => sum + places.at(nodeId, worker), 0),
+      at: (nodeId, worker) => receiverCapacity.slotsAt(nodeId, worker),
+      of: (worker) => this.#senders.nodeIds.reduce((sum, nodeId) => sum + receiverCapacity.slotsAt(nodeId, worker), 0),
     };
     this.#router = new QueueRouter(this.#speeds, () => clock.monotonicMs());
-    this.#limiter = new Limiter({
+    this.#limiter = new ConcurrencyLimiter({
       limits: () => projection.entities.meta().limits,
       workers: this.#workers,
       needsFreeSlot: (pool) => this.#queues.needsFreeSlot(pool),
@@ -155,13 +156,13 @@ export class Scheduler {
         priorityOf: (key, isOnTime) => this.#priorityOf(key, isOnTime),
         admits: (namespace, priority) => this.#limiter.admits(namespace, priority),
         reservedPerSecond: () => this.#limiter.reservedPerSecond,
-        hasSlotAhead: (key) => !hasSlots(key) || this.#limiter.freeAhead(key) > 0,
+        hasPreclaimSlot: (key) => !isSlotKey(key) || this.#limiter.freeForPreclaims(key) > 0,
         isLoaded: (position) => this.#scanner.isLoaded(position),
         load: (positions, done) => this.#scanner.load(positions, done),
       },
       queueLimits.queuesMax,
     );
-    this.#senders = options.senders((nodeId) => this.#limiter.openOf(nodeId));
+    this.#senders = options.senders((nodeId) => this.#limiter.openClaimsOf(nodeId));
     this.retries = new RetryQueues({ ...options, queues: this.#queues });
     const shared = { ...options, queues: this.#queues, router: this.#router, retries: this.retries };
     this.#scanner = new DueScanner({
@@ -169,7 +170,7 @@ export class Scheduler {
       pageSize: queueLimits.pageSize,
       isDeciding: (position) => this.claimer.isDeciding(position),
       onRead: () => {
-        this.#arm();
+        this.#armTimer();
         this.#replica.wake();
       },
     });
@@ -185,7 +186,7 @@ export class Scheduler {
     this.#timer = new DueTimer(clock, {
       poll: () => {
         this.#replica.wake();
-        this.#arm();
+        this.#armTimer();
       },
       onStall: (nowMs) => {
         this.#presentSinceMs = nowMs;
@@ -197,14 +198,14 @@ export class Scheduler {
     const { gate } = key;
     if (gate !== null) return gate.opensAtMs(this.#turnAtMs) <= this.#turnAtMs ? null : gate.reason;
     if (key.kind === 'unchecked' || key.kind === 'released') return null;
-    if (!hasSlots(key)) return this.#limiter.limitBlocker(key);
+    if (!isSlotKey(key)) return this.#limiter.limitBlocker(key);
     // Without a connected worker, the runs move on to its circuit breaker.
     const worker = receiverNameOf(key.target);
     return worker !== null && this.#workers.of(worker) === 0 ? null : this.#limiter.blockerOf(key);
   }
 
-  #priorityOf(key: QueueKey, isOnTime: boolean): Priority {
-    if (!hasSlots(key)) return isOnTime ? 'on_time' : 'below_share';
+  #priorityOf(key: QueueKey, isOnTime: boolean): QueuePriority {
+    if (!isSlotKey(key)) return isOnTime ? 'on_time' : 'below_share';
     const share = this.#limiter.shareOf(key);
     if (share !== 'few') return share;
     const isResponsive = key.lane === null && this.#speeds.isResponsive(key.target, this.#clock.monotonicMs());
@@ -212,7 +213,7 @@ export class Scheduler {
     return isOnTime ? 'on_time' : 'below_share';
   }
 
-  /** Returns where a run waits, and why. Null if it does not: it is in flight, finished, or past the horizon. */
+  /** Returns where a run waits, and why. Null if it is in flight, finished, or past the horizon. */
   locate(taskId: TaskId, run: number): RunLocation | null {
     const queued = this.#queues.find(taskId, run);
     if (queued === null) return null;
@@ -226,9 +227,9 @@ export class Scheduler {
   }
 
   queueStats(): readonly QueueStats[] {
-    if (!this.#active) return [];
+    if (!this.#isActive) return [];
     const queues = [...this.#queues.list(this.#clock.nowMs()), ...this.#limiter.listQueuedAtSenders()];
-    return collectStats(queues, this.#hasSender);
+    return collectQueueStats(queues, this.#hasSender);
   }
   /** The earliest due time of a queued run. It may be in the future. */
   get oldestQueuedAtMs(): number | null {
@@ -255,68 +256,68 @@ export class Scheduler {
     return !this.#areSendersFull && (this.#nextAtMs ?? Number.POSITIVE_INFINITY) <= this.#clock.nowMs();
   }
   get #hasSender(): boolean {
-    return this.#senders.there > 0;
+    return this.#senders.eligibleCount > 0;
   }
 
-  get senders(): Senders {
+  get senders(): SenderPool {
     return this.#senders;
   }
-  /** How many nodes send to one target at the same time. Claims ahead of time go to other nodes than the leader. */
-  get sharing(): number {
-    const { count } = this.#senders;
-    return this.#aheadMs === 0 || this.#active ? count : Math.max(1, count - 1);
+  /** The number of nodes that share the concurrency of one target. Preclaims go to nodes other than the leader. */
+  get senderCount(): number {
+    const { memberCount } = this.#senders;
+    return this.#aheadMs === 0 || this.#isActive ? memberCount : Math.max(1, memberCount - 1);
   }
-  /** The incarnations of nodes that have claims. */
+  /** The node incarnations that have open claims. */
   get holders(): readonly ClaimHolder[] {
     return this.#limiter.holders;
   }
   /**
-   * Returns which nodes had claims of a task when it was changed. It has to be called right after the change was
-   * applied. A node that counts as lost may still send until its lease ends. A leader does not know about the time
-   * before it led, and returns null then.
+   * Returns the other nodes that had claims of a task when it was changed, including lost nodes whose lease may not
+   * have expired. Call it right after the change is applied. Returns null if that is unknown, because this leader was
+   * elected less than one lease ago.
    */
   holdersOf(taskId: TaskId | null): readonly string[] | null {
     const nowMs = this.#clock.monotonicMs();
-    if (!this.#active || taskId === null || this.#activeSinceMs > nowMs - SEND_LEASE_OVER_MS) return null;
-    return [...this.#former.of(taskId, nowMs)].filter((nodeId) => nodeId !== this.#self.nodeId);
+    if (!this.#isActive || taskId === null || this.#activeSinceMs > nowMs - SEND_LEASE_EXPIRY_WAIT_MS) return null;
+    return [...this.#formerHolders.holdersOf(taskId, nowMs)].filter((nodeId) => nodeId !== this.#self.nodeId);
   }
 
-  /** See `Limiter`. Null until the claims of earlier leaders are counted. */
+  /** See `ConcurrencyLimiter.claimsBetween`. Null until the claims of earlier leaders are counted. */
   claimsBetween(afterMs: number, throughMs: number): readonly RunRef[] | null {
-    return this.#active ? this.#limiter.claimsBetween(afterMs, throughMs) : null;
+    return this.#isActive ? this.#limiter.claimsBetween(afterMs, throughMs) : null;
   }
 
-  /** The workers that get callbacks now. */
-  get programs(): ConnectedWorkers {
-    return this.#places.programsAt(this.#senders.nodeIds);
+  /** The workers that are connected to eligible nodes. */
+  get connectedWorkers(): ConnectedWorkers {
+    return this.#receiverCapacity.workersAt(this.#senders.nodeIds);
   }
 
-  /** Workers have connected or disconnected. */
-  placesChanged(): void {
-    if (!this.#active) return;
+  /** Updates circuit breakers and queues after workers have connected or disconnected. */
+  onWorkersChanged(): void {
+    if (!this.#isActive) return;
     this.#health.onWorkersChanged((target) => this.#workers.of(receiverNameOf(target) ?? '') > 0, this.#clock.nowMs());
     this.#queues.wakeWhere(({ target }) => target !== null && isReceiverUrl(target));
-    this.#arm();
+    this.#armTimer();
   }
 
-  /** An operator expects these targets to be back: probes them, and wakes their retries. Returns them. */
+  /** Probes the matching targets and wakes their retries, at an operator's request. Returns those targets. */
   retryTargets(matches: (target: TrackedTarget) => boolean): readonly TrackedTarget[] {
     const nowMs = this.#clock.nowMs();
     const targets = this.#health.expedite(matches, nowMs);
     for (const target of targets)
       if (target instanceof Route) this.retries.wake(target.namespaces.values(), nowMs, 'operator');
-    this.#arm();
+    this.#armTimer();
     return targets;
   }
 
-  /** From now on, claims that end are subtracted. `adopt` has to add those that are open already. */
-  count(): void {
-    this.#counting = true;
+  /** Starts subtracting the claims that end. The caller must add the existing open claims with `adopt`. */
+  startCounting(): void {
+    this.#isCounting = true;
   }
 
-  /** Counts a claim that another node already has when this one begins to lead. */
+  /** Counts a claim that was already open when this node became the leader. */
   adopt(task: Task, execution: Execution): void {
-    if (!this.#counting) return;
+    if (!this.#isCounting) return;
     const holder = execution.attempts.at(-1);
     if (holder === undefined) return;
     const { taskId, definition } = task;
@@ -335,9 +336,9 @@ export class Scheduler {
     }
   }
 
-  /** This node leads, and has reclaimed the claims of earlier incarnations. */
-  begin(): void {
-    this.#active = true;
+  /** Starts scheduling. The leader calls this after it has reclaimed the claims of earlier incarnations. */
+  start(): void {
+    this.#isActive = true;
     this.#presentSinceMs = this.#clock.nowMs();
     this.#activeSinceMs = this.#clock.monotonicMs();
     this.#health.start(
@@ -347,36 +348,36 @@ export class Scheduler {
     );
     this.#queues.advance(this.#presentSinceMs);
     this.#scanner.start();
-    // Workers may have connected while this node did not lead.
-    this.placesChanged();
+    // Workers may have connected before this node became the leader.
+    this.onWorkersChanged();
   }
 
-  end(): void {
-    this.#counting = false;
-    this.#active = false;
+  stop(): void {
+    this.#isCounting = false;
+    this.#isActive = false;
     this.#timer.stop();
     this.#scanner.stop();
     this.#limiter.clear();
     this.#health.stop();
-    this.#former.clear();
+    this.#formerHolders.clear();
     this.claimer.clear();
   }
 
-  /** The state was repaired. The corruption may have hidden due times, so the scan restarts. */
-  stateMended(): void {
+  /** Restarts the scan after a state repair, because the corruption may have hidden due times. */
+  onStateRepaired(): void {
     this.#scanner.restart();
   }
 
-  /** Adds claims to the entry of this turn. */
-  gather(nowMs: number): void {
-    // During a leadership transfer the log accepts nothing. The queues stay, in case the transfer fails.
-    if (!this.#active || this.#replica.core.transfer !== null) return;
+  /** Proposes the claims for this turn's log entry. */
+  proposeClaims(nowMs: number): void {
+    // During a leadership transfer the log rejects proposals. The queues are kept in case the transfer fails.
+    if (!this.#isActive || this.#replica.core.transfer !== null) return;
     this.#timer.checkStall(nowMs);
     this.#turnAtMs = nowMs;
-    this.#senders.look();
+    this.#senders.refresh();
     this.#scanner.advance(nowMs);
     this.#limiter.advance(nowMs, this.#clock.monotonicMs());
-    // An idle node has a turn with every tick and message. It does not list its senders then.
+    // An idle node has a turn for every tick and message, so it skips listing the senders.
     if (this.#queues.hasWaiting || (this.#nextAtMs ?? Number.POSITIVE_INFINITY) <= nowMs) this.#updateCapacity();
     this.#areSendersFull = false;
     this.claimer.reviewLanes();
@@ -385,14 +386,14 @@ export class Scheduler {
     this.retries.advance(nowMs, (position) => this.#scanner.recheck(position));
     this.#queues.advance(nowMs);
     const decided = this.#claimDue(nowMs);
-    if (decided < CLAIM_BATCH) this.#claimAhead(nowMs, CLAIM_BATCH - decided);
+    if (decided < CLAIM_BATCH_SIZE) this.#preclaim(nowMs, CLAIM_BATCH_SIZE - decided);
     this.#queues.loadMissingRows();
-    // A run that only changes its queue causes no entry, whose application would set the timer.
-    if (!this.#health.isQuiet || this.#queues.size > 0) this.#arm();
+    // Set the timer here, because moving a run between queues produces no log entry whose application would set it.
+    if (!this.#health.isIdle || this.#queues.size > 0) this.#armTimer();
   }
 
   #updateCapacity(): void {
-    const { there: nodes, count: members, slots } = this.#senders;
+    const { eligibleCount: nodes, memberCount: members, slots } = this.#senders;
     const { targets } = this.#projection.entities.meta();
     if (nodes > 0 && this.#limiter.setCapacity({ nodes, members, slots, targets })) this.#queues.wakeWhere(() => true);
   }
@@ -405,8 +406,8 @@ export class Scheduler {
     const schedulingSinceMs = this.#presentSinceMs;
     const waitedSinceMs = Math.max(schedulingSinceMs, Math.min(this.#noSenderAtMs, nowMs));
     const planner = this.#planner;
-    while (this.claimer.deciding - before < CLAIM_BATCH && this.#queues.hasRunnable) {
-      if (this.#clock.monotonicMs() - startedAtMs > CLAIMING_MS) return CLAIM_BATCH;
+    while (this.claimer.deciding - before < CLAIM_BATCH_SIZE && this.#queues.hasRunnable) {
+      if (this.#clock.monotonicMs() - startedAtMs > CLAIM_TIME_BUDGET_MS) return CLAIM_BATCH_SIZE;
       const sender = this.#senders.next();
       if (sender === null) {
         this.#areSendersFull = true;
@@ -420,72 +421,78 @@ export class Scheduler {
     return this.claimer.deciding - before;
   }
 
-  #claimAhead(nowMs: number, runsMax: number): void {
+  #preclaim(nowMs: number, runsMax: number): void {
     const aheadMs = this.#aheadMs;
-    const nextAtMs = this.#queues.nextAheadAtMs;
+    const nextAtMs = this.#queues.nextPreclaimAtMs;
     if (aheadMs === 0 || nextAtMs === null || nextAtMs > nowMs + aheadMs) return;
-    if (!this.#isAheadFull && aheadBatchAtMs(nextAtMs, aheadMs) > nowMs) return;
+    if (!this.#arePreclaimsFull && preclaimBatchAtMs(nextAtMs, aheadMs) > nowMs) return;
     for (let count = 0; count < runsMax; count += 1) {
-      const sender = this.#limiter.admitsAhead ? this.#senders.nextAhead() : null;
-      this.#isAheadFull = sender === null;
-      const run = sender === null ? null : this.#queues.takeAhead(nowMs + aheadMs);
+      const sender = this.#limiter.admitsPreclaim ? this.#senders.nextForPreclaim() : null;
+      this.#arePreclaimsFull = sender === null;
+      const run = sender === null ? null : this.#queues.takeForPreclaim(nowMs + aheadMs);
       if (sender === null || run === null) return;
-      if (this.claimer.decideAhead(run, { nowMs, aheadMs, planner: this.#planner, sender }))
-        this.#senders.hadTurn(sender);
+      if (this.claimer.tryPreclaim(run, { nowMs, aheadMs, planner: this.#planner, sender }))
+        this.#senders.advancePast(sender);
     }
     this.#replica.wake();
   }
 
-  /** A single node has no follower to give claims to, but it saves writes by claiming many runs at once. */
+  /**
+   * The effective look-ahead. A single node has no follower to give preclaims to, but saves writes by claiming many
+   * runs at once.
+   */
   get #aheadMs(): number {
     if (this.#lookAheadMs === 0) return 0;
     if (!mayLookAhead(this.#replica.core.configuration, this.#projection.entities.meta())) return 0;
-    if (this.#senders.count !== 1) return this.#lookAheadMs;
-    // Older entries cannot say that a held run has begun.
-    const isKnown = featureLevelOf(this.#replica.core.configuration) >= PRECLAIM_STATE_LEVEL;
-    return isKnown ? Math.min(this.#lookAheadMs, ALONE_AHEAD_MS) : 0;
+    if (this.#senders.memberCount !== 1) return this.#lookAheadMs;
+    // Below this feature level, the log cannot record that a preclaimed run has started.
+    const isSupported = featureLevelOf(this.#replica.core.configuration) >= PRECLAIM_STATE_LEVEL;
+    return isSupported ? Math.min(this.#lookAheadMs, SINGLE_NODE_LOOK_AHEAD_MS) : 0;
   }
 
-  /** The request of this attempt has ended, or was never sent. Its slot is free now. */
-  ended(taskId: TaskId, run: number, didRespond: boolean, nodeId: string = this.#self.nodeId): void {
-    // A long local queue needs no turn of its own: the results of its requests cause one soon, which refills it.
-    if (!this.#counting || !this.#limiter.release(taskId, run, { nodeId, didRespond })) return;
+  /** Frees the slot of an attempt whose request has ended or was never sent. */
+  onRequestEnded(taskId: TaskId, run: number, didRespond: boolean, nodeId: string = this.#self.nodeId): void {
+    // A long local queue needs no extra turn: the results of its requests soon cause one, which refills it.
+    if (!this.#isCounting || !this.#limiter.release(taskId, run, { nodeId, didRespond })) return;
     this.#areSendersFull = false;
-    this.#isAheadFull = false;
-    this.#arm();
+    this.#arePreclaimsFull = false;
+    this.#armTimer();
   }
 
-  applied(content: EntryContent, results: readonly ApplyResult[]): void {
-    this.claimer.applied(content, results);
-    for (const [at, { events }] of content.pairs.entries())
-      if (results[at]?.applied === true) for (const event of events) this.#recordResult(event, content.atMs);
-    if (!this.#active) this.#health.sweep(content.atMs);
-    if (!this.#counting) return;
-    this.#former.nextEntry();
+  onApplied(content: EntryContent, results: readonly ApplyResult[]): void {
+    this.claimer.onApplied(content, results);
+    for (const [index, { events }] of content.pairs.entries())
+      if (results[index]?.applied === true) for (const event of events) this.#recordResult(event, content.atMs);
+    if (!this.#isActive) this.#health.sweep(content.atMs);
+    if (!this.#isCounting) return;
+    this.#formerHolders.startEntry();
     this.#areSendersFull = false;
-    this.#isAheadFull = false;
-    for (const [at, pair] of content.pairs.entries()) {
-      if (results[at]?.applied !== true) continue;
-      for (const event of pair.events) this.#follow(event);
+    this.#arePreclaimsFull = false;
+    for (const [index, pair] of content.pairs.entries()) {
+      if (results[index]?.applied !== true) continue;
+      for (const event of pair.events) this.#handleEvent(event);
     }
-    this.#arm();
+    this.#armTimer();
   }
 
   #recordResult(event: TaskEvent, atMs: number): void {
     if (event.type === 'TaskCancelled' || event.type === 'TaskRemoved') this.#health.forgetTask(event.taskId);
-    const result = resultOf(event);
+    const result = attemptResultOf(event);
     if (result === null || !('attempt' in event)) return;
     const task = this.#projection.entities.task(event.taskId);
     const execution = this.#projection.entities.execution(event.taskId, event.run);
     if (task === undefined || execution === undefined) return;
-    if (result.kind === 'success') this.#health.noteSuccess(task.definition, atMs);
-    if (result.kind === 'success' && this.#health.isQuiet) return;
-    if (this.#active) this.retries.onResult(task, execution, result, atMs);
+    if (result.kind === 'success') this.#health.recordSuccessTime(task.definition, atMs);
+    if (result.kind === 'success' && this.#health.isIdle) return;
+    if (this.#isActive) this.retries.onResult(task, execution, result, atMs);
     this.#health.record(task, execution, result, atMs);
     if (task.state === 'completed') this.#health.forgetTask(task.taskId);
   }
 
-  /** An owner wants this run now. An `at_most_once` run must not be the trial of an open breaker, so it gets a probe. */
+  /**
+   * Lets a manually triggered run pass an open circuit breaker as a trial. An `at_most_once` run must not be a trial,
+   * so the breaker is probed instead.
+   */
   #expedite(taskId: TaskId, run: number): void {
     const definition = this.#projection.entities.task(taskId)?.definition;
     const breaker = definition === undefined ? null : this.#health.breakerOf(definition);
@@ -495,21 +502,21 @@ export class Scheduler {
     else this.retries.allowTrial({ dueAtMs: 0, taskId, run });
   }
 
-  #follow(event: TaskEvent): void {
+  #handleEvent(event: TaskEvent): void {
     if (event.type === 'DueTimeHurried') this.#expedite(event.taskId, 0);
     if (event.type === 'ExecutionRevived' || (event.type === 'ExecutionRequested' && event.backfill === undefined))
       this.#expedite(event.taskId, event.run);
     if (mayHaveLostItsNode(event))
-      this.#former.lost(event.taskId, this.#limiter.holdersOf(event.taskId), this.#clock.monotonicMs());
+      this.#formerHolders.recordLost(event.taskId, this.#limiter.holdersOf(event.taskId), this.#clock.monotonicMs());
     switch (event.type) {
       case 'TaskCreated':
         this.#scanner.update(event.taskId, 0, event.nextAtMs);
         return;
       case 'TaskUpdated':
       case 'TaskPaused':
-        this.#former.changed(event.taskId, this.#limiter.holdersOf(event.taskId));
+        this.#formerHolders.recordChanged(event.taskId, this.#limiter.holdersOf(event.taskId));
         this.#scanner.refresh(event.taskId, 0);
-        // Its runs may be queued for another target.
+        // The task's open runs may be queued for its previous target.
         this.#scanner.refreshOpenRuns(event.taskId);
         return;
       case 'ExecutionClaimed':
@@ -529,17 +536,17 @@ export class Scheduler {
         this.#scanner.refreshOpenRuns(event.taskId);
         return;
       case 'TaskCancelled':
-        this.#former.changed(event.taskId, this.#limiter.holdersOf(event.taskId));
+        this.#formerHolders.recordChanged(event.taskId, this.#limiter.holdersOf(event.taskId));
         this.#limiter.releaseOthers(event.taskId, this.#self);
         this.#queues.remove(event.taskId, 0);
         this.#removeEndedRuns(event.taskId);
         return;
       case 'AttemptClaimed':
-        // If it is the first run of a backfill, another one may be next.
+        // If this was a run of a backfill, the next one may now be due.
         if (event.attempt === 1) this.#scanner.refresh(event.taskId, 0);
         return;
       case 'ExecutionsWithdrawn':
-        this.#former.changed(event.taskId, this.#limiter.holdersOf(event.taskId));
+        this.#formerHolders.recordChanged(event.taskId, this.#limiter.holdersOf(event.taskId));
         for (const run of event.runs) {
           this.#limiter.release(event.taskId, run);
           this.#queues.remove(event.taskId, run);
@@ -582,20 +589,23 @@ export class Scheduler {
     }
   }
 
-  /** The event of a cancellation does not name the runs that it ends. Older ones leave their queue at its head. */
+  /**
+   * Dequeues the runs of a cancelled task, which the event does not list. Older runs are dropped when they reach the
+   * head of their queue.
+   */
   #removeEndedRuns(taskId: TaskId): void {
     const newest = this.#projection.entities.task(taskId)?.runCount ?? 0;
     for (let run = newest; run > Math.max(0, newest - OPEN_RUNS_MAX); run -= 1) this.#queues.remove(taskId, run);
   }
 
   /** When a rate limit or a circuit breaker lets the next waiting run start, by the wall clock. */
-  get nextRoomAtMs(): number | null {
+  get nextUnblockAtMs(): number | null {
     const nowMs = this.#clock.nowMs();
-    const ofTargetsMs = Math.min(
-      this.#active ? this.#health.nextAtMs : Number.POSITIVE_INFINITY,
+    const targetsAtMs = Math.min(
+      this.#isActive ? this.#health.nextAtMs : Number.POSITIVE_INFINITY,
       this.retries.nextAtMs(nowMs),
     );
-    let nextMs = earlier(Number.isFinite(ofTargetsMs) ? ofTargetsMs : null, this.#queues.nextGateAtMs);
+    let nextMs = earlier(Number.isFinite(targetsAtMs) ? targetsAtMs : null, this.#queues.nextGateAtMs);
     for (const key of this.#queues.blockedByLimits()) {
       const atMs = this.#limiter.nextTokenAtMs(key);
       if (atMs !== null) nextMs = earlier(nextMs, Math.ceil(atMs - this.#clock.monotonicMs() + nowMs));
@@ -603,28 +613,30 @@ export class Scheduler {
     return nextMs;
   }
 
-  /** When the next turn has something to decide. */
+  /** When the next turn has work to do. */
   get #nextAtMs(): number | null {
     if (this.#queues.hasReady) return Number.NEGATIVE_INFINITY;
-    const dueAtMs = earlier(this.#queues.nextDueAtMs, this.nextRoomAtMs);
-    const aheadAtMs = this.#isAheadFull ? null : this.#queues.nextAheadAtMs;
-    const aheadMs = aheadAtMs === null ? 0 : this.#aheadMs;
-    return aheadAtMs === null || aheadMs === 0 ? dueAtMs : earlier(dueAtMs, aheadBatchAtMs(aheadAtMs, aheadMs));
+    const dueAtMs = earlier(this.#queues.nextDueAtMs, this.nextUnblockAtMs);
+    const preclaimAtMs = this.#arePreclaimsFull ? null : this.#queues.nextPreclaimAtMs;
+    const aheadMs = preclaimAtMs === null ? 0 : this.#aheadMs;
+    return preclaimAtMs === null || aheadMs === 0
+      ? dueAtMs
+      : earlier(dueAtMs, preclaimBatchAtMs(preclaimAtMs, aheadMs));
   }
 
-  /** While no node takes another claim, no timer is needed: the end of the next attempt sets it again. */
-  #arm(): void {
-    if (this.#timer.set(this.#active && !this.#areSendersFull ? this.#nextAtMs : null)) this.#replica.wake();
+  /** Sets the timer. While all senders are full, no timer is needed: the next attempt that ends sets it again. */
+  #armTimer(): void {
+    if (this.#timer.set(this.#isActive && !this.#areSendersFull ? this.#nextAtMs : null)) this.#replica.wake();
   }
 }
 
-/** When a run is claimed ahead. It waits a moment for later runs, because each alone would cost a turn. */
-const aheadBatchAtMs = (dueAtMs: number, aheadMs: number): number =>
-  dueAtMs - aheadMs + Math.min(aheadMs, AHEAD_TOGETHER_MS);
+/** Returns when a run is preclaimed. A short delay batches it with later runs, because each alone would cost a turn. */
+const preclaimBatchAtMs = (dueAtMs: number, aheadMs: number): number =>
+  dueAtMs - aheadMs + Math.min(aheadMs, PRECLAIM_BATCH_WINDOW_MS);
 
-const NO_PLACES = { at: () => 0, programsAt: () => ({}) };
+const NO_RECEIVER_CAPACITY = { slotsAt: () => 0, workersAt: () => ({}) };
 
-/** The node of such an attempt may still send it, until its lease ends. */
+/** Whether the event may come from a lost node, which can still send the attempt until its lease expires. */
 const mayHaveLostItsNode = (event: TaskEvent): event is AttemptLost | ExecutionDoubted | JobAwaited =>
   event.type === 'AttemptLost' ||
   event.type === 'ExecutionDoubted' ||
@@ -634,9 +646,9 @@ const earlier = (one: number | null, other: number | null): number | null =>
   one === null || other === null ? (one ?? other) : Math.min(one, other);
 
 /**
- * Whether runs may be claimed before they are due. A node of an older version would show them as in flight before their
- * time. After clocks were set back, tasks are corrected first: if clocks are set back again meanwhile, a run that was
- * claimed ahead in between would look like one that was due by the first wrong clock, and would be sent immediately.
+ * Whether preclaims are allowed. A node of an older version would show preclaimed runs as in flight too early. After a
+ * backward clock step, tasks are corrected first: if the clock stepped back again during the correction, a run
+ * preclaimed in between would appear due by the first wrong clock, and would be sent immediately.
  */
 const mayLookAhead = (configuration: Configuration, { setBack }: StateMeta): boolean =>
   featureLevelOf(configuration) >= LOOK_AHEAD_LEVEL && setBack?.isOver !== false;

@@ -9,165 +9,172 @@ import {
   BASE_IN_FLIGHT,
   CLAIM_LAG_MS_MAX,
   CLAIMS_PER_SLOT,
+  FAILOVER_GRACE_MS,
   LAG_SAMPLE_MS,
-  NODE_LOST_MS,
-  PLAN_B_LOOK_MS,
-  SEND_LEASE_OVER_MS,
+  NODE_LOST_TIMEOUT_MS,
+  SEND_LEASE_EXPIRY_WAIT_MS,
 } from '../limits.ts';
 
-interface SendersOptions {
+interface SenderPoolOptions {
   readonly core: RaftCore;
   readonly meta: () => StateMeta;
-  /** How many claims a node has. */
-  readonly openOf: (nodeId: string) => number;
-  /** Whether this member is about to end. It would not send what it gets. */
-  readonly isRetired: (member: Member) => boolean;
-  /** Which start of another member was heard last. Undefined if nobody knows. */
-  readonly startOf: (peer: MemberId) => number | undefined;
-  /** Returns the limit of requests in flight of one incarnation of a member. Absent: BASE_IN_FLIGHT for all. */
+  /** Returns the number of open claims of a node. */
+  readonly openClaimsOf: (nodeId: string) => number;
+  /** Whether the member is shutting down, and so would not send new claims. */
+  readonly isDraining: (member: Member) => boolean;
+  /** Returns the last incarnation that a peer has reported, or undefined if unknown. */
+  readonly reportedIncarnationOf: (peer: MemberId) => number | undefined;
+  /** Returns the in-flight request limit of one incarnation of a member. Defaults to `BASE_IN_FLIGHT`. */
   readonly maxInFlightOf?: (member: MemberId, incarnation: number) => number;
 }
 
-/** A member that may get claims, and how a claim names its present start. */
-interface Fit {
+/** A member that may get claims, with the identity of its current incarnation. */
+interface EligibleSender {
   readonly id: MemberId;
   readonly holder: ClaimHolder;
-  /** The member's limit of requests in flight. */
+  /** The member's in-flight request limit. */
   readonly slots: number;
 }
 
 /**
- * Which nodes may get claims: voters and workers that were heard from lately, and whose present start is known (I6).
- * Only a leader knows that.
+ * Load balancing of claims across nodes. Eligible senders are the voters and workers that have responded recently and
+ * whose current incarnation is recorded (I6). Only the leader has this information.
  */
-export class Senders {
-  readonly #options: SendersOptions;
+export class SenderPool {
+  readonly #options: SenderPoolOptions;
   readonly #lag: AppliedLag;
-  #turn = 0;
-  #counted: { readonly of: Configuration; readonly count: number } | null = null;
-  /** Null until it was found out in this turn. */
-  #fit: readonly Fit[] | null = null;
-  /** Null until it was computed in this turn. */
+  #cursor = 0;
+  #cachedCount: { readonly of: Configuration; readonly count: number } | null = null;
+  /** The eligible senders, cached for one turn. */
+  #eligible: readonly EligibleSender[] | null = null;
+  /** The total slots of the eligible senders, cached for one turn. */
   #slots: number | null = null;
 
-  constructor(options: SendersOptions) {
+  constructor(options: SenderPoolOptions) {
     this.#options = options;
     this.#lag = new AppliedLag(options.core);
   }
 
   /**
-   * Called at the beginning of each turn of a leader, also when nothing is due, because only time shows how far behind
-   * other nodes are.
+   * Resets the per-turn caches and samples the replication lag. The leader calls this at the start of every turn, even
+   * when nothing is due, because lag is measured over time.
    */
-  look(): void {
-    this.#lag.look();
-    this.#fit = null;
+  refresh(): void {
+    this.#lag.sample();
+    this.#eligible = null;
     this.#slots = null;
   }
 
   /**
-   * Chooses a node by round robin, preferring nodes with a free slot. Returns null if all nodes have their maximum of
-   * claims, or if no node may send. It does not choose the node with the fewest claims, because that could be one that
-   * cannot reach the target and fails at once.
+   * Chooses a node by round robin, preferring nodes with a free slot. Returns null if no node is eligible or all are at
+   * their claim limit. Least-loaded selection would favor a node that cannot reach the target and fails immediately.
    */
-  next(mayHave?: (nodeId: string) => boolean): ClaimHolder | null {
-    const holder = this.#next(1, false, mayHave) ?? this.#next(CLAIMS_PER_SLOT, false, mayHave);
-    if (holder !== null) this.hadTurn(holder);
+  next(isAllowed?: (nodeId: string) => boolean): ClaimHolder | null {
+    const holder = this.#next(1, false, isAllowed) ?? this.#next(CLAIMS_PER_SLOT, false, isAllowed);
+    if (holder !== null) this.advancePast(holder);
     return holder;
   }
 
   /**
-   * Chooses the node that sends for a limit with a rate. That is the one that did so `before`, as long as it is fit and
-   * its requests are not `failing`, because another one has to wait first (see `limit-rates.ts`). So it may also have
-   * more claims than others. Different limits have different nodes. The leader is the last choice, because its claims
-   * are lost with it.
+   * Chooses the node that sends for a rate limit. The previous owner keeps the limit while it is eligible and not
+   * failing, because a new owner has to wait first (see `limit-rates.ts`). It may therefore hold more claims than other
+   * nodes. Limits are spread over the nodes by name. The leader is the last choice, because its claims are lost with
+   * it.
    */
-  steady(
+  chooseForRateLimit(
     limit: string,
-    before: string | undefined,
+    previousOwner: string | undefined,
     isFailing: boolean,
-    reaches = (_nodeId: string): boolean => true,
+    canReach = (_nodeId: string): boolean => true,
   ): ClaimHolder | null {
-    this.#fit ??= this.#whoIsFit();
-    const { core, openOf } = this.#options;
-    const able = this.#fit.filter(
-      ({ holder: { nodeId }, slots }) => openOf(nodeId) < 2 * CLAIMS_PER_SLOT * slots && reaches(nodeId),
+    this.#eligible ??= this.#findEligible();
+    const { core, openClaimsOf } = this.#options;
+    const candidates = this.#eligible.filter(
+      ({ holder: { nodeId }, slots }) => openClaimsOf(nodeId) < 2 * CLAIMS_PER_SLOT * slots && canReach(nodeId),
     );
-    const same = able.find(({ holder }) => holder.nodeId === before);
-    const others = able.filter((one) => one !== same && one.id !== core.self);
-    if (same !== undefined && (!isFailing || able.length === 1)) return same.holder;
-    const turn = [...limit].reduce((sum, character) => sum + (character.codePointAt(0) ?? 0), 0);
-    return (others[turn % (others.length || 1)] ?? able.find((one) => one !== same))?.holder ?? null;
+    const current = candidates.find(({ holder }) => holder.nodeId === previousOwner);
+    const others = candidates.filter((one) => one !== current && one.id !== core.self);
+    if (current !== undefined && (!isFailing || candidates.length === 1)) return current.holder;
+    const hash = [...limit].reduce((sum, character) => sum + (character.codePointAt(0) ?? 0), 0);
+    return (others[hash % (others.length || 1)] ?? candidates.find((one) => one !== current))?.holder ?? null;
   }
 
   /**
-   * Chooses a node for a claim ahead of its time. That is another node than this one if possible, because the claims of
-   * a leader are lost with it. The node keeps its turn until `hadTurn` is called. Otherwise one node could get all
-   * tasks that come one at a time. A node gets one such claim per slot, which leaves half of its claims for due runs.
+   * Chooses a node for a preclaim, preferably a follower, because the leader's claims are lost with it. The round robin
+   * only advances with `advancePast`; otherwise one node could get all tasks that arrive one at a time. A node gets one
+   * preclaim per slot, which leaves half of its claims for due runs.
    */
-  nextAhead(): ClaimHolder | null {
+  nextForPreclaim(): ClaimHolder | null {
     return this.#next(1, true) ?? this.#next(1, false);
   }
 
-  hadTurn({ nodeId }: ClaimHolder): void {
-    this.#fit ??= this.#whoIsFit();
-    this.#turn = this.#fit.findIndex(({ holder }) => holder.nodeId === nodeId);
+  advancePast({ nodeId }: ClaimHolder): void {
+    this.#eligible ??= this.#findEligible();
+    this.#cursor = this.#eligible.findIndex(({ holder }) => holder.nodeId === nodeId);
   }
 
-  #next(claimsPerSlot: number, isOther: boolean, mayHave = (_nodeId: string): boolean => true): ClaimHolder | null {
-    const { core, openOf } = this.#options;
-    this.#fit ??= this.#whoIsFit();
-    const fit = this.#fit;
-    for (let looked = 1; looked <= fit.length; looked += 1) {
-      const one = fit[(this.#turn + looked) % fit.length];
-      if (one === undefined || openOf(one.holder.nodeId) >= claimsPerSlot * one.slots || !mayHave(one.holder.nodeId))
+  #next(
+    claimsPerSlot: number,
+    excludeSelf: boolean,
+    isAllowed = (_nodeId: string): boolean => true,
+  ): ClaimHolder | null {
+    const { core, openClaimsOf } = this.#options;
+    this.#eligible ??= this.#findEligible();
+    const eligible = this.#eligible;
+    for (let offset = 1; offset <= eligible.length; offset += 1) {
+      const one = eligible[(this.#cursor + offset) % eligible.length];
+      if (
+        one === undefined ||
+        openClaimsOf(one.holder.nodeId) >= claimsPerSlot * one.slots ||
+        !isAllowed(one.holder.nodeId)
+      )
         continue;
-      if (!isOther || one.id !== core.self) return one.holder;
+      if (!excludeSelf || one.id !== core.self) return one.holder;
     }
     return null;
   }
 
-  /** The nodes that get claims now. */
+  /** The ids of the nodes that are eligible for claims. */
   get nodeIds(): readonly string[] {
-    this.#fit ??= this.#whoIsFit();
-    return this.#fit.map(({ holder }) => holder.nodeId);
+    this.#eligible ??= this.#findEligible();
+    return this.#eligible.map(({ holder }) => holder.nodeId);
   }
-  get there(): number {
-    this.#fit ??= this.#whoIsFit();
-    return this.#fit.length;
+  get eligibleCount(): number {
+    this.#eligible ??= this.#findEligible();
+    return this.#eligible.length;
   }
 
-  /** The sum of the limits of requests in flight of the nodes that get claims now. */
+  /** The sum of the in-flight request limits of the eligible nodes. */
   get slots(): number {
-    this.#fit ??= this.#whoIsFit();
-    this.#slots ??= this.#fit.reduce((sum, { slots }) => sum + slots, 0);
+    this.#eligible ??= this.#findEligible();
+    this.#slots ??= this.#eligible.reduce((sum, { slots }) => sum + slots, 0);
     return this.#slots;
   }
 
   /**
-   * The number of voters and workers, also of those that are away or drained. They share what one target gets at a
-   * time. This is asked several times for each request.
+   * The number of voters and workers, including unreachable and drained ones. They share the concurrency of each
+   * target. The value is cached, because it is read several times per request.
    */
-  get count(): number {
+  get memberCount(): number {
     const { configuration } = this.#options.core;
-    if (this.#counted?.of !== configuration) {
+    if (this.#cachedCount?.of !== configuration) {
       const count = configuration.members.filter(({ kind }) => kind !== 'learner').length;
-      this.#counted = { of: configuration, count: Math.max(1, count) };
+      this.#cachedCount = { of: configuration, count: Math.max(1, count) };
     }
-    return this.#counted.count;
+    return this.#cachedCount.count;
   }
 
-  /** This is done once in a turn and not for each claim. */
-  #whoIsFit(): readonly Fit[] {
-    const { core, meta, isRetired, maxInFlightOf } = this.#options;
+  /** Computes the eligible senders. This runs once per turn, not once per claim. */
+  #findEligible(): readonly EligibleSender[] {
+    const { core, meta, isDraining, maxInFlightOf } = this.#options;
     const { schedulingPaused, drained = [] } = meta();
-    // An operator has paused all scheduling. What is due waits; the misfire policy decides about it afterwards.
+    // An operator has paused all scheduling. Due runs wait, and the misfire policy applies to them afterwards.
     if (schedulingPaused === true) return [];
-    return core.configuration.members.flatMap((member): readonly Fit[] => {
+    return core.configuration.members.flatMap((member): readonly EligibleSender[] => {
       const { nodeId, instance, kind } = member;
-      if (kind === 'learner' || drained.includes(nodeId) || isRetired(member)) return [];
+      if (kind === 'learner' || drained.includes(nodeId) || isDraining(member)) return [];
       const incarnation = this.#incarnationOf(member);
-      if (incarnation === null || !this.#isThere(member) || !this.#isCurrent(member)) return [];
+      if (incarnation === null || !this.#isReachable(member) || !this.#isCaughtUp(member)) return [];
       const id = memberIdOf(member);
       return [
         { id, holder: { nodeId, incarnation, instance }, slots: maxInFlightOf?.(id, incarnation) ?? BASE_IN_FLIGHT },
@@ -176,17 +183,17 @@ export class Senders {
   }
 
   /**
-   * Whether this start of a node will never report on its claims. After this node itself has stood still, it listens
-   * for a while before it counts others as silent.
+   * Whether this incarnation will never report the results of its claims. After a stall of its own, the leader waits a
+   * while before it declares peers unresponsive.
    */
   isLost(holder: ClaimHolder): boolean {
     const { monotonicMs, responsiveSinceMs } = this.#options.core;
     const member = this.#memberOf(holder);
-    return member === null || (this.#isSilent(member) && monotonicMs - responsiveSinceMs >= PLAN_B_LOOK_MS);
+    return member === null || (this.#isUnresponsive(member) && monotonicMs - responsiveSinceMs >= FAILOVER_GRACE_MS);
   }
 
-  /** Whether this is not the present start of any member. It does not matter who was heard from. */
-  isOver(holder: ClaimHolder): boolean {
+  /** Whether the holder is not the current incarnation of any member. Reachability does not matter here. */
+  isDeadIncarnation(holder: ClaimHolder): boolean {
     return this.#memberOf(holder) === null;
   }
 
@@ -203,26 +210,27 @@ export class Senders {
   }
 
   /**
-   * A claim stays with its node until that counts as lost. So a node gets none before it has answered this leader.
-   * After a restart it answers before its new start is known, and it would never send the claims of the old one.
+   * Whether the member has responded to this leader with its recorded incarnation. This is required because a claim
+   * stays with its node until the node is declared lost. A restarted node responds before its new incarnation is
+   * recorded, and would never send the claims of the old one.
    */
-  #isThere(member: Member): boolean {
-    const { core, startOf } = this.#options;
+  #isReachable(member: Member): boolean {
+    const { core, reportedIncarnationOf } = this.#options;
     if (memberIdOf(member) === core.self) return true;
-    const heard = startOf(memberIdOf(member));
-    if (heard !== undefined && heard !== this.#incarnationOf(member)) return false;
-    return core.leading?.peers.get(memberIdOf(member))?.hasResponded === true && !this.#isSilent(member);
+    const reported = reportedIncarnationOf(memberIdOf(member));
+    if (reported !== undefined && reported !== this.#incarnationOf(member)) return false;
+    return core.leading?.peers.get(memberIdOf(member))?.hasResponded === true && !this.#isUnresponsive(member);
   }
 
-  #isSilent(member: Member): boolean {
+  #isUnresponsive(member: Member): boolean {
     const { core } = this.#options;
     if (memberIdOf(member) === core.self) return false;
     const progress = core.leading?.peers.get(memberIdOf(member));
-    return progress === undefined || !isRecentlyActive(progress, core.monotonicMs, NODE_LOST_MS);
+    return progress === undefined || !isRecentlyActive(progress, core.monotonicMs, NODE_LOST_TIMEOUT_MS);
   }
 
-  /** A node learns of its claims when it applies them, so it must not be far behind. */
-  #isCurrent(member: Member): boolean {
+  /** Whether the member's replication lag is small enough. A node only learns of its claims when it applies them. */
+  #isCaughtUp(member: Member): boolean {
     const { core } = this.#options;
     const id = memberIdOf(member);
     if (id === core.self) return true;
@@ -230,72 +238,72 @@ export class Senders {
     return (
       progress !== undefined &&
       progress.state !== 'snapshot' &&
-      this.#lag.ofMs(progress.appliedIndex) <= CLAIM_LAG_MS_MAX
+      this.#lag.lagMsOf(progress.appliedIndex) <= CLAIM_LAG_MS_MAX
     );
   }
 }
 
 /**
- * How far behind other nodes are, in time, because one entry may contain one decision or a thousand. An index that a
- * node reports is as old as the moment when this leader went past it.
+ * Measures the apply lag of followers in time rather than entries, because one entry may contain one decision or a
+ * thousand. The lag of an index is the time since the leader applied a later one.
  */
 class AppliedLag {
   readonly #core: RaftCore;
-  /** The entries that this node had applied, with their times, oldest first. */
+  /** Samples of this node's applied index, oldest first. */
   readonly #samples: { readonly index: LogIndex; readonly atMs: number }[] = [];
 
   constructor(core: RaftCore) {
     this.#core = core;
   }
 
-  /** Called again and again while this node leads. */
-  look(): void {
+  /** Records the applied index. The leader calls this in every turn. */
+  sample(): void {
     const { appliedIndex: index, monotonicMs: atMs } = this.#core;
     const last = this.#samples.at(-1);
     if (last !== undefined && (last.index === index || atMs - last.atMs < LAG_SAMPLE_MS)) return;
     this.#samples.push({ index, atMs });
-    // The oldest one must be old enough to tell that a node is far behind.
+    // Keep one sample that is old enough to show that a node exceeds the maximum lag.
     while (this.#samples[1] !== undefined && atMs - this.#samples[1].atMs > CLAIM_LAG_MS_MAX) this.#samples.shift();
   }
 
-  /** The result is never more than CLAIM_LAG_MS_MAX and one sample. */
-  ofMs(appliedIndex: LogIndex): number {
+  /** Returns the lag of an applied index. The result never exceeds `CLAIM_LAG_MS_MAX` plus one sample. */
+  lagMsOf(appliedIndex: LogIndex): number {
     const beyond = this.#samples.find(({ index }) => index > appliedIndex);
     return beyond === undefined ? 0 : this.#core.monotonicMs - beyond.atMs;
   }
 }
 
 /**
- * Which nodes had claims of a task and may not know yet that these have ended: those whose task was changed by the last
- * entry, and those that count as lost.
+ * Tracks the nodes that had claims of a task and may not know yet that those claims have ended: holders of a task that
+ * the last entry changed, and nodes that were declared lost.
  */
 export class FormerHolders {
-  /** Tasks that the last entry has changed. */
-  readonly #ofEntry = new Map<TaskId, readonly string[]>();
-  /** Oldest first. There are no more than were claimed during one lease. */
+  /** The holders of the tasks that the last entry changed. */
+  readonly #changedInEntry = new Map<TaskId, readonly string[]>();
+  /** The lost holders per task, oldest first. The size is bounded by the claims of one lease period. */
   readonly #lost = new Map<TaskId, { readonly nodeIds: ReadonlySet<string>; readonly atMs: number }>();
 
-  of(taskId: TaskId, nowMs: number): ReadonlySet<string> {
-    this.#forgetBefore(nowMs - SEND_LEASE_OVER_MS);
-    return new Set([...(this.#ofEntry.get(taskId) ?? []), ...(this.#lost.get(taskId)?.nodeIds ?? [])]);
+  holdersOf(taskId: TaskId, nowMs: number): ReadonlySet<string> {
+    this.#pruneBefore(nowMs - SEND_LEASE_EXPIRY_WAIT_MS);
+    return new Set([...(this.#changedInEntry.get(taskId) ?? []), ...(this.#lost.get(taskId)?.nodeIds ?? [])]);
   }
 
-  changed(taskId: TaskId, nodeIds: readonly string[]): void {
-    this.#ofEntry.set(taskId, nodeIds);
+  recordChanged(taskId: TaskId, nodeIds: readonly string[]): void {
+    this.#changedInEntry.set(taskId, nodeIds);
   }
 
-  nextEntry(): void {
-    this.#ofEntry.clear();
+  startEntry(): void {
+    this.#changedInEntry.clear();
   }
 
-  lost(taskId: TaskId, nodeIds: readonly string[], atMs: number): void {
-    this.#forgetBefore(atMs - SEND_LEASE_OVER_MS);
+  recordLost(taskId: TaskId, nodeIds: readonly string[], atMs: number): void {
+    this.#pruneBefore(atMs - SEND_LEASE_EXPIRY_WAIT_MS);
     const before = this.#lost.get(taskId)?.nodeIds ?? [];
     this.#lost.delete(taskId);
     this.#lost.set(taskId, { nodeIds: new Set([...before, ...nodeIds]), atMs });
   }
 
-  #forgetBefore(atMs: number): void {
+  #pruneBefore(atMs: number): void {
     for (const [taskId, lost] of this.#lost) {
       if (lost.atMs >= atMs) return;
       this.#lost.delete(taskId);
@@ -303,7 +311,7 @@ export class FormerHolders {
   }
 
   clear(): void {
-    this.#ofEntry.clear();
+    this.#changedInEntry.clear();
     this.#lost.clear();
   }
 }

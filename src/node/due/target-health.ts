@@ -18,7 +18,7 @@ import {
   FAILING_TASKS_MAX,
   HEALTH_CHECK_GAP_MS,
   NODE_UNREACHABLE_MS,
-  ORIGINS_REMEMBERED_MAX,
+  ORIGIN_CACHE_SIZE_MAX,
   OUTAGE_MIN_MS,
   ROUTES_MAX,
   SWEEP_INTERVAL_MS,
@@ -26,36 +26,36 @@ import {
 } from '../limits.ts';
 import { CircuitBreaker } from './circuit-breaker.ts';
 import { type Gate, targetOf } from './queue-key.ts';
-import { Route, RouteUse } from './route.ts';
+import { NamespaceRoute, Route } from './route.ts';
 import type { TrackedTarget } from './tracked-target.ts';
 
 /**
- * What the results of requests show about targets. Every node follows them in the log, so a new leader knows what the
- * last one did. Only the leader has waiting runs, and probes.
+ * Tracks the health of targets from the results of requests, and owns their circuit breakers. Every node reads the
+ * results from the log, so the state survives a failover. Only the leader has waiting runs and sends probes.
  *
- * Failures of some tasks say nothing about others, so runs are held in three cases only:
- * - the origin cannot be reached, which a failure before the request was written shows;
+ * The failures of some tasks indicate nothing about other tasks, so a circuit breaker opens in three cases only:
+ * - the origin is unreachable: a request failed before it was written;
  * - a health check that an operator has configured fails;
- * - an `at_most_once` run got a gateway error, and the next such runs of its route would die the same way.
+ * - an `at_most_once` run got a gateway error, and the next such runs of its route would be lost the same way.
  *
- * After other failures, a run's own retries are paced (`src/tasks/retrying.ts`), and a success on its route wakes them
- * (`retry-queues.ts`).
+ * After other failures, only the run's own retries back off (`src/tasks/retrying.ts`), and a success on its route wakes
+ * them (`retry-queues.ts`).
  */
 export interface HealthListener {
-  /** The gate may admit runs earlier than it has announced. */
+  /** Called when the gate may open earlier than it has announced. */
   wakeGate(gate: Gate): void;
-  /** The target is back, so the wakeable retries of these routes may go. */
-  wakeRetries(uses: Iterable<RouteUse>, nowMs: number): void;
+  /** Called when a target has recovered, to release the wakeable retries of these routes. */
+  wakeRetries(uses: Iterable<NamespaceRoute>, nowMs: number): void;
 }
 
 export interface AttemptResult {
-  /** `response`: the application has responded, but not with success. */
+  /** `response`: the application has responded with an error status. */
   readonly kind: 'success' | 'response' | FailureKind;
-  /** The status or the error. */
+  /** The HTTP status or the error code. */
   readonly reason: string;
 }
 
-type Called = Pick<TaskDefinition, 'namespace' | 'callback' | 'tags' | 'delivery'>;
+type CallbackTask = Pick<TaskDefinition, 'namespace' | 'callback' | 'tags' | 'delivery'>;
 
 interface Origin {
   readonly routes: Map<string, Route>;
@@ -65,7 +65,7 @@ interface Origin {
 }
 
 const NO_LISTENER: HealthListener = { wakeGate: () => {}, wakeRetries: () => {} };
-const RETURNS_KEPT = 1_000;
+const RECOVERIES_MAX = 1_000;
 
 export class TargetHealth {
   readonly #isAlone: () => boolean;
@@ -75,11 +75,11 @@ export class TargetHealth {
   /** Tasks whose last request failed, and when their first failed request began. */
   readonly #failingTasks = new Map<TaskId, number>();
   readonly #succeededAtMs = new Map<string, number>();
-  readonly #usesByNamespace = new Map<string | null, number>();
-  #uses = 0;
-  #breakers = 0;
+  readonly #routeCountByNamespace = new Map<string | null, number>();
+  #routeCount = 0;
+  #breakerCount = 0;
   readonly #names = new Map<string, ReturnType<typeof parseTargetKeys>>();
-  readonly #returns: TargetRecovery[] = [];
+  readonly #recoveries: TargetRecovery[] = [];
   readonly #recovering = new Set<TrackedTarget>();
   #sweptAtMs = 0;
   #cleanedAtMs = 0;
@@ -91,20 +91,20 @@ export class TargetHealth {
     this.#isAlone = isAlone;
   }
 
-  /** Whether no target has failed lately. Then a success only needs `noteSuccess`. */
-  get isQuiet(): boolean {
+  /** Whether no target has failed recently. In that case a success only needs `recordSuccessTime`. */
+  get isIdle(): boolean {
     return this.#origins.size + this.#failingTasks.size === 0;
   }
   get isLeading(): boolean {
     return this.#listener !== NO_LISTENER;
   }
 
-  /** This node begins to lead. It may have been started after the stored outages began. */
+  /** Called when this node becomes the leader. Restores the stored outages, which may predate this process. */
   start(listener: HealthListener, { outages = [], healthChecks }: StateMeta, nowMs: number): void {
     this.#listener = listener;
     this.configure(healthChecks, nowMs);
     for (const outage of outages) this.#restore(outage, nowMs);
-    // The runs that wait for them are read only now.
+    // Reset the idle timers, because the runs that wait for these targets have not been read yet.
     for (const target of this.#all()) target.failedAtMs = Math.max(target.failedAtMs, nowMs);
     this.#nextAtMs = nowMs;
   }
@@ -115,13 +115,13 @@ export class TargetHealth {
   }
 
   #restore({ target: name, sinceMs, reason }: RecordedOutage, nowMs: number): void {
-    const { origin } = this.#namesIn(name);
-    const isOfOrigin = name === origin && (reason === NOT_CONNECTED || isUnreachable(reason));
-    const check = isOfOrigin ? undefined : this.#checks.get(name);
-    const target = check ?? (isOfOrigin ? this.#originBreaker(origin) : this.#route(origin, name));
+    const { origin } = this.#targetNamesOf(name);
+    const isOriginOutage = name === origin && (reason === NOT_CONNECTED || isUnreachable(reason));
+    const check = isOriginOutage ? undefined : this.#checks.get(name);
+    const target = check ?? (isOriginOutage ? this.#getOrCreateBreaker(origin) : this.#getOrCreateRoute(origin, name));
     if (target?.state !== 'up') return;
     if (target instanceof CircuitBreaker) target.open(reason, sinceMs, nowMs);
-    else target.goDown(reason, sinceMs);
+    else target.markDown(reason, sinceMs);
   }
 
   /** Creates and drops the breakers of health checks. */
@@ -138,7 +138,7 @@ export class TargetHealth {
     for (const [prefix, url] of Object.entries(checks ?? {})) {
       if (this.#checks.has(prefix)) continue;
       const breaker = new CircuitBreaker(prefix, { type: 'health_check', url }, this.#wake);
-      // A check that replaces a failing one has to pass before any run is released.
+      // A health check that replaces a failing one has to pass before any run is released.
       const replaced = failing.get(prefix);
       if (replaced !== undefined) breaker.open(replaced.reason, replaced.sinceMs, nowMs);
       breaker.probeAtMs = nowMs;
@@ -147,23 +147,26 @@ export class TargetHealth {
     this.#nextAtMs = nowMs;
   }
 
-  /** The open breaker that holds the runs of this task, or else a half-open one. */
-  breakerOf(called: Called): CircuitBreaker | null {
+  /** Returns the open circuit breaker that blocks this task's runs, or else a half-open one, or null. */
+  breakerOf(task: CallbackTask): CircuitBreaker | null {
     if (this.#origins.size + this.#checks.size === 0) return null;
-    const breakers = this.#breakersOf(called);
+    const breakers = this.#breakersOf(task);
     return breakers.find(({ state }) => state === 'down') ?? breakers.find(({ state }) => state !== 'up') ?? null;
   }
 
-  #breakersOf(called: Called): readonly CircuitBreaker[] {
-    const ofOnce = called.delivery === 'at_most_once' ? this.useOf(called)?.breaker : null;
-    const all = [this.#origins.get(targetOf(called))?.breaker, this.#checkOf(called), ofOnce];
+  #breakersOf(task: CallbackTask): readonly CircuitBreaker[] {
+    const atMostOnceBreaker = task.delivery === 'at_most_once' ? this.namespaceRouteOf(task)?.breaker : null;
+    const all = [this.#origins.get(targetOf(task))?.breaker, this.#checkOf(task), atMostOnceBreaker];
     return all.filter((breaker) => breaker != null);
   }
 
-  /** The longest prefix counts. Notifications are exempt, because they may report that very check. */
-  #checkOf(called: Called): CircuitBreaker | null {
-    if (this.#checks.size === 0 || called.tags.includes(NOTIFICATION_TAG)) return null;
-    let prefix = this.#namesIn(effectiveCallbackUrl(called)).location;
+  /**
+   * Returns the health check with the longest matching prefix. Notifications are exempt, because they may report the
+   * failure of that check.
+   */
+  #checkOf(task: CallbackTask): CircuitBreaker | null {
+    if (this.#checks.size === 0 || task.tags.includes(NOTIFICATION_TAG)) return null;
+    let prefix = this.#targetNamesOf(effectiveCallbackUrl(task)).location;
     for (let end = prefix.length; end > prefix.indexOf('//') + 1; end = prefix.lastIndexOf('/')) {
       prefix = prefix.slice(0, end);
       const check = this.#checks.get(prefix);
@@ -172,32 +175,35 @@ export class TargetHealth {
     return null;
   }
 
-  useOf(called: Called): RouteUse | undefined {
-    const routes = this.#origins.get(targetOf(called))?.routes;
+  namespaceRouteOf(task: CallbackTask): NamespaceRoute | undefined {
+    const routes = this.#origins.get(targetOf(task))?.routes;
     if (routes === undefined || routes.size === 0) return undefined;
-    return routes.get(this.#namesIn(effectiveCallbackUrl(called)).path)?.namespaces.get(called.namespace ?? null);
+    return routes.get(this.#targetNamesOf(effectiveCallbackUrl(task)).path)?.namespaces.get(task.namespace ?? null);
   }
 
-  /** Creates the state of the task's route if necessary. Undefined past the limit, of which a namespace gets half. */
-  track(called: Called, nowMs: number): RouteUse | undefined {
-    const { namespace = null } = called;
-    const known = this.useOf(called);
-    const ofNamespace = this.#usesByNamespace.get(namespace) ?? 0;
-    if (known !== undefined || this.#uses >= ROUTES_MAX || 2 * ofNamespace >= ROUTES_MAX) return known;
-    const { origin, path } = this.#namesIn(effectiveCallbackUrl(called));
-    const route = this.#route(origin, path);
-    const use = new RouteUse(route, namespace);
+  /**
+   * Returns the state of the task's route, creating it if necessary. Undefined over `ROUTES_MAX`, of which one
+   * namespace may use half.
+   */
+  track(task: CallbackTask, nowMs: number): NamespaceRoute | undefined {
+    const { namespace = null } = task;
+    const known = this.namespaceRouteOf(task);
+    const namespaceCount = this.#routeCountByNamespace.get(namespace) ?? 0;
+    if (known !== undefined || this.#routeCount >= ROUTES_MAX || 2 * namespaceCount >= ROUTES_MAX) return known;
+    const { origin, path } = this.#targetNamesOf(effectiveCallbackUrl(task));
+    const route = this.#getOrCreateRoute(origin, path);
+    const use = new NamespaceRoute(route, namespace);
     route.namespaces.set(namespace, use);
     route.failedAtMs = nowMs;
     route.respondedAtMs ||= Math.min(nowMs, this.#succeededAtMs.get(path) ?? 0);
-    this.#usesByNamespace.set(namespace, ofNamespace + 1);
-    this.#uses += 1;
+    this.#routeCountByNamespace.set(namespace, namespaceCount + 1);
+    this.#routeCount += 1;
     return use;
   }
 
-  viewOf(called: Called): TargetView {
-    const breaker = this.#origins.get(targetOf(called))?.breaker;
-    const use = this.useOf(called);
+  viewOf(task: CallbackTask): TargetView {
+    const breaker = this.#origins.get(targetOf(task))?.breaker;
+    const use = this.namespaceRouteOf(task);
     return {
       unreachableSinceMs: breaker?.state === 'down' ? breaker.sinceMs : null,
       respondedAtMs: use?.respondedAtMs ?? 0,
@@ -212,10 +218,13 @@ export class TargetHealth {
     this.#failingTasks.delete(taskId);
   }
 
-  /** A success may precede the first failure on its route, for example beside requests that hang. */
-  noteSuccess(called: Called, nowMs: number): void {
+  /**
+   * Records the time of a success even on an untracked route, because it may precede the first failure, for example
+   * while other requests hang.
+   */
+  recordSuccessTime(task: CallbackTask, nowMs: number): void {
     if (this.#succeededAtMs.size === ROUTES_MAX) this.#succeededAtMs.clear();
-    this.#succeededAtMs.set(this.#namesIn(effectiveCallbackUrl(called)).path, nowMs);
+    this.#succeededAtMs.set(this.#targetNamesOf(effectiveCallbackUrl(task)).path, nowMs);
   }
 
   /** Records the result of the execution's last attempt. */
@@ -239,9 +248,12 @@ export class TargetHealth {
     }
   }
 
-  /** In a cluster, the failure of one node may be its own. A second node confirms it, or some time without a response. */
+  /**
+   * Handles a connection failure. In a cluster it may be local to one node, so the breaker opens only when a second
+   * node fails too, or after some time without a response.
+   */
   #onUnreachable(name: string, reason: string, nodeId: string, claimedAtMs: number, nowMs: number): void {
-    const breaker = this.#originBreaker(name);
+    const breaker = this.#getOrCreateBreaker(name);
     const origin = this.#origins.get(name);
     // Connection attempts that hung during the outage keep timing out after it.
     if (breaker === null || origin === undefined || claimedAtMs < Math.min(breaker.backAtMs, nowMs)) return;
@@ -256,7 +268,7 @@ export class TargetHealth {
     const origin = this.#origins.get(name);
     if (origin === undefined) return;
     const { breaker } = origin;
-    // An application that is shutting down still responds to the requests that it has.
+    // An application that is shutting down still responds to its in-flight requests.
     if (breaker?.state === 'down' && claimedAtMs <= breaker.sinceMs) return;
     origin.firstFailure = null;
     if (breaker?.state === 'down' && breaker.reason !== NOT_CONNECTED) this.#close(breaker, nowMs);
@@ -273,11 +285,11 @@ export class TargetHealth {
       use.breaker.open(reason, claimedAtMs, nowMs);
     }
     use.streak.add(taskId, nowMs);
-    // A task that was failing while the route responded to others says nothing about the route.
+    // A task that was already failing while other tasks got responses indicates nothing about the route.
     const isOwnFailure = (this.#failingTasks.get(taskId) ?? nowMs) < route.respondedAtMs;
     if (isOwnFailure || claimedAtMs < route.backAtMs || this.#checkOf(definition)?.state === 'down') return;
     route.streak.add(taskId, nowMs);
-    if (route.streak.isOutage) route.goDown(reason, route.streak.sinceMs);
+    if (route.streak.isOutage) route.markDown(reason, route.streak.sinceMs);
   }
 
   #onResponse({ definition }: Task, execution: Execution, isSuccess: boolean, nowMs: number): void {
@@ -285,12 +297,12 @@ export class TargetHealth {
     const name = targetOf(definition);
     const routes = this.#origins.get(name)?.routes;
     const claimedAtMs = attempts.at(-1)?.claimedAtMs ?? nowMs;
-    const use = this.useOf(definition);
+    const use = this.namespaceRouteOf(definition);
     // Released versions stored the outage of several routes under the name of their origin.
     const own =
       routes === undefined || routes.size === 0
         ? []
-        : [routes.get(this.#namesIn(effectiveCallbackUrl(definition)).path), routes.get(name)];
+        : [routes.get(this.#targetNamesOf(effectiveCallbackUrl(definition)).path), routes.get(name)];
     for (const route of own) {
       if (route === undefined || (route.state === 'down' && claimedAtMs < route.sinceMs)) continue;
       route.respondedAtMs = nowMs;
@@ -312,26 +324,26 @@ export class TargetHealth {
     use.budget.earn(2, nowMs);
     this.#wake(use.gate);
     const neighbours = endsOutage
-      ? [...this.usesUnder(name)].filter(({ namespace }) => namespace === use.namespace)
+      ? [...this.namespaceRoutesUnder(name)].filter(({ namespace }) => namespace === use.namespace)
       : [];
     this.#wakeRetries([use, ...neighbours], nowMs);
   }
 
-  #wakeRetries(uses: readonly RouteUse[], nowMs: number): void {
+  #wakeRetries(uses: readonly NamespaceRoute[], nowMs: number): void {
     for (const use of uses) use.wokenAtMs = nowMs;
     this.#listener.wakeRetries(uses, nowMs);
   }
 
-  #checkSoon(called: Called, nowMs: number): void {
-    const check = this.#checkOf(called);
+  #checkSoon(task: CallbackTask, nowMs: number): void {
+    const check = this.#checkOf(task);
     if (check === null || check.state === 'down') return;
     check.probeAtMs = Math.min(check.probeAtMs, Math.max(nowMs, check.probedAtMs + HEALTH_CHECK_GAP_MS));
     this.#nextAtMs = Math.min(this.#nextAtMs, check.probeAtMs);
   }
 
-  /** A run is due for a worker, and none is connected. */
-  onNoWorker(called: Called, nowMs: number): void {
-    const breaker = this.#originBreaker(targetOf(called));
+  /** Opens the circuit breaker of a worker when a run is due and no worker is connected. */
+  onNoWorker(task: CallbackTask, nowMs: number): void {
+    const breaker = this.#getOrCreateBreaker(targetOf(task));
     if (breaker !== null) this.#open(breaker, NOT_CONNECTED, nowMs, nowMs);
   }
 
@@ -341,7 +353,7 @@ export class TargetHealth {
       if (breaker?.state === 'down' && isReceiverUrl(name) && isConnected(name)) this.#close(breaker, nowMs);
   }
 
-  /** `failure` is the status or error of a probe that has failed. */
+  /** Handles the result of a probe. `failure` is its status or error, or null on success. */
   onProbed(breaker: CircuitBreaker, failure: string | null, nowMs: number): void {
     const isCheck = breaker.kind.type === 'health_check';
     breaker.isProbing = false;
@@ -363,13 +375,16 @@ export class TargetHealth {
     }
   }
 
-  /** A breaker that was open only for a moment wakes no retries: one task with a tiny timeout could repeat that. */
+  /**
+   * Recovers an open breaker. After a very short outage it wakes no retries, because one task with a tiny timeout could
+   * trigger that repeatedly.
+   */
   #close(breaker: CircuitBreaker, nowMs: number): void {
     this.#recover(breaker, nowMs);
     const origin = this.#origins.get(breaker.name);
     if (origin !== undefined) origin.firstFailure = null;
     if (breaker.kind.type === 'health_check' || nowMs - breaker.sinceMs >= OUTAGE_MIN_MS)
-      this.#wakeRetries([...this.usesUnder(breaker.name)], nowMs);
+      this.#wakeRetries([...this.namespaceRoutesUnder(breaker.name)], nowMs);
   }
 
   #recover(target: TrackedTarget, nowMs: number): void {
@@ -378,7 +393,9 @@ export class TargetHealth {
     this.#nextAtMs = Math.min(this.#nextAtMs, target.recoveredAtMs);
   }
 
-  /** An operator expects these targets to be back. Returns those that have runs to send, or are down. */
+  /**
+   * Probes the matching targets now, at an operator's request. Returns the ones that are not up or have waiting runs.
+   */
   expedite(matches: (target: TrackedTarget) => boolean, nowMs: number): readonly TrackedTarget[] {
     const matching = [...this.#all()].filter(matches);
     for (const target of matching) if (target instanceof CircuitBreaker) target.expedite(nowMs);
@@ -395,30 +412,33 @@ export class TargetHealth {
     return [...byName.values()];
   }
 
-  /** How the outage ended that began at this time. Undefined if nothing calls the target any more. */
-  returnSince(name: string, sinceMs: number): TargetRecovery | undefined {
-    return this.#returns.findLast(({ target, backAtMs }) => target === name && backAtMs >= sinceMs);
+  /**
+   * Returns the recovery from the outage that began at this time. Undefined if there was none, because the target gets
+   * no more requests.
+   */
+  recoverySince(name: string, sinceMs: number): TargetRecovery | undefined {
+    return this.#recoveries.findLast(({ target, backAtMs }) => target === name && backAtMs >= sinceMs);
   }
 
-  /** When `sweep` has something to do that a waiting run or a notification depends on. */
+  /** When `sweep` next has work that a waiting run or a notification depends on. */
   get nextAtMs(): number {
     return this.#nextAtMs;
   }
 
-  /** Ends recoveries, forgets idle targets, and calls `probe` for each breaker whose probe is due. */
+  /** Finishes recoveries, evicts idle targets, and calls `probe` for each breaker whose probe is due. */
   sweep(nowMs: number, probe: (breaker: CircuitBreaker) => void = () => {}): void {
     if (nowMs < this.#nextAtMs && Math.abs(nowMs - this.#sweptAtMs) < SWEEP_INTERVAL_MS) return;
-    // Routes are many, and have no timers. They are visited rarely, or if the clock was set back.
+    // Routes are numerous and have no timers, so they are visited only rarely, or after a backward clock step.
     if (nowMs < this.#sweptAtMs || nowMs - this.#cleanedAtMs >= CLEANUP_INTERVAL_MS) {
       this.#cleanedAtMs = nowMs;
       for (const target of this.#all()) target.clamp(nowMs);
-      for (const [name, origin] of this.#origins) this.#forgetIdle(name, origin, nowMs);
+      for (const [name, origin] of this.#origins) this.#evictIdle(name, origin, nowMs);
     }
     this.#sweptAtMs = nowMs;
     let nextAtMs = Number.POSITIVE_INFINITY;
     for (const target of this.#recovering) {
       if (target.recoveredAtMs <= nowMs) {
-        if (this.#returns.push(target.toReturn()) > RETURNS_KEPT) this.#returns.shift();
+        if (this.#recoveries.push(target.toRecovery()) > RECOVERIES_MAX) this.#recoveries.shift();
         target.finishRecovery();
       }
       if (target.state !== 'returning') this.#recovering.delete(target);
@@ -435,32 +455,32 @@ export class TargetHealth {
     this.#nextAtMs = nextAtMs;
   }
 
-  #forgetIdle(name: string, origin: Origin, nowMs: number): void {
-    if (origin.breaker?.isIdle(nowMs) === true) {
+  #evictIdle(name: string, origin: Origin, nowMs: number): void {
+    if (origin.breaker?.checkIdle(nowMs) === true) {
       origin.breaker.discard();
       origin.breaker = null;
       origin.firstFailure = null;
-      this.#breakers -= 1;
+      this.#breakerCount -= 1;
     }
     for (const route of origin.routes.values()) {
-      if (!route.isIdle(nowMs)) continue;
+      if (!route.checkIdle(nowMs)) continue;
       origin.routes.delete(route.name);
-      this.#uses -= route.namespaces.size;
+      this.#routeCount -= route.namespaces.size;
       for (const namespace of route.namespaces.keys()) {
-        const left = (this.#usesByNamespace.get(namespace) ?? 1) - 1;
-        if (left === 0) this.#usesByNamespace.delete(namespace);
-        else this.#usesByNamespace.set(namespace, left);
+        const left = (this.#routeCountByNamespace.get(namespace) ?? 1) - 1;
+        if (left === 0) this.#routeCountByNamespace.delete(namespace);
+        else this.#routeCountByNamespace.set(namespace, left);
       }
     }
     if (origin.breaker === null && origin.routes.size === 0) this.#origins.delete(name);
   }
 
-  *usesUnder(prefix: string): Iterable<RouteUse> {
+  *namespaceRoutesUnder(prefix: string): Iterable<NamespaceRoute> {
     for (const route of this.#routesUnder(prefix)) yield* route.namespaces.values();
   }
 
   #routesUnder(prefix: string): readonly Route[] {
-    const { origin, path } = this.#namesIn(prefix);
+    const { origin, path } = this.#targetNamesOf(prefix);
     const routes = [...(this.#origins.get(origin)?.routes.values() ?? [])];
     return prefix === origin ? routes : routes.filter(({ name }) => name === path || isPathOfOrigin(name, path));
   }
@@ -476,33 +496,36 @@ export class TargetHealth {
     yield* this.#checks.values();
   }
 
-  #origin(name: string): Origin {
+  #getOrCreateOrigin(name: string): Origin {
     const origin = this.#origins.get(name) ?? { routes: new Map(), breaker: null, firstFailure: null };
     this.#origins.set(name, origin);
     return origin;
   }
 
-  /** Null past the limit. Runs of the origin then only have their free retries. */
-  #originBreaker(name: string): CircuitBreaker | null {
+  /**
+   * Returns the origin's breaker, creating it if necessary. Null over `BREAKERS_MAX`: the origin's runs then rely on
+   * their free retries.
+   */
+  #getOrCreateBreaker(name: string): CircuitBreaker | null {
     const known = this.#origins.get(name)?.breaker ?? null;
-    if (known !== null || this.#breakers >= BREAKERS_MAX) return known;
+    if (known !== null || this.#breakerCount >= BREAKERS_MAX) return known;
     const breaker = new CircuitBreaker(name, { type: 'origin', hasTrials: () => !this.#isAlone() }, this.#wake);
-    this.#origin(name).breaker = breaker;
-    this.#breakers += 1;
+    this.#getOrCreateOrigin(name).breaker = breaker;
+    this.#breakerCount += 1;
     return breaker;
   }
 
-  #route(origin: string, name: string): Route {
-    const { routes } = this.#origin(origin);
+  #getOrCreateRoute(origin: string, name: string): Route {
+    const { routes } = this.#getOrCreateOrigin(origin);
     const route = routes.get(name) ?? new Route(name, origin);
     routes.set(name, route);
     return route;
   }
 
-  #namesIn(url: string): ReturnType<typeof parseTargetKeys> {
+  #targetNamesOf(url: string): ReturnType<typeof parseTargetKeys> {
     let names = this.#names.get(url);
     if (names === undefined) {
-      if (this.#names.size === ORIGINS_REMEMBERED_MAX) this.#names.clear();
+      if (this.#names.size === ORIGIN_CACHE_SIZE_MAX) this.#names.clear();
       names = parseTargetKeys(url);
       this.#names.set(url, names);
     }

@@ -1,6 +1,6 @@
 import { type TargetState, transitionTarget } from '../../tasks/lifecycle.ts';
 import type { TargetRecovery } from '../../tasks/outage.ts';
-import { IDLE_TARGET_KEPT_MS, RECOVERY_MAX_MS, RECOVERY_QUIET_MS } from '../limits.ts';
+import { IDLE_TARGET_TTL_MS, RECOVERY_MAX_MS, RECOVERY_QUIET_MS } from '../limits.ts';
 import type { Gate } from './queue-key.ts';
 
 /** The state of an origin, a route or a health check, as the API lists it and notifications report it. */
@@ -12,11 +12,11 @@ export abstract class TrackedTarget {
   reason = '';
   failedAtMs = 0;
   backAtMs = 0;
-  /** The URLs that were notified of runs that have waited for long. */
+  /** The notification URLs that have received a backlog notification in this outage. */
   readonly notified = new Set<string>();
   #delivered = 0;
   #deliveredAtMs = 0;
-  #awaitedAtMs = 0;
+  #lastWaitingAtMs = 0;
 
   constructor(name: string) {
     this.name = name;
@@ -42,7 +42,7 @@ export abstract class TrackedTarget {
     return Number.isFinite(atMs) ? atMs : null;
   }
 
-  goDown(reason: string, sinceMs: number): void {
+  markDown(reason: string, sinceMs: number): void {
     this.reason = reason;
     if (this.state === 'down') return;
     this.state = transitionTarget(this.state, 'FALL');
@@ -62,7 +62,7 @@ export abstract class TrackedTarget {
     this.#deliveredAtMs = nowMs;
   }
 
-  /** When the recovery ends. Runs that still fail on their own do not prolong it for long. */
+  /** When the recovery ends. Runs that keep failing for their own reasons extend it by a bounded time only. */
   get recoveredAtMs(): number {
     if (this.state !== 'returning') return Number.POSITIVE_INFINITY;
     return this.#deliveredAtMs + (this.waiting === 0 ? RECOVERY_QUIET_MS : RECOVERY_MAX_MS);
@@ -74,15 +74,16 @@ export abstract class TrackedTarget {
   }
 
   /**
-   * Nothing calls the target any more, for example because its URL was wrong. A lone retry leaves its queue while it
-   * is in flight, so the time also counts from the last call that found a waiting run.
+   * Updates the idle timer, and returns whether the target gets no more requests, for example because its URL was
+   * wrong. A single retry leaves its queue while in flight, so the timer also restarts whenever a call finds a waiting
+   * run.
    */
-  isIdle(nowMs: number): boolean {
-    this.#awaitedAtMs = this.waiting > 0 ? nowMs : Math.min(this.#awaitedAtMs, nowMs);
-    return nowMs - Math.max(this.failedAtMs, this.#awaitedAtMs) >= IDLE_TARGET_KEPT_MS;
+  checkIdle(nowMs: number): boolean {
+    this.#lastWaitingAtMs = this.waiting > 0 ? nowMs : Math.min(this.#lastWaitingAtMs, nowMs);
+    return nowMs - Math.max(this.failedAtMs, this.#lastWaitingAtMs) >= IDLE_TARGET_TTL_MS;
   }
 
-  /** The clock may have been set back. */
+  /** Clamps the stored times to now, in case of a backward clock step. */
   clamp(nowMs: number): void {
     this.sinceMs = Math.min(this.sinceMs, nowMs);
     this.failedAtMs = Math.min(this.failedAtMs, nowMs);
@@ -90,7 +91,7 @@ export abstract class TrackedTarget {
     this.#deliveredAtMs = Math.min(this.#deliveredAtMs, nowMs);
   }
 
-  toReturn(): TargetRecovery {
+  toRecovery(): TargetRecovery {
     const { name: target, sinceMs, reason, backAtMs, waiting } = this;
     return {
       target,

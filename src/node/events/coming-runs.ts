@@ -2,37 +2,38 @@ import type { TaskId } from '../../tasks/task.ts';
 import type { FeedEvent } from './feed-event.ts';
 
 /**
- * Runs that were claimed ahead of their due time, for one reader. The reader is told of each at that time. If a run is
- * taken back before, the reader is told nothing of it.
+ * Buffers the claim events of preclaimed runs for one subscriber, and releases each at its due time. If a claim is
+ * withdrawn before then, the subscriber never sees it.
  */
-export class ComingRuns {
+export class PreclaimedRuns {
   readonly #claims = new Map<string, FeedEvent>();
 
   get isEmpty(): boolean {
     return this.#claims.size === 0;
   }
 
-  /** Returns what to tell now that the reader has come to this event. */
-  meet(event: FeedEvent, nowMs: number): readonly FeedEvent[] {
-    const { beginsAtMs, taskId, runs, kind } = event;
-    if (beginsAtMs !== null && beginsAtMs > nowMs) {
+  /** Processes the subscriber's next event, and returns the events to publish now. */
+  handleEvent(event: FeedEvent, nowMs: number): readonly FeedEvent[] {
+    const { visibleAtMs, taskId, runs, kind } = event;
+    if (visibleAtMs !== null && visibleAtMs > nowMs) {
       for (const run of runs) this.#claims.set(keyOf(taskId, run), event);
       return [];
     }
     if (this.isEmpty) return [event];
-    const met = kind === 'TaskCancelled' ? this.#takeAll(taskId) : runs.flatMap((run) => this.#take(taskId, run));
-    if (met.length === 0 || kind === 'TaskCancelled') return [event];
-    const isTakenBack = kind === 'AttemptWithheld' || kind === 'AttemptLost' || kind === 'ExecutionsWithdrawn';
-    // The clock of this node may be behind: then the run has ended before it began here.
-    return isTakenBack ? [] : [...met, event];
+    const pendingClaims =
+      kind === 'TaskCancelled' ? this.#takeAll(taskId) : runs.flatMap((run) => this.#take(taskId, run));
+    if (pendingClaims.length === 0 || kind === 'TaskCancelled') return [event];
+    const isWithdrawn = kind === 'AttemptWithheld' || kind === 'AttemptLost' || kind === 'ExecutionsWithdrawn';
+    // If this node's clock is behind, a run can end before it is due here. Its claim is then published first.
+    return isWithdrawn ? [] : [...pendingClaims, event];
   }
 
-  /** Takes out the runs that begin now. */
-  begun(nowMs: number): readonly FeedEvent[] {
+  /** Removes and returns the claim events of runs that are now due. */
+  takeDue(nowMs: number): readonly FeedEvent[] {
     if (this.isEmpty) return [];
-    const begun = [...this.#claims].filter(([, { beginsAtMs }]) => (beginsAtMs ?? 0) <= nowMs);
-    for (const [key] of begun) this.#claims.delete(key);
-    return begun.map(([, event]) => event);
+    const due = [...this.#claims].filter(([, { visibleAtMs }]) => (visibleAtMs ?? 0) <= nowMs);
+    for (const [key] of due) this.#claims.delete(key);
+    return due.map(([, event]) => event);
   }
 
   #take(taskId: TaskId | null, run: number): readonly FeedEvent[] {

@@ -3,147 +3,149 @@ import { termAt } from '../../raft/raft-log.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import type { EntryContent } from '../../tasks/entry.ts';
-import { FEED_EVERY_MS, FEED_SLICE_MS, SUBSCRIBERS_MAX } from '../limits.ts';
+import { FEED_INTERVAL_MS, FEED_SLICE_MS, SUBSCRIBERS_MAX } from '../limits.ts';
 import {
-  EventReader,
+  EntryEventCache,
+  type EntryEventCacheOptions,
   type EventSubscriber,
   type EventSubscription,
-  ToldEntries,
-  type ToldEntriesOptions,
+  Subscription,
 } from './event-reader.ts';
-import { type EventIdProblem, type EventPlace, readEventId } from './feed-event.ts';
+import { type EventIdProblem, type EventPosition, parseEventId } from './feed-event.ts';
 
 /**
- * Sends events to readers, from the entries that this node has applied. A follower sends the same as the leader. For
- * each reader, only its place in the log is kept. So a slow reader costs no memory (I10), and if the log forgets what
- * comes next, the reader is told that there is a gap. Without readers this costs almost nothing. With readers, it takes
- * at most FEED_SLICE_MS of every FEED_EVERY_MS.
+ * Publishes the events of applied entries to subscribers. Followers and the leader publish the same events. The feed
+ * stores only a log position per subscriber, so a slow subscriber costs no memory (I10); if compaction passes that
+ * position, the subscriber gets a gap. The feed is nearly free without subscribers, and otherwise uses at most
+ * FEED_SLICE_MS of every FEED_INTERVAL_MS.
  */
-interface EventFeedOptions extends ToldEntriesOptions {
+interface EventFeedOptions extends EntryEventCacheOptions {
   readonly clock: Clock;
-  /** Returns the last entry that was applied. */
+  /** Returns the index of the last applied entry. */
   readonly appliedIndex: () => LogIndex;
 }
 
 export type SubscribeRefusal = EventIdProblem | 'too_many_subscribers' | 'starting' | 'stopping';
 
-/** Where a reader begins: after the event with this id, at the oldest event that is left, or now. */
-export type EventsAfter = { readonly id: string } | 'oldest' | 'now';
+/** Where a subscription starts: after the event with this id, at the oldest retained event, or now. */
+export type EventStartPosition = { readonly id: string } | 'oldest' | 'now';
 
 export interface EventFeed {
-  subscribe(after: EventsAfter, subscriber: EventSubscriber): Result<EventSubscription, SubscribeRefusal>;
+  subscribe(after: EventStartPosition, subscriber: EventSubscriber): Result<EventSubscription, SubscribeRefusal>;
   readonly counters: FeedCounters;
 }
 
 export interface FeedCounters {
   readonly subscribers: number;
-  readonly told: number;
+  readonly published: number;
   readonly gaps: number;
-  /** Readers that were ended because they accepted nothing for too long. */
+  /** The number of subscribers that were disconnected for not accepting events for too long. */
   readonly slow: number;
 }
 
-export const NO_FEED_COUNTERS: FeedCounters = { subscribers: 0, told: 0, gaps: 0, slow: 0 };
+export const EMPTY_FEED_COUNTERS: FeedCounters = { subscribers: 0, published: 0, gaps: 0, slow: 0 };
 
-/** The feed of a node that has not found its cluster. Nothing has happened yet. */
-export const NO_FEED: EventFeed = { subscribe: () => refused('starting'), counters: NO_FEED_COUNTERS };
+/** The feed of a node that has not discovered its cluster yet. It refuses all subscriptions. */
+export const UNAVAILABLE_FEED: EventFeed = { subscribe: () => refused('starting'), counters: EMPTY_FEED_COUNTERS };
 
 export class AppliedEventFeed implements EventFeed {
   readonly #options: EventFeedOptions;
-  readonly #entries: ToldEntries;
-  readonly #readers = new Set<EventReader>();
+  readonly #entries: EntryEventCache;
+  readonly #subscriptions = new Set<Subscription>();
   #timer: Timer | null = null;
   #stopped = false;
-  #told = 0;
+  #published = 0;
   #gaps = 0;
   #slow = 0;
 
   constructor(options: EventFeedOptions) {
     this.#options = options;
-    this.#entries = new ToldEntries(options);
+    this.#entries = new EntryEventCache(options);
   }
 
   get counters(): FeedCounters {
-    return { subscribers: this.#readers.size, told: this.#told, gaps: this.#gaps, slow: this.#slow };
+    return { subscribers: this.#subscriptions.size, published: this.#published, gaps: this.#gaps, slow: this.#slow };
   }
 
-  /** An entry was applied. */
+  /** Caches the events of a newly applied entry while there are subscribers. */
   applied(index: LogIndex, content: EntryContent): void {
-    if (this.#readers.size > 0) this.#entries.keep(index, content);
+    if (this.#subscriptions.size > 0) this.#entries.add(index, content);
   }
 
-  /** A turn has ended. */
-  turned(): void {
-    if (this.#readers.size > 0) this.#wake();
+  afterTurn(): void {
+    if (this.#subscriptions.size > 0) this.#schedulePublish();
   }
 
-  subscribe(after: EventsAfter, subscriber: EventSubscriber): Result<EventSubscription, SubscribeRefusal> {
+  subscribe(after: EventStartPosition, subscriber: EventSubscriber): Result<EventSubscription, SubscribeRefusal> {
     if (this.#stopped) return refused('stopping');
-    if (this.#readers.size >= SUBSCRIBERS_MAX) return refused('too_many_subscribers');
-    const place = this.#placeOf(after);
-    if (!place.ok) return place;
+    if (this.#subscriptions.size >= SUBSCRIBERS_MAX) return refused('too_many_subscribers');
+    const position = this.#resolvePosition(after);
+    if (!position.ok) return position;
     const { clusterId, core } = this.#options;
-    const reader = new EventReader({
+    const subscription = new Subscription({
       clusterId,
-      place: place.value,
+      position: position.value,
       subscriber,
       termAt: (index) => termAt(core.log, index),
       entries: this.#entries,
       appliedIndex: this.#options.appliedIndex,
       nowMs: () => this.#options.clock.nowMs(),
-      wants: () => this.#wake(),
-      closed: (why) => {
-        this.#readers.delete(reader);
+      onResume: () => this.#schedulePublish(),
+      onClosed: (why) => {
+        this.#subscriptions.delete(subscription);
         if (why === 'slow') this.#slow += 1;
-        if (this.#readers.size === 0) this.#entries.forgetAll();
+        if (this.#subscriptions.size === 0) this.#entries.clear();
       },
     });
-    this.#readers.add(reader);
-    this.#wake();
-    return ok(reader);
+    this.#subscriptions.add(subscription);
+    this.#schedulePublish();
+    return ok(subscription);
   }
 
-  /** Ends all readers, before the log is closed. */
+  /** Ends all subscriptions. Must be called before the log is closed. */
   stop(): void {
     this.#stopped = true;
     this.#timer?.cancel();
-    for (const reader of [...this.#readers]) reader.end('stopping');
+    for (const subscription of [...this.#subscriptions]) subscription.end('stopping');
   }
 
-  #placeOf(after: EventsAfter): Result<EventPlace, SubscribeRefusal> {
+  #resolvePosition(after: EventStartPosition): Result<EventPosition, SubscribeRefusal> {
     const { clusterId, core, appliedIndex } = this.#options;
-    if (typeof after === 'object') return readEventId(clusterId, after.id);
-    const index = after === 'now' ? appliedIndex() : this.#entries.forgottenThrough;
+    if (typeof after === 'object') return parseEventId(clusterId, after.id);
+    const index = after === 'now' ? appliedIndex() : this.#entries.compactedThrough;
     return ok({ term: termAt(core.log, index) ?? 0, index, event: null });
   }
 
-  #wake(): void {
+  #schedulePublish(): void {
     if (this.#timer !== null || this.#stopped) return;
-    this.#timer = this.#options.clock.setTimer(FEED_EVERY_MS, () => {
+    this.#timer = this.#options.clock.setTimer(FEED_INTERVAL_MS, () => {
       this.#timer = null;
-      this.#tell();
+      this.#publish();
     });
   }
 
-  #tell(): void {
+  #publish(): void {
     const { clock, appliedIndex } = this.#options;
     const untilMs = clock.monotonicMs() + FEED_SLICE_MS;
-    let isOver = false;
-    for (const reader of [...this.#readers]) {
-      if (reader.waits) this.#told += reader.begin();
-      while (reader.isBehind && !isOver) {
-        const { told, gaps } = reader.step();
-        this.#told += told;
+    let isSliceOver = false;
+    for (const subscription of [...this.#subscriptions]) {
+      if (subscription.hasPreclaimedRuns) this.#published += subscription.publishDuePreclaims();
+      while (subscription.isBehind && !isSliceOver) {
+        const { published, gaps } = subscription.step();
+        this.#published += published;
         this.#gaps += gaps;
-        isOver = clock.monotonicMs() >= untilMs;
+        isSliceOver = clock.monotonicMs() >= untilMs;
       }
-      if (isOver) {
-        // A reader that had its turn is the last one next time.
-        if (this.#readers.delete(reader)) this.#readers.add(reader);
+      if (isSliceOver) {
+        // Round robin: the subscription that used up the time slice goes last in the next round.
+        if (this.#subscriptions.delete(subscription)) this.#subscriptions.add(subscription);
         break;
       }
     }
-    this.#entries.forgetBefore(Math.min(appliedIndex() + 1, ...[...this.#readers].map(({ next }) => next)));
-    if ([...this.#readers].some(({ isBehind, waits }) => isBehind || waits)) this.#wake();
+    this.#entries.evictBefore(
+      Math.min(appliedIndex() + 1, ...[...this.#subscriptions].map(({ nextIndex }) => nextIndex)),
+    );
+    if ([...this.#subscriptions].some(({ isBehind, hasPreclaimedRuns }) => isBehind || hasPreclaimedRuns))
+      this.#schedulePublish();
   }
 }

@@ -6,93 +6,91 @@ import type { Projection } from '../../store/state/projection.ts';
 import type { EntryContent } from '../../tasks/entry.ts';
 import {
   FEED_BATCH_EVENTS_MAX,
-  FEED_LOOKED_AT_MAX,
   FEED_READ_BYTES,
   FEED_RECENT_CHARS_MAX,
   FEED_RECENT_ENTRIES_MAX,
   FEED_RECENT_EVENTS_MAX,
+  FEED_SCAN_MAX,
 } from '../limits.ts';
-import { ComingRuns } from './coming-runs.ts';
-import { type EventPlace, eventIdOf, eventsOf, type FeedEvent, toldEntry } from './feed-event.ts';
+import { PreclaimedRuns } from './coming-runs.ts';
+import { decodeFeedEntry, type EventPosition, type FeedEvent, formatEventId, toFeedEvents } from './feed-event.ts';
 
-/** Somebody who reads the feed. It has to take what it is given, and can pause the feed. */
+/** A consumer of the event feed. It must accept every batch, and applies backpressure by pausing its subscription. */
 export interface EventSubscriber {
   wants(event: FeedEvent): boolean;
   /**
-   * Gets one or more events, in the order of the log. Only runs that were claimed ahead of their due time come later,
-   * at that time.
+   * Receives one or more events in log order. The exception is a preclaimed run, whose claim arrives at its due time.
    */
   events(events: readonly FeedEvent[]): void;
   gap(gap: EventGap): void;
-  /** The feed ends by itself, and not because the subscriber has closed it. */
+  /** Called when the feed ends the subscription, but not when the subscriber closes it. */
   ended(why: 'stopping' | 'storage_failed'): void;
 }
 
-/** Some events were left out. From here on, all are told again. */
+/** Signals that events were skipped. Delivery is complete again from this point on. */
 export interface EventGap {
-  /** Where the reader is now. */
+  /** The subscription's new position. */
   readonly id: string;
   /**
-   * `forgotten` means that the log does not have the next events any more, or that this node does not know what came of
-   * them. `replaced` means that this log does not have the entry in the reader's id, for example because it has lost
-   * its end.
+   * `forgotten`: the next events were compacted out of the log, or this node does not know whether they took effect.
+   * `replaced`: this log does not contain the entry in the subscriber's event id, for example because it lost its tail.
    */
   readonly reason: 'forgotten' | 'replaced';
 }
 
 export interface EventSubscription {
-  /** Everything up to here was told, or was not wanted. */
+  /** The subscription's position. All events up to it have been delivered or filtered out. */
   readonly id: string;
-  /** Stops the events until `resume`. */
+  /** Suspends delivery until `resume` is called. */
   pause(): void;
   resume(): void;
   close(why: 'done' | 'slow'): void;
 }
 
-interface EventReaderOptions {
+interface SubscriptionOptions {
   readonly clusterId: ClusterId;
-  readonly place: EventPlace;
+  readonly position: EventPosition;
   readonly subscriber: EventSubscriber;
   readonly termAt: (index: LogIndex) => Term | undefined;
-  readonly entries: ToldEntries;
+  readonly entries: EntryEventCache;
   readonly appliedIndex: () => LogIndex;
   readonly nowMs: () => number;
-  readonly wants: () => void;
-  readonly closed: (why: 'done' | 'slow') => void;
+  readonly onResume: () => void;
+  readonly onClosed: (why: 'done' | 'slow') => void;
 }
 
-export class EventReader implements EventSubscription {
-  readonly #options: EventReaderOptions;
-  readonly #ahead: ReadAhead = { entries: [], at: null };
-  readonly #coming = new ComingRuns();
-  #place: EventPlace;
-  /** The id comes from the client. Whether this log has such an entry shows when that is applied. */
-  #unproven = true;
+export class Subscription implements EventSubscription {
+  readonly #options: SubscriptionOptions;
+  readonly #readAhead: ReadAhead = { entries: [], at: null };
+  readonly #preclaimed = new PreclaimedRuns();
+  #position: EventPosition;
+  /** The start position comes from the client. It can be verified against this log only once its entry is applied. */
+  #isUnverified = true;
   #paused = false;
   #isClosed = false;
 
-  constructor(options: EventReaderOptions) {
+  constructor(options: SubscriptionOptions) {
     this.#options = options;
-    this.#place = options.place;
+    this.#position = options.position;
   }
 
   get id(): string {
-    return eventIdOf(this.#options.clusterId, this.#place);
+    return formatEventId(this.#options.clusterId, this.#position);
   }
 
-  /** The entry that it looks at next. */
-  get next(): LogIndex {
-    const { index, event } = this.#place;
+  /** The index of the next entry to scan. */
+  get nextIndex(): LogIndex {
+    const { index, event } = this.#position;
     return event === null ? index + 1 : index;
   }
 
   get isBehind(): boolean {
-    return !this.#paused && !this.#isClosed && this.next <= this.#options.appliedIndex();
+    return !this.#paused && !this.#isClosed && this.nextIndex <= this.#options.appliedIndex();
   }
 
-  /** Whether runs are to come that the log has already. */
-  get waits(): boolean {
-    return !this.#paused && !this.#isClosed && !this.#coming.isEmpty;
+  /** Whether claim events that were already read are waiting for their due time. */
+  get hasPreclaimedRuns(): boolean {
+    return !this.#paused && !this.#isClosed && !this.#preclaimed.isEmpty;
   }
 
   pause(): void {
@@ -101,13 +99,13 @@ export class EventReader implements EventSubscription {
 
   resume(): void {
     this.#paused = false;
-    this.#options.wants();
+    this.#options.onResume();
   }
 
   close(why: 'done' | 'slow'): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#options.closed(why);
+    this.#options.onClosed(why);
   }
 
   end(why: 'stopping' | 'storage_failed'): void {
@@ -115,80 +113,82 @@ export class EventReader implements EventSubscription {
     this.#options.subscriber.ended(why);
   }
 
-  /** Sends the events of runs that begin now, and returns their number. */
-  begin(): number {
-    const begun = this.#coming.begun(this.#options.nowMs()).filter((event) => this.#options.subscriber.wants(event));
-    if (begun.length > 0) this.#options.subscriber.events(begun);
-    return begun.length;
+  /** Publishes the claim events of preclaimed runs that are now due, and returns their number. */
+  publishDuePreclaims(): number {
+    const due = this.#preclaimed
+      .takeDue(this.#options.nowMs())
+      .filter((event) => this.#options.subscriber.wants(event));
+    if (due.length > 0) this.#options.subscriber.events(due);
+    return due.length;
   }
 
-  /** Reads the next few entries. May only be called while there are any. */
-  step(): { readonly told: number; readonly gaps: number } {
+  /** Publishes the events of the next few entries. Call it only while `isBehind` is true. */
+  step(): { readonly published: number; readonly gaps: number } {
     const { subscriber } = this.#options;
     let gap: EventGap | null;
     let events: readonly FeedEvent[] = [];
     try {
-      gap = this.#gap();
-      if (gap === null) events = this.#gather();
+      gap = this.#detectGap();
+      if (gap === null) events = this.#collectEvents();
     } catch {
-      // The log cannot be read. The part that writes the log reports why. Only this reader ends.
+      // The log is unreadable. The log writer reports the cause; here, only this subscription ends.
       this.end('storage_failed');
-      return { told: 0, gaps: 0 };
+      return { published: 0, gaps: 0 };
     }
     if (gap !== null) {
       subscriber.gap(gap);
-      return { told: 0, gaps: 1 };
+      return { published: 0, gaps: 1 };
     }
     if (events.length > 0) subscriber.events(events);
-    return { told: events.length, gaps: 0 };
+    return { published: events.length, gaps: 0 };
   }
 
-  #gap(): EventGap | null {
+  #detectGap(): EventGap | null {
     const { entries, appliedIndex, termAt } = this.#options;
-    const forgottenThrough = entries.forgottenThrough;
-    const { index, term } = this.#place;
+    const compactedThrough = entries.compactedThrough;
+    const { index, term } = this.#position;
     let reason: EventGap['reason'] | null = null;
-    if (this.next <= forgottenThrough) {
+    if (this.nextIndex <= compactedThrough) {
       reason = 'forgotten';
-      this.#goTo(forgottenThrough);
-    } else if (this.#unproven && index > 0 && (termAt(index) ?? term) !== term) {
+      this.#seek(compactedThrough);
+    } else if (this.#isUnverified && index > 0 && (termAt(index) ?? term) !== term) {
       reason = 'replaced';
-      this.#goTo(appliedIndex());
+      this.#seek(appliedIndex());
     }
-    this.#unproven = false;
+    this.#isUnverified = false;
     return reason === null ? null : { id: this.id, reason };
   }
 
-  #goTo(index: LogIndex): void {
-    this.#place = { term: this.#options.termAt(index) ?? 0, index, event: null };
+  #seek(index: LogIndex): void {
+    this.#position = { term: this.#options.termAt(index) ?? 0, index, event: null };
   }
 
-  #gather(): readonly FeedEvent[] {
+  #collectEvents(): readonly FeedEvent[] {
     const { entries, subscriber, appliedIndex } = this.#options;
     const nowMs = this.#options.nowMs();
     const wanted: FeedEvent[] = [];
-    // This also counts entries without events.
-    for (let lookedAt = 0; lookedAt < FEED_LOOKED_AT_MAX && this.next <= appliedIndex(); lookedAt += 1) {
-      const index = this.next;
-      const seen = index === this.#place.index ? (this.#place.event ?? -1) : -1;
-      const { term, events } = entries.at(index, this.#ahead);
-      lookedAt += events.length;
+    // Entries without events count towards the scan limit too.
+    for (let scanned = 0; scanned < FEED_SCAN_MAX && this.nextIndex <= appliedIndex(); scanned += 1) {
+      const index = this.nextIndex;
+      const lastSeen = index === this.#position.index ? (this.#position.event ?? -1) : -1;
+      const { term, events } = entries.get(index, this.#readAhead);
+      scanned += events.length;
       for (const event of events) {
-        if (event.event <= seen) continue;
-        const told = this.#coming.meet(event, nowMs).filter((one) => subscriber.wants(one));
-        if (told.length === 0) continue;
-        wanted.push(...told);
+        if (event.event <= lastSeen) continue;
+        const matching = this.#preclaimed.handleEvent(event, nowMs).filter((one) => subscriber.wants(one));
+        if (matching.length === 0) continue;
+        wanted.push(...matching);
         if (wanted.length < FEED_BATCH_EVENTS_MAX) continue;
-        this.#place = { term, index, event: event.event };
+        this.#position = { term, index, event: event.event };
         return wanted;
       }
-      this.#place = { term, index, event: null };
+      this.#position = { term, index, event: null };
     }
     return wanted;
   }
 }
 
-export interface ToldEntriesOptions {
+export interface EntryEventCacheOptions {
   readonly clusterId: ClusterId;
   readonly core: Readonly<RaftCore>;
   readonly log: Pick<LogStore, 'read' | 'base'>;
@@ -200,49 +200,49 @@ interface EntryEvents {
   readonly events: readonly FeedEvent[];
 }
 
-/** The next entries of one reader, read from disk, and the events of its current entry. */
+/** One subscription's read-ahead buffer: the entries read from disk, and the events of its current entry. */
 interface ReadAhead {
   entries: readonly Entry[];
-  at: { readonly index: LogIndex; readonly told: EntryEvents } | null;
+  at: { readonly index: LogIndex; readonly entry: EntryEvents } | null;
 }
 
 /**
- * Returns the events of applied entries. Recent ones are kept in memory for all readers, and older ones are read from
- * the log.
+ * Provides the events of applied entries. Recent entries are cached in memory for all subscribers; older ones are read
+ * from the log.
  */
-export class ToldEntries {
-  readonly #options: ToldEntriesOptions;
+export class EntryEventCache {
+  readonly #options: EntryEventCacheOptions;
   readonly #recent = new Map<LogIndex, EntryEvents & { readonly chars: number }>();
   #recentEvents = 0;
   #recentChars = 0;
 
-  constructor(options: ToldEntriesOptions) {
+  constructor(options: EntryEventCacheOptions) {
     this.#options = options;
   }
 
-  /** Events up to this entry cannot be told any more. */
-  get forgottenThrough(): LogIndex {
+  /** The last entry whose events are no longer available. */
+  get compactedThrough(): LogIndex {
     const { core, log, projection } = this.#options;
-    // A compaction first shortens the log on disk and tells the core afterwards.
+    // Compaction truncates the log on disk before it informs the Raft core, so both bases count.
     return Math.max(core.log.base.index, log.base.index, projection.rejectedDecisions.knownAfter);
   }
 
-  /** Keeps the events of an entry that was just applied, because somebody reads. */
-  keep(index: LogIndex, content: EntryContent): void {
+  /** Caches the events of an entry that was just applied. */
+  add(index: LogIndex, content: EntryContent): void {
     const { clusterId, core, projection } = this.#options;
-    const says = { kind: 'events' as const, content, refused: projection.rejectedDecisions.at(index) };
+    const body = { kind: 'events' as const, content, refused: projection.rejectedDecisions.at(index) };
     const entry = recentEntry(core.log, index);
-    // Then the log has to be read anyway.
+    // The entry is no longer in memory, so subscribers will read it from the log.
     if (entry === undefined) return;
     const { term } = entry;
     const chars = entry.data.length;
-    const events = eventsOf(clusterId, { index, term, says });
+    const events = toFeedEvents(clusterId, { index, term, body });
     this.#recent.set(index, { term, events, chars });
     this.#recentEvents += events.length;
     this.#recentChars += chars;
     for (const oldest of this.#recent.keys()) {
       if (!this.#isFull) return;
-      this.#forget(oldest);
+      this.#evict(oldest);
     }
   }
 
@@ -254,48 +254,48 @@ export class ToldEntries {
     );
   }
 
-  /** All readers are past this entry. */
-  forgetBefore(index: LogIndex): void {
+  /** Evicts the entries before `index`, which all subscribers have passed. */
+  evictBefore(index: LogIndex): void {
     for (const oldest of this.#recent.keys()) {
       if (oldest >= index) return;
-      this.#forget(oldest);
+      this.#evict(oldest);
     }
   }
 
-  #forget(index: LogIndex): void {
+  #evict(index: LogIndex): void {
     const { events, chars } = this.#recent.get(index) ?? { events: [], chars: 0 };
     this.#recentEvents -= events.length;
     this.#recentChars -= chars;
     this.#recent.delete(index);
   }
 
-  forgetAll(): void {
+  clear(): void {
     this.#recent.clear();
     this.#recentEvents = 0;
     this.#recentChars = 0;
   }
 
-  /** Returns the events of an applied entry that is after `forgottenThrough`. */
-  at(index: LogIndex, ahead: ReadAhead): EntryEvents {
+  /** Returns the events of an applied entry after `compactedThrough`. */
+  get(index: LogIndex, readAhead: ReadAhead): EntryEvents {
     const recent = this.#recent.get(index);
     if (recent !== undefined) return recent;
-    if (ahead.at?.index !== index) ahead.at = { index, told: this.#read(index, ahead) };
-    return ahead.at.told;
+    if (readAhead.at?.index !== index) readAhead.at = { index, entry: this.#read(index, readAhead) };
+    return readAhead.at.entry;
   }
 
-  #read(index: LogIndex, ahead: ReadAhead): EntryEvents {
+  #read(index: LogIndex, readAhead: ReadAhead): EntryEvents {
     const { clusterId, core, projection } = this.#options;
-    const entry = recentEntry(core.log, index) ?? this.#readEntry(index, ahead);
+    const entry = recentEntry(core.log, index) ?? this.#readEntry(index, readAhead);
     if (entry === undefined) throw new RangeError(`entry ${index} is not in the log`);
-    const told = toldEntry(entry, projection.rejectedDecisions.at(index));
-    return { term: entry.term, events: told === null ? [] : eventsOf(clusterId, told) };
+    const decoded = decodeFeedEntry(entry, projection.rejectedDecisions.at(index));
+    return { term: entry.term, events: decoded === null ? [] : toFeedEvents(clusterId, decoded) };
   }
 
-  #readEntry(index: LogIndex, ahead: ReadAhead): Entry | undefined {
-    const offset = index - (ahead.entries[0]?.index ?? index);
-    const known = ahead.entries[offset];
-    if (known?.index === index) return known;
-    ahead.entries = this.#options.log.read(index, FEED_READ_BYTES);
-    return ahead.entries[0];
+  #readEntry(index: LogIndex, readAhead: ReadAhead): Entry | undefined {
+    const offset = index - (readAhead.entries[0]?.index ?? index);
+    const buffered = readAhead.entries[offset];
+    if (buffered?.index === index) return buffered;
+    readAhead.entries = this.#options.log.read(index, FEED_READ_BYTES);
+    return readAhead.entries[0];
   }
 }

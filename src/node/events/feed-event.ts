@@ -8,48 +8,48 @@ import { toLimitJson } from '../../tasks/named-limits.ts';
 import type { ClusterOperation } from '../../tasks/operation.ts';
 import type { TaskDefinition, TaskId } from '../../tasks/task.ts';
 
-/** The content of an entry, with what became of it. */
-interface ToldEntry {
+/** A decoded log entry, together with the outcome of its decisions. */
+interface DecodedFeedEntry {
   readonly index: LogIndex;
   readonly term: Term;
-  readonly says: /** `refused` are the places of the decisions that had no effect. */
+  readonly body: /** `refused` holds the indexes of the decisions that had no effect. */
     | { readonly kind: 'events'; readonly content: EntryContent; readonly refused: readonly number[] }
     | { readonly kind: 'term-started' }
     | { readonly kind: 'configuration'; readonly configuration: Configuration };
 }
 
 /** The fields that all events of one entry share. */
-interface EntryShared {
+interface EntryHeader {
   readonly clusterId: ClusterId;
   readonly index: LogIndex;
   readonly term: Term;
-  /** The time in the log. Null for entries of consensus, which have none. */
+  /** The entry's log time. Null for Raft's own entries, which have none. */
   readonly atMs: number | null;
 }
 
-type Said = TaskEvent | { readonly type: 'TermStarted' | 'MembersChanged'; readonly details: EventDetails };
+type EventPayload = TaskEvent | { readonly type: 'TermStarted' | 'MembersChanged'; readonly details: EventDetails };
 
-/** One event as readers see it. Its text is made when somebody needs it, and then used for all readers. */
+/** An event as subscribers see it. Its JSON text is built lazily and shared by all subscribers. */
 export class FeedEvent {
   readonly kind: EventKind;
   readonly taskId: TaskId | null;
-  /** The place in the entry. */
+  /** The index of the event within its entry. */
   readonly event: number;
-  /** Set if a run was claimed ahead of its due time. For readers it begins at that time. */
-  readonly beginsAtMs: number | null;
-  readonly #entry: EntryShared;
-  readonly #said: Said;
+  /** The due time of a preclaimed run, at which subscribers see this claim event. Null for all other events. */
+  readonly visibleAtMs: number | null;
+  readonly #entry: EntryHeader;
+  readonly #payload: EventPayload;
   readonly #by: string | null;
   #text: string | null = null;
 
-  constructor(entry: EntryShared, event: number, kind: EventKind, said: Said, by: string | null) {
+  constructor(entry: EntryHeader, event: number, kind: EventKind, payload: EventPayload, by: string | null) {
     this.kind = kind;
-    this.taskId = 'taskId' in said ? said.taskId : null;
+    this.taskId = 'taskId' in payload ? payload.taskId : null;
     this.event = event;
-    const isAhead = said.type === 'ExecutionClaimed' && said.scheduledAtMs > (entry.atMs ?? 0);
-    this.beginsAtMs = isAhead ? said.scheduledAtMs : null;
+    const isPreclaim = payload.type === 'ExecutionClaimed' && payload.scheduledAtMs > (entry.atMs ?? 0);
+    this.visibleAtMs = isPreclaim ? payload.scheduledAtMs : null;
     this.#entry = entry;
-    this.#said = said;
+    this.#payload = payload;
     this.#by = by;
   }
 
@@ -57,78 +57,83 @@ export class FeedEvent {
     return this.#entry.term;
   }
 
-  /** The runs of its task that it is about. */
+  /** The numbers of the runs that this event refers to. */
   get runs(): readonly number[] {
-    const said = this.#said;
-    return 'runs' in said ? said.runs : 'run' in said ? [said.run] : [];
+    const payload = this.#payload;
+    return 'runs' in payload ? payload.runs : 'run' in payload ? [payload.run] : [];
   }
 
   get id(): string {
     const { clusterId, term, index } = this.#entry;
-    return eventIdOf(clusterId, { term, index, event: this.event });
+    return formatEventId(clusterId, { term, index, event: this.event });
   }
 
-  /** One line of JSON. */
+  /** The event as one line of JSON. */
   get text(): string {
     if (this.#text === null) {
-      const atMs = this.beginsAtMs ?? this.#entry.atMs;
+      const atMs = this.visibleAtMs ?? this.#entry.atMs;
       const at = atMs === null ? null : new Date(atMs).toISOString();
-      const details = 'details' in this.#said ? this.#said.details : detailsOf(this.#said);
+      const details = 'details' in this.#payload ? this.#payload.details : detailsOf(this.#payload);
       this.#text = JSON.stringify({ id: this.id, kind: this.kind, at, by: this.#by, ...details });
     }
     return this.#text;
   }
 }
 
-/** Returns null for an entry that a newer xcron has written. It was never applied here. */
-export function toldEntry({ index, term, kind, data }: Entry, refused: readonly number[]): ToldEntry | null {
-  if (kind === 'term-started') return { index, term, says: { kind } };
+/**
+ * Decodes a log entry for the feed. Returns null for an entry of a newer xcron version, which was never applied here.
+ */
+export function decodeFeedEntry(
+  { index, term, kind, data }: Entry,
+  refused: readonly number[],
+): DecodedFeedEntry | null {
+  if (kind === 'term-started') return { index, term, body: { kind } };
   if (kind === 'configuration')
-    return { index, term, says: { kind, configuration: JSON.parse(data) as Configuration } };
+    return { index, term, body: { kind, configuration: JSON.parse(data) as Configuration } };
   const decoded = decodeEntry(data);
-  return decoded.ok ? { index, term, says: { kind, content: decoded.value, refused } } : null;
+  return decoded.ok ? { index, term, body: { kind, content: decoded.value, refused } } : null;
 }
 
-export function eventsOf(clusterId: ClusterId, { index, term, says }: ToldEntry): readonly FeedEvent[] {
-  const where = { clusterId, index, term };
-  if (says.kind === 'term-started') return [consensusEvent({ ...where, atMs: null }, 'TermStarted', { term })];
-  if (says.kind === 'configuration')
-    return [consensusEvent({ ...where, atMs: null }, 'MembersChanged', membersDetails(says.configuration))];
-  const { content, refused } = says;
-  const entry = { ...where, atMs: content.atMs };
+export function toFeedEvents(clusterId: ClusterId, { index, term, body }: DecodedFeedEntry): readonly FeedEvent[] {
+  const header = { clusterId, index, term };
+  if (body.kind === 'term-started') return [consensusEvent({ ...header, atMs: null }, 'TermStarted', { term })];
+  if (body.kind === 'configuration')
+    return [consensusEvent({ ...header, atMs: null }, 'MembersChanged', membersDetails(body.configuration))];
+  const { content, refused } = body;
+  const entry = { ...header, atMs: content.atMs };
   const events: FeedEvent[] = [];
-  // This also counts events that are not told, so that the places stay the same if they are told one day.
+  // Unpublished events are counted too, so that event ids stay stable if those events are published in the future.
   let at = 0;
-  for (const [place, pair] of content.pairs.entries()) {
-    const isRefused = refused.length > 0 && refused.includes(place);
-    for (const event of pair.events) {
-      if (!isRefused && isTold(event)) events.push(new FeedEvent(entry, at, event.type, event, pair.by));
+  for (const [decisionIndex, decision] of content.pairs.entries()) {
+    const isRefused = refused.length > 0 && refused.includes(decisionIndex);
+    for (const event of decision.events) {
+      if (!isRefused && isPublished(event)) events.push(new FeedEvent(entry, at, event.type, event, decision.by));
       at += 1;
     }
   }
   return events;
 }
 
-const consensusEvent = (entry: EntryShared, type: 'TermStarted' | 'MembersChanged', details: EventDetails): FeedEvent =>
+const consensusEvent = (entry: EntryHeader, type: 'TermStarted' | 'MembersChanged', details: EventDetails): FeedEvent =>
   new FeedEvent(entry, 0, type, { type, details }, null);
 
 /**
- * The fields of an event that readers see, with the names of the API. The callback of a task is left out: its URL,
- * headers and body may contain secrets, and so may the answer of a target (I11). Null means that the event is not told.
+ * The fields of an event that subscribers see, under their API names. A task's callback and a target's response are
+ * omitted, because URLs, headers and bodies may contain secrets (I11). Unpublished events have null instead of details.
  */
 type EventDetails = Readonly<Record<string, unknown>>;
 
-const instant = (ms: number | null): string | null => (ms === null ? null : new Date(ms).toISOString());
+const formatInstant = (ms: number | null): string | null => (ms === null ? null : new Date(ms).toISOString());
 
 function detailsOf(event: TaskEvent): EventDetails | null {
   switch (event.type) {
     case 'TaskCreated':
     case 'TaskUpdated':
-      return { task_id: event.taskId, ...labels(event.definition), next_at: instant(event.nextAtMs) };
+      return { task_id: event.taskId, ...labelDetails(event.definition), next_at: formatInstant(event.nextAtMs) };
     case 'TaskPaused':
       return { task_id: event.taskId, reason: event.reason };
     case 'TaskResumed':
-      return { task_id: event.taskId, next_at: instant(event.nextAtMs) };
+      return { task_id: event.taskId, next_at: formatInstant(event.nextAtMs) };
     case 'TaskCancelled':
     case 'TaskRemoved':
       return { task_id: event.taskId };
@@ -137,36 +142,40 @@ function detailsOf(event: TaskEvent): EventDetails | null {
         task_id: event.taskId,
         run: event.run,
         execution_id: event.executionId,
-        ...(event.backfill === undefined ? {} : { scheduled_at: instant(event.backfill.scheduledAtMs) }),
+        ...(event.backfill === undefined ? {} : { scheduled_at: formatInstant(event.backfill.scheduledAtMs) }),
       };
     case 'DueTimesSkipped':
-      return { task_id: event.taskId, from: instant(event.fromMs), through: instant(event.throughMs) };
+      return { task_id: event.taskId, from: formatInstant(event.fromMs), through: formatInstant(event.throughMs) };
     case 'ExecutionClaimed':
       return {
         ...attempt(event),
         execution_id: event.executionId,
         node_id: event.nodeId,
-        scheduled_at: instant(event.scheduledAtMs),
-        next_at: instant(event.nextAtMs),
+        scheduled_at: formatInstant(event.scheduledAtMs),
+        next_at: formatInstant(event.nextAtMs),
       };
     case 'AttemptClaimed':
       return { ...attempt(event), node_id: event.nodeId };
     case 'ExecutionSucceeded':
     case 'ExecutionFailed':
-      return measured(event);
+      return resultDetails(event);
     case 'AttemptFailed':
-      return { ...measured(event), next_attempt_at: instant(event.nextAttemptAtMs) };
+      return { ...resultDetails(event), next_attempt_at: formatInstant(event.nextAttemptAtMs) };
     case 'ExecutionDoubted':
       return { ...attempt(event), error: event.error };
     case 'JobAwaited':
-      return { ...attempt(event), deadline_at: instant(event.silentAtMs), progress: event.word?.progress ?? null };
+      return {
+        ...attempt(event),
+        deadline_at: formatInstant(event.silentAtMs),
+        progress: event.word?.progress ?? null,
+      };
     case 'AttemptLost':
     case 'AttemptWithheld':
-      return { ...attempt(event), next_attempt_at: instant(event.nextAttemptAtMs) };
+      return { ...attempt(event), next_attempt_at: formatInstant(event.nextAttemptAtMs) };
     case 'SuccessMissed':
       return attempt(event);
     case 'RunPutOff':
-      return { task_id: event.taskId, run: event.run ?? null, until: instant(event.untilMs) };
+      return { task_id: event.taskId, run: event.run ?? null, until: formatInstant(event.untilMs) };
     case 'DueTimeHurried':
       return { task_id: event.taskId };
     case 'ExecutionRevived':
@@ -176,9 +185,9 @@ function detailsOf(event: TaskEvent): EventDetails | null {
     case 'HistoryPruned':
       return { task_id: event.taskId, runs: event.runs };
     case 'TaskReplanned':
-      return { task_id: event.taskId, next_at: instant(event.nextAtMs) };
+      return { task_id: event.taskId, next_at: formatInstant(event.nextAtMs) };
     case 'ClockJumped':
-      return { from: instant(event.fromMs), to: instant(event.toMs) };
+      return { from: formatInstant(event.fromMs), to: formatInstant(event.toMs) };
     case 'NodeStarted':
       return { node_id: event.nodeId, instance: event.instance, incarnation: event.incarnation };
     case 'LeaderElected':
@@ -203,12 +212,12 @@ function detailsOf(event: TaskEvent): EventDetails | null {
     }
     case 'TargetsChanged':
       return {
-        down: event.down.map(({ target, sinceMs, reason }) => ({ target, since: instant(sinceMs), reason })),
+        down: event.down.map(({ target, sinceMs, reason }) => ({ target, since: formatInstant(sinceMs), reason })),
         back: event.back.map((one) => ({
           target: one.target,
-          since: instant(one.sinceMs),
+          since: formatInstant(one.sinceMs),
           reason: one.reason,
-          back_at: instant(one.backAtMs),
+          back_at: formatInstant(one.backAtMs),
           delivered: one.delivered,
           waiting: one.waiting,
         })),
@@ -216,7 +225,7 @@ function detailsOf(event: TaskEvent): EventDetails | null {
       };
     case 'TokenCreated': {
       const { name, role, tags = null, namespace = null, expiresAtMs = null } = event;
-      return { name, role, tags, namespace, expires_at: instant(expiresAtMs) };
+      return { name, role, tags, namespace, expires_at: formatInstant(expiresAtMs) };
     }
     case 'TokenRevoked':
       return { name: event.name };
@@ -245,7 +254,7 @@ function detailsOf(event: TaskEvent): EventDetails | null {
   }
 }
 
-const labels = ({ namespace, name, tags }: TaskDefinition): EventDetails => ({
+const labelDetails = ({ namespace, name, tags }: TaskDefinition): EventDetails => ({
   ...(namespace == null ? {} : { namespace }),
   name,
   tags,
@@ -257,30 +266,30 @@ const attempt = ({ taskId, run, attempt }: Pick<AttemptMeasurement, 'taskId' | '
   attempt,
 });
 
-const measured = (event: AttemptMeasurement | ExecutionFailed): EventDetails => ({
+const resultDetails = (event: AttemptMeasurement | ExecutionFailed): EventDetails => ({
   ...attempt(event),
-  started_at: instant(event.startedAtMs),
-  ended_at: instant(event.endedAtMs),
+  started_at: formatInstant(event.startedAtMs),
+  ended_at: formatInstant(event.endedAtMs),
   status: event.status,
   error: event.error,
 });
 
-/** The id of the request is left out, because it concerns only the one who made it. */
+/** The request id is omitted, because it matters only to the caller. */
 function operationDetails({ type, ...rest }: ClusterOperation): EventDetails {
-  const details = Object.entries(rest).map(([name, value]) => [inSnakeCase(name), value] as const);
+  const details = Object.entries(rest).map(([name, value]) => [toSnakeCase(name), value] as const);
   return { operation: type, details: Object.fromEntries(details) };
 }
 
-const inSnakeCase = (name: string): string => name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+const toSnakeCase = (name: string): string => name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 
-/** `joint` is true while the voters of the old configuration count as well (paper §6). */
+/** `joint` is true during joint consensus, while the voters of the old configuration still count (paper §6). */
 const membersDetails = ({ members, outgoing }: Configuration): EventDetails => ({
   members: members.map(({ nodeId, instance, kind }: Member) => ({ node_id: nodeId, instance, kind })),
   joint: outgoing !== undefined,
 });
 
-/** Events that concern only the log itself. */
-const UNTOLD = [
+/** Bookkeeping events, which are not published. */
+const INTERNAL_EVENT_TYPES = [
   'CommandDone',
   'ReportKeyChosen',
   'IdempotencyKeysExpired',
@@ -291,11 +300,11 @@ const UNTOLD = [
   'CalendarFollowed',
   'SuccessExpected',
 ] as const;
-type Untold = (typeof UNTOLD)[number];
-/** Events that come from consensus itself. */
-type OfConsensus = 'TermStarted' | 'MembersChanged';
+type InternalEventType = (typeof INTERNAL_EVENT_TYPES)[number];
+/** Events that Raft itself produces. */
+type RaftEventKind = 'TermStarted' | 'MembersChanged';
 
-type EventKind = Exclude<TaskEvent['type'], Untold> | OfConsensus;
+type EventKind = Exclude<TaskEvent['type'], InternalEventType> | RaftEventKind;
 
 /** These names must not change, because filters, NATS subjects and scripts contain them. */
 const KINDS: Readonly<Record<EventKind, true>> = {
@@ -347,41 +356,42 @@ const KINDS: Readonly<Record<EventKind, true>> = {
 };
 
 export const EVENT_KINDS = Object.keys(KINDS) as readonly EventKind[];
-const isTold = (event: TaskEvent): event is Exclude<TaskEvent, { type: Untold }> =>
-  !(UNTOLD as readonly string[]).includes(event.type);
+const isPublished = (event: TaskEvent): event is Exclude<TaskEvent, { type: InternalEventType }> =>
+  !(INTERNAL_EVENT_TYPES as readonly string[]).includes(event.type);
 
 /**
- * The place of a reader in the log. Index and place in the entry are the same on every node, so a reader can go on at
- * another one. Together with the term they identify the entry (paper §5.3). Clients must not look into the id.
+ * A subscriber's position in the log. The log index and the event index are the same on every node, so a subscriber can
+ * resume on another node. The term and the index identify the entry (paper §5.3). Event ids are opaque to clients.
  */
-export interface EventPlace {
+export interface EventPosition {
   readonly term: Term;
   readonly index: LogIndex;
-  /** The last event of the entry that was seen. Null means all of them. */
+  /** The index of the last event consumed in the entry. Null means that the whole entry was consumed. */
   readonly event: number | null;
 }
 
 export type EventIdProblem = 'malformed' | 'foreign';
 
-/** These are enough to tell the ids of two clusters apart. */
-const CLUSTER_CHARS = 8;
+/** This prefix length is enough to distinguish the event ids of two clusters. */
+const CLUSTER_PREFIX_CHARS = 8;
 /** A safe integer in base 36 has up to eleven digits. */
 const EVENT_ID = /^([0-9A-Za-z_]{1,8})-([0-9a-z]{1,11})-([0-9a-z]{1,11})(?:-([0-9a-z]{1,11}))?$/;
 
-const clusterOf = (clusterId: ClusterId): string => clusterId.slice(0, CLUSTER_CHARS).replace(/[^0-9A-Za-z]/g, '_');
+const clusterPrefixOf = (clusterId: ClusterId): string =>
+  clusterId.slice(0, CLUSTER_PREFIX_CHARS).replace(/[^0-9A-Za-z]/g, '_');
 
-export function eventIdOf(clusterId: ClusterId, { term, index, event }: EventPlace): string {
-  const entry = `${clusterOf(clusterId)}-${term.toString(36)}-${index.toString(36)}`;
+export function formatEventId(clusterId: ClusterId, { term, index, event }: EventPosition): string {
+  const entry = `${clusterPrefixOf(clusterId)}-${term.toString(36)}-${index.toString(36)}`;
   return event === null ? entry : `${entry}-${event.toString(36)}`;
 }
 
-export function readEventId(clusterId: ClusterId, text: string): Result<EventPlace, EventIdProblem> {
+export function parseEventId(clusterId: ClusterId, text: string): Result<EventPosition, EventIdProblem> {
   const [, cluster, ...numbers] = EVENT_ID.exec(text) ?? [];
   const [term, index, event] = numbers.map((digits) =>
     digits === undefined ? undefined : Number.parseInt(digits, 36),
   );
   if (term === undefined || index === undefined || !numbers.every(isSafe)) return refused('malformed');
-  if (cluster !== clusterOf(clusterId)) return refused('foreign');
+  if (cluster !== clusterPrefixOf(clusterId)) return refused('foreign');
   return ok({ term, index, event: event ?? null });
 }
 

@@ -5,44 +5,47 @@ import type { EventSubscriber, EventSubscription } from './event-reader.ts';
 import type { FeedEvent } from './feed-event.ts';
 
 /**
- * The feed for somebody who may only see some tasks. Only the state knows the tags of a task, and reading it takes a
- * moment. The feed waits meanwhile, so the events stay in order. Events without a task are not told.
+ * Wraps the feed for a caller with a restricted scope. A task's tags are only in the state, so the check is
+ * asynchronous; the subscription pauses meanwhile to keep events in order. Events without a task are not published.
  */
-export function restrictedFeed(feed: EventFeed, maySee: (taskId: TaskId) => Promise<boolean>): EventFeed {
+export function createScopedFeed(feed: EventFeed, isInScope: (taskId: TaskId) => Promise<boolean>): EventFeed {
   return {
     counters: feed.counters,
     subscribe(after, subscriber) {
-      const reader = new RestrictedReader(subscriber, maySee);
-      const subscribed = feed.subscribe(after, reader);
+      const scoped = new ScopedSubscription(subscriber, isInScope);
+      const subscribed = feed.subscribe(after, scoped);
       if (!subscribed.ok) return subscribed;
-      reader.begin(subscribed.value);
-      return ok(reader);
+      scoped.attach(subscribed.value);
+      return ok(scoped);
     },
   };
 }
 
-class RestrictedReader implements EventSubscriber, EventSubscription {
+class ScopedSubscription implements EventSubscriber, EventSubscription {
   readonly #subscriber: EventSubscriber;
-  readonly #maySee: (taskId: TaskId) => Promise<boolean>;
+  readonly #isInScope: (taskId: TaskId) => Promise<boolean>;
   #subscription: EventSubscription | null = null;
-  #looking = false;
+  #isFiltering = false;
   #paused = false;
   #isClosed = false;
-  /** Everything up to here was told. While events are being looked at, the feed is already behind them. */
+  /**
+   * The position up to which events were delivered. While a batch is being filtered, the underlying subscription is
+   * already past it.
+   */
   #id = '';
 
-  constructor(subscriber: EventSubscriber, maySee: (taskId: TaskId) => Promise<boolean>) {
+  constructor(subscriber: EventSubscriber, isInScope: (taskId: TaskId) => Promise<boolean>) {
     this.#subscriber = subscriber;
-    this.#maySee = maySee;
+    this.#isInScope = isInScope;
   }
 
-  begin(subscription: EventSubscription): void {
+  attach(subscription: EventSubscription): void {
     this.#subscription = subscription;
     this.#id = subscription.id;
   }
 
   get id(): string {
-    if (!this.#looking) this.#id = this.#subscription?.id ?? this.#id;
+    if (!this.#isFiltering) this.#id = this.#subscription?.id ?? this.#id;
     return this.#id;
   }
 
@@ -51,33 +54,33 @@ class RestrictedReader implements EventSubscriber, EventSubscription {
   }
 
   events(events: readonly FeedEvent[]): void {
-    this.#looking = true;
+    this.#isFiltering = true;
     this.#subscription?.pause();
-    const goOn = (): void => {
-      this.#looking = false;
+    const onFiltered = (): void => {
+      this.#isFiltering = false;
       if (!this.#paused && !this.#isClosed) this.#subscription?.resume();
     };
-    this.#tell(events).then(goOn, () => {
+    this.#publishInScope(events).then(onFiltered, () => {
       this.#subscription?.close('done');
       this.ended('storage_failed');
     });
   }
 
-  async #tell(events: readonly FeedEvent[]): Promise<void> {
+  async #publishInScope(events: readonly FeedEvent[]): Promise<void> {
     const taskIds = [...new Set(events.flatMap(({ taskId }) => taskId ?? []))];
-    const seen = new Set<TaskId>();
-    for (const taskId of taskIds) if (await this.#maySee(taskId)) seen.add(taskId);
-    const told = events.filter(({ taskId }) => taskId !== null && seen.has(taskId));
-    if (told.length > 0 && !this.#isClosed) this.#subscriber.events(told);
+    const visibleTaskIds = new Set<TaskId>();
+    for (const taskId of taskIds) if (await this.#isInScope(taskId)) visibleTaskIds.add(taskId);
+    const visible = events.filter(({ taskId }) => taskId !== null && visibleTaskIds.has(taskId));
+    if (visible.length > 0 && !this.#isClosed) this.#subscriber.events(visible);
   }
 
-  gap(...about: Parameters<EventSubscriber['gap']>): void {
-    this.#subscriber.gap(...about);
+  gap(...args: Parameters<EventSubscriber['gap']>): void {
+    this.#subscriber.gap(...args);
   }
 
-  ended(...about: Parameters<EventSubscriber['ended']>): void {
+  ended(...args: Parameters<EventSubscriber['ended']>): void {
     this.#isClosed = true;
-    this.#subscriber.ended(...about);
+    this.#subscriber.ended(...args);
   }
 
   pause(): void {
@@ -87,11 +90,11 @@ class RestrictedReader implements EventSubscriber, EventSubscription {
 
   resume(): void {
     this.#paused = false;
-    if (!this.#looking) this.#subscription?.resume();
+    if (!this.#isFiltering) this.#subscription?.resume();
   }
 
-  close(...about: Parameters<EventSubscription['close']>): void {
+  close(...args: Parameters<EventSubscription['close']>): void {
     this.#isClosed = true;
-    this.#subscription?.close(...about);
+    this.#subscription?.close(...args);
   }
 }

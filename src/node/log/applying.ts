@@ -18,138 +18,137 @@ import {
 import { decodeEntry } from '../../tasks/entry-text.ts';
 import { CLOCK_JUMPS_LEVEL } from '../../tasks/entry-version.ts';
 import {
-  APPLY_AHEAD_CHARS_MAX,
-  APPLY_AHEAD_ENTRIES_MAX,
-  APPLY_AHEAD_REFS_MAX,
+  APPLY_PREFETCH_CHARS_MAX,
+  APPLY_PREFETCH_ENTRIES_MAX,
+  APPLY_PREFETCH_REFS_MAX,
   APPLY_SLICE_MS,
   REPLAY_READ_BYTES,
 } from '../limits.ts';
-import { type OwnEntry, outcomeOf, type ProposalQueue } from './proposal-queue.ts';
+import { type ProposalQueue, type ProposedEntry, toProposeOutcome } from './proposal-queue.ts';
 
 /**
- * Applies committed entries to the state, in the order of the log and each one once (I4). It waits only until the rows
- * that an entry needs are in memory, and until there is room in the overlay.
+ * Applies committed entries to the state, in log order and exactly once (I4). The applier blocks only while it loads
+ * the rows that an entry needs, or while the overlay is full.
  */
-interface ApplyingOptions {
+interface ApplierOptions {
   readonly core: RaftCore;
   readonly log: LogStore;
   readonly projection: Projection;
   readonly proposals: ProposalQueue;
   readonly clock: Clock;
-  /** Called when everything up to this entry is applied. */
-  readonly reached: (index: LogIndex) => void;
+  /** Called when all entries up to `index` have been applied. */
+  readonly onApplied: (index: LogIndex) => void;
   readonly termStarted: (term: Term) => void;
-  /** Called when the state was replaced by that of a later entry. Nobody here saw the entries before it. */
-  readonly replaced: (index: LogIndex) => void;
-  /** Called when whatever applying had to wait for is there. */
-  readonly goOn: () => void;
+  /**
+   * Called when the state was replaced by one at a later index. The entries in between were never applied on this node.
+   */
+  readonly onReplaced: (index: LogIndex) => void;
+  /** Called when the applier can continue after being blocked. */
+  readonly onUnblocked: () => void;
   readonly failed: (error: unknown) => void;
 }
 
-/** An entry that has changed the state. */
+/** An applied entry of task events, with its results. */
 export interface AppliedEntry {
   readonly index: LogIndex;
   readonly content: EntryContent;
-  /** The result of each pair. */
+  /** The result of each decision. */
   readonly results: readonly ApplyResult[];
 }
 
-export class Applying {
-  readonly #options: ApplyingOptions;
+export class Applier {
+  readonly #options: ApplierOptions;
   #index: LogIndex;
-  readonly #entries: CommittedEntries;
+  readonly #entries: CommittedEntryReader;
   #lastLogTimeMs: number;
   #loading = false;
-  /** The overlay is full, because entries are applied faster than a flush writes them (I10). */
-  #pressed = false;
-  /** The file of the state is being replaced, so nothing may be applied. */
-  #still = false;
+  /** Backpressure: entries are applied faster than flushes write them, so the overlay is full (I10). */
+  #isOverlayFull = false;
+  /** Applying is paused while the state file is being replaced. */
+  #isPaused = false;
 
-  constructor(options: ApplyingOptions) {
+  constructor(options: ApplierOptions) {
     this.#options = options;
-    this.#entries = new CommittedEntries(options);
+    this.#entries = new CommittedEntryReader(options);
     this.#index = options.core.appliedIndex;
     this.#lastLogTimeMs = options.projection.entities.meta().logTimeMs;
   }
 
-  /** The last entry that was applied. The core may not have been told yet. */
+  /** The index of the last applied entry. The Raft core may not know it yet. */
   get index(): LogIndex {
     return this.#index;
   }
   get isBehind(): boolean {
     return this.#index < this.#options.core.reportedCommitIndex;
   }
-  get isWaiting(): boolean {
-    return this.#loading || this.#pressed || this.#still;
+  get isBlocked(): boolean {
+    return this.#loading || this.#isOverlayFull || this.#isPaused;
   }
-  get isPressed(): boolean {
-    return this.#pressed;
+  get isBackpressured(): boolean {
+    return this.#isOverlayFull;
   }
 
-  /**
-   * Returns the time for the next entry. Members of older versions stop if the time goes back from one entry to the
-   * next.
-   */
-  timeOfEntry(nowMs: number): number {
+  /** Returns the timestamp for the next entry. Members on older versions halt if the time decreases between entries. */
+  nextEntryTime(nowMs: number): number {
     if (featureLevelOf(this.#options.core.configuration) >= CLOCK_JUMPS_LEVEL) return nowMs;
     this.#lastLogTimeMs = Math.max(this.#lastLogTimeMs, nowMs);
     return this.#lastLogTimeMs;
   }
 
-  /** Applies nothing while `work` runs. `work` returns the entry that the state belongs to afterwards. */
-  async standStill(work: () => Promise<LogIndex>): Promise<void> {
-    this.#still = true;
+  /** Pauses applying while `work` runs. `work` returns the applied index of the resulting state. */
+  async pauseWhile(work: () => Promise<LogIndex>): Promise<void> {
+    this.#isPaused = true;
     try {
       const index = await work();
-      if (index > this.#index) this.#options.replaced(index);
+      if (index > this.#index) this.#options.onReplaced(index);
     } finally {
-      this.#still = false;
-      this.#options.goOn();
+      this.#isPaused = false;
+      this.#options.onUnblocked();
     }
   }
 
-  /** Applies as many entries as one turn may take, and passes on each that is about tasks. */
+  /** Applies entries for up to one time slice, and calls `applied` for each entry of task events. */
   apply(applied: (entry: AppliedEntry) => void): void {
-    if (this.isWaiting || !this.isBehind) return;
+    if (this.isBlocked || !this.isBehind) return;
     const { clock } = this.#options;
-    const began = clock.monotonicMs();
-    this.#applyUntil(() => clock.monotonicMs() - began > APPLY_SLICE_MS, applied);
-    this.#awaitRoom();
+    const startedAtMs = clock.monotonicMs();
+    this.#applyUntil(() => clock.monotonicMs() - startedAtMs > APPLY_SLICE_MS, applied);
+    this.#waitForCapacity();
   }
 
-  /** A snapshot has replaced the state. */
-  replaced(index: LogIndex): void {
-    this.#options.proposals.replaced();
+  /** Resets the applier after a snapshot has replaced the state. */
+  onStateReplaced(index: LogIndex): void {
+    this.#options.proposals.onLogReplaced();
     this.#index = index;
-    this.#entries.replaced();
+    this.#entries.reset();
     this.#lastLogTimeMs = Math.max(this.#lastLogTimeMs, this.#options.projection.entities.meta().logTimeMs);
   }
 
-  #applyUntil(sliceOver: () => boolean, applied: (entry: AppliedEntry) => void): void {
-    const { core, projection, reached, termStarted } = this.#options;
+  #applyUntil(isSliceOver: () => boolean, applied: (entry: AppliedEntry) => void): void {
+    const { core, projection, onApplied, termStarted } = this.#options;
     while (!this.#loading && this.isBehind) {
       const index = this.#index + 1;
-      const said = this.#entries.said(index);
-      if (said === null) {
+      const decodedEntry = this.#entries.get(index);
+      if (decodedEntry === null) {
         projection.markApplied(index);
-        this.#tellWhatWasLeft(index, []);
+        this.#resolveOrphaned(index, []);
       } else {
-        const missing = projection.findMissing(entityRefsOf(said.content));
+        const missing = projection.findMissing(entityRefsOf(decodedEntry.content));
         if (missing.length > 0) {
-          this.#load([...missing, ...this.#entries.missingBehind(index)]);
+          this.#load([...missing, ...this.#entries.collectPrefetchRefs(index)]);
           return;
         }
-        applied(this.#fold(index, said));
+        applied(this.#fold(index, decodedEntry));
       }
-      this.#entries.folded(index);
+      this.#entries.release(index);
       this.#index = index;
-      reached(index);
+      onApplied(index);
       if (index === core.leading?.termStartIndex) termStarted(core.role.context.term);
-      if (sliceOver()) return;
+      if (isSliceOver()) return;
     }
   }
 
-  #fold(index: LogIndex, { data, content }: Said): AppliedEntry {
+  #fold(index: LogIndex, { data, content }: DecodedEntry): AppliedEntry {
     const { projection } = this.#options;
     const results = applyEntry(projection.entities, content);
     projection.rejectedDecisions.add(index, rejectedIndexes(results));
@@ -161,60 +160,60 @@ export class Applying {
     return { index, content, results };
   }
 
-  /** Answers those whose decisions are in this entry. */
-  answer({ index, results }: AppliedEntry): void {
+  /** Resolves the proposals whose decisions are in this entry. */
+  resolveProposals({ index, results }: AppliedEntry): void {
     const { proposals } = this.#options;
-    this.#tellWhatWasLeft(index, results);
+    this.#resolveOrphaned(index, results);
     const own = proposals.at(index);
     if (own === undefined) return;
     for (const [at, { settle }] of own.waiters.entries()) {
       const result = results[at];
       invariant(result !== undefined, 'I4', `entry ${index} has no result for its pair ${at}`);
-      settle(outcomeOf(result, index));
+      settle(toProposeOutcome(result, index));
     }
     proposals.forget(index);
   }
 
-  /** Answers those who have waited since this node stopped leading. */
-  #tellWhatWasLeft(index: LogIndex, results: readonly ApplyResult[]): void {
+  /** Resolves proposals that have been pending since this node lost leadership. */
+  #resolveOrphaned(index: LogIndex, results: readonly ApplyResult[]): void {
     const { core, proposals } = this.#options;
-    if (!proposals.hasLeft) return;
+    if (!proposals.hasOrphaned) return;
     const term = termAt(core.log, index);
     invariant(term !== undefined, 'I4', `entry ${index} is committed and not in the log`);
-    proposals.committed(index, term, results);
+    proposals.onCommitted(index, term, results);
   }
 
-  /** Nothing is applied while the rows are loaded, so they are still up to date when they arrive. */
+  /** Loads missing rows. Nothing is applied meanwhile, so the rows are still current when they arrive. */
   #load(missing: readonly EntityRef[]): void {
     this.#loading = true;
     this.#options.projection.load(missing).then(() => {
       this.#loading = false;
-      this.#options.goOn();
+      this.#options.onUnblocked();
     }, this.#options.failed);
   }
 
-  /** Resolves in this same turn, unless the overlay is full. */
-  #awaitRoom(): void {
-    this.#pressed = true;
+  /** Waits for free capacity in the overlay. Resolves within the same turn unless the overlay is full. */
+  #waitForCapacity(): void {
+    this.#isOverlayFull = true;
     this.#options.projection.waitForCapacity().then(() => {
-      this.#pressed = false;
-      this.#options.goOn();
+      this.#isOverlayFull = false;
+      this.#options.onUnblocked();
     }, this.#options.failed);
   }
 }
 
-export type Said = Pick<OwnEntry, 'data' | 'content'>;
+export type DecodedEntry = Pick<ProposedEntry, 'data' | 'content'>;
 
-/** The only thing wrong is that this xcron is too old for its cluster. */
-export class NewerEntry extends InvariantBroken {
+/** Thrown for an entry that this xcron version is too old to read. No data is corrupt. */
+export class NewerEntryError extends InvariantBroken {
   constructor(message: string) {
     super('I4', message);
-    // Nothing is broken.
+    // Replace the base class's message, because no invariant is actually broken.
     this.message = message;
   }
 }
 
-interface CommittedEntriesOptions {
+interface CommittedEntryReaderOptions {
   readonly core: RaftCore;
   readonly log: LogStore;
   readonly projection: Projection;
@@ -222,96 +221,98 @@ interface CommittedEntriesOptions {
 }
 
 /**
- * Reads committed entries, from memory or from the log, one page at a time. It also looks at what the next entries will
- * need, so that a replay asks the thread of the state once for many of them. Each entry is decoded only once.
+ * Reads committed entries from memory, or from the log one page at a time. It also determines the rows that later
+ * entries need, so that a replay loads rows for many entries in one request to the state thread. Each entry is decoded
+ * only once.
  */
-class CommittedEntries {
-  readonly #options: CommittedEntriesOptions;
+class CommittedEntryReader {
+  readonly #options: CommittedEntryReaderOptions;
   #page: readonly Entry[] = [];
-  /** Entries that were decoded but are not applied yet. There are at most APPLY_AHEAD_ENTRIES_MAX and one. */
-  readonly #decoded = new Map<LogIndex, Said>();
-  /** Everything that entries up to this one need was asked for. */
-  #lookedThrough: LogIndex = 0;
+  /** Entries that are decoded but not applied yet: at most APPLY_PREFETCH_ENTRIES_MAX + 1. */
+  readonly #decoded = new Map<LogIndex, DecodedEntry>();
+  /** The rows of all entries up to this index have been requested. */
+  #prefetchedThrough: LogIndex = 0;
 
-  constructor(options: CommittedEntriesOptions) {
+  constructor(options: CommittedEntryReaderOptions) {
     this.#options = options;
   }
 
-  /** Returns null for an entry that is not about tasks. */
-  said(index: LogIndex): Said | null {
+  /** Returns the decoded entry, or null if it contains no task events. */
+  get(index: LogIndex): DecodedEntry | null {
     const own = this.#options.proposals.at(index);
     if (own !== undefined) return own;
     const entry = this.#inMemory(index) ?? this.#read(index);
     invariant(entry?.index === index, 'I4', `entry ${index} is committed and not in the log`);
     if (entry.kind !== 'events') return null;
-    const said = this.#decode(entry);
-    // If this node skipped what it does not know, its state would differ from that of the others (I4).
-    if (typeof said === 'string') throw new NewerEntry(`entry ${index} is ${said}. ${NEWER_DATA_REMEDY}`);
-    return said;
+    const decodedEntry = this.#decode(entry);
+    // Skipping an unknown entry would make this node's state diverge from the other members' (I4).
+    if (typeof decodedEntry === 'string')
+      throw new NewerEntryError(`entry ${index} is ${decodedEntry}. ${NEWER_DATA_REMEDY}`);
+    return decodedEntry;
   }
 
-  folded(index: LogIndex): void {
+  release(index: LogIndex): void {
     this.#decoded.delete(index);
     if (this.#page.at(-1)?.index === index) this.#page = [];
   }
 
-  /** The state was replaced, so other entries come next. */
-  replaced(): void {
+  /** Discards the buffered entries after the state was replaced. */
+  reset(): void {
     this.#page = [];
     this.#decoded.clear();
-    this.#lookedThrough = 0;
+    this.#prefetchedThrough = 0;
   }
 
   /**
-   * Returns the rows that the entries after this one need and that are not in memory. It goes by the present state;
-   * what earlier entries change is seen when it is their turn. Returns nothing if this entry was looked at before: then
-   * the cache was too small, or the needs have changed.
+   * Returns the rows that the entries after `index` need and that are not in memory. The result is based on the current
+   * state; changes by earlier entries are handled when each entry is applied. Returns nothing if `index` was already
+   * prefetched, which means that the cache was too small or the needed rows have changed.
    */
-  missingBehind(index: LogIndex): readonly EntityRef[] {
-    if (index <= this.#lookedThrough) return [];
+  collectPrefetchRefs(index: LogIndex): readonly EntityRef[] {
+    if (index <= this.#prefetchedThrough) return [];
     const { core, projection } = this.#options;
-    const through = Math.min(core.reportedCommitIndex, index + APPLY_AHEAD_ENTRIES_MAX);
+    const through = Math.min(core.reportedCommitIndex, index + APPLY_PREFETCH_ENTRIES_MAX);
     const refs: EntityRef[] = [];
     let chars = 0;
-    this.#lookedThrough = index;
-    for (let next = index + 1; next <= through && chars < APPLY_AHEAD_CHARS_MAX; next += 1) {
-      const said = this.#peek(next);
-      if (said === undefined) break;
-      const missing = said === null ? [] : projection.findMissing(entityRefsOf(said.content));
-      if (refs.length + missing.length > APPLY_AHEAD_REFS_MAX) break;
+    this.#prefetchedThrough = index;
+    for (let next = index + 1; next <= through && chars < APPLY_PREFETCH_CHARS_MAX; next += 1) {
+      const decodedEntry = this.#peek(next);
+      if (decodedEntry === undefined) break;
+      const missing = decodedEntry === null ? [] : projection.findMissing(entityRefsOf(decodedEntry.content));
+      if (refs.length + missing.length > APPLY_PREFETCH_REFS_MAX) break;
       refs.push(...missing);
-      chars += said?.data.length ?? 0;
-      this.#lookedThrough = next;
+      chars += decodedEntry?.data.length ?? 0;
+      this.#prefetchedThrough = next;
     }
     return refs;
   }
 
   /** Returns undefined if the entry would have to be read from disk first, or cannot be decoded. */
-  #peek(index: LogIndex): Said | null | undefined {
+  #peek(index: LogIndex): DecodedEntry | null | undefined {
     const own = this.#options.proposals.at(index);
     if (own !== undefined) return own;
     const entry = this.#inMemory(index);
     if (entry === undefined) return undefined;
     if (entry.kind !== 'events') return null;
-    const said = this.#decode(entry);
-    return typeof said === 'string' ? undefined : said;
+    const decodedEntry = this.#decode(entry);
+    return typeof decodedEntry === 'string' ? undefined : decodedEntry;
   }
 
-  #decode({ index, data }: Entry): Said | string {
+  #decode({ index, data }: Entry): DecodedEntry | string {
     const known = this.#decoded.get(index);
     if (known !== undefined) return known;
     const decoded = decodeEntry(data);
     if (!decoded.ok) return decoded.error;
-    const said = { data, content: decoded.value };
-    this.#decoded.set(index, said);
-    return said;
+    const decodedEntry = { data, content: decoded.value };
+    this.#decoded.set(index, decodedEntry);
+    return decodedEntry;
   }
 
   #inMemory(index: LogIndex): Entry | undefined {
     return recentEntry(this.#options.core.log, index) ?? this.#page[index - (this.#page[0]?.index ?? index)];
   }
 
-  /** Entries that are not committed are cut off, because they may still be replaced. */
+  /** Reads a page from the log. Uncommitted entries are dropped from it, because they may still be overwritten. */
   #read(index: LogIndex): Entry | undefined {
     const { core, log } = this.#options;
     this.#page = log.read(index, REPLAY_READ_BYTES).slice(0, core.reportedCommitIndex - index + 1);

@@ -3,354 +3,375 @@ import type { MemberId, Term } from '../../raft/types.ts';
 import type { CommandId } from '../../tasks/command.ts';
 import type { UnavailableReason } from '../api.ts';
 import {
-  ASK_AGAIN_MS,
-  ASKS_BYTES_MAX,
-  ASKS_MAX,
   NO_LEADER_WAIT_MS,
-  REFUSALS_KEPT_MS,
-  REFUSALS_MAX,
+  REFUSAL_CACHE_SIZE_MAX,
+  REFUSAL_CACHE_TTL_MS,
+  RPC_RETRY_MS,
+  RPCS_PENDING_BYTES_MAX,
+  RPCS_PENDING_MAX,
   SUBMIT_DEADLINE_MS,
 } from '../limits.ts';
 import type { Leadership } from './leadership.ts';
-import { type Answer, type Ask, bytesOfJson, type MeasuredNote, measured, type PeerNote } from './peer-notes.ts';
+import {
+  estimateJsonBytes,
+  type RpcMessage,
+  type RpcRequest,
+  type RpcResponse,
+  type SizedRpcMessage,
+  withSize,
+} from './peer-notes.ts';
 
 /**
- * Questions of this node to the leader. They are sent again, also to the next leader, until they are answered or given
- * up.
+ * The result of an RPC to the leader. `LeaderClient` retries an RPC, across leader changes, until it gets a response or
+ * times out.
  */
-export type Asked =
-  /** `before` means that an earlier leader was asked as well, and may have done it. */
-  | { readonly kind: 'answered'; readonly answer: Answer; readonly before: boolean }
-  /** This node leads now and has to do it itself. `sent` means that another node may have done it already. */
+export type RpcResult =
+  /** `sentToEarlierLeader` means that an earlier leader also got the request and may have executed it. */
+  | { readonly kind: 'answered'; readonly response: RpcResponse; readonly sentToEarlierLeader: boolean }
+  /**
+   * This node is now the leader and must execute the request itself. `sent` means that another node may already have.
+   */
   | { readonly kind: 'own'; readonly sent: boolean }
-  /** It was given up. `sent` means that somebody may have done it. */
+  /** The RPC timed out or was cancelled. `sent` means that a leader may have executed it. */
   | { readonly kind: 'late'; readonly sent: boolean }
   | { readonly kind: 'overloaded' };
 
-interface Pending {
-  readonly ask: Extract<PeerNote, { kind: 'ask' }>;
+interface PendingRpc {
+  readonly message: Extract<RpcMessage, { kind: 'ask' }>;
   readonly bytes: number;
-  readonly asked: Promise<Asked>;
-  readonly settle: (asked: Asked) => void;
-  readonly givenUp: Timer;
-  /** The term of the leader that was asked last. */
+  readonly result: Promise<RpcResult>;
+  readonly settle: (result: RpcResult) => void;
+  readonly timeout: Timer;
+  /** The term of the leader that the request was last sent to. */
   sentTerm: Term | null;
-  /** Whether a leader of an earlier term was asked before that. */
-  sentBefore: boolean;
+  /** Whether the request was also sent to the leader of an earlier term. */
+  sentToEarlierLeader: boolean;
 }
 
-export class AskingLeader {
+export class LeaderClient {
   readonly #clock: Clock;
   readonly #leadership: Leadership;
-  readonly #send: (to: MemberId, note: MeasuredNote) => void;
-  readonly #pending = new Map<CommandId, Pending>();
+  readonly #send: (to: MemberId, message: SizedRpcMessage) => void;
+  readonly #pending = new Map<CommandId, PendingRpc>();
   #pendingBytes = 0;
-  #again: Timer | null = null;
-  /** The last term whose leader has said that it takes many tasks with one question. */
-  #takesManyTerm: Term | null = null;
+  #retryTimer: Timer | null = null;
+  /** The last term whose leader advertised support for bulk writes. */
+  #bulkSupportTerm: Term | null = null;
 
-  constructor(clock: Clock, leadership: Leadership, send: (to: MemberId, note: MeasuredNote) => void) {
+  constructor(clock: Clock, leadership: Leadership, send: (to: MemberId, message: SizedRpcMessage) => void) {
     this.#clock = clock;
     this.#leadership = leadership;
     this.#send = send;
   }
 
-  ask(askId: CommandId, ask: Ask, withinMs: number): Promise<Asked> {
-    // An operator may repeat an operation while the first request is under way. Both get the same answer.
-    const underWay = this.#pending.get(askId);
-    if (underWay !== undefined) return underWay.asked;
-    // The size is computed with the longest possible term.
-    const longest = { kind: 'ask', askId, ask, term: Number.MAX_SAFE_INTEGER } as const;
-    const { bytes } = measured(longest);
-    if (this.#pending.size >= ASKS_MAX || this.#pendingBytes + bytes > ASKS_BYTES_MAX) {
+  call(rpcId: CommandId, call: RpcRequest, withinMs: number): Promise<RpcResult> {
+    // An operator may repeat an operation while the first request is in flight. Both callers get the same result.
+    const inFlight = this.#pending.get(rpcId);
+    if (inFlight !== undefined) return inFlight.result;
+    // The size is computed with the largest possible term.
+    const longest = { kind: 'ask', askId: rpcId, ask: call, term: Number.MAX_SAFE_INTEGER } as const;
+    const { bytes } = withSize(longest);
+    if (this.#pending.size >= RPCS_PENDING_MAX || this.#pendingBytes + bytes > RPCS_PENDING_BYTES_MAX) {
       return Promise.resolve({ kind: 'overloaded' });
     }
     this.#pendingBytes += bytes;
-    const { promise: asked, resolve: settle } = Promise.withResolvers<Asked>();
-    const givenUp = this.#clock.setTimer(withinMs, () =>
-      this.#settle(askId, (pending) => ({ kind: 'late', sent: pending.sentTerm !== null })),
+    const { promise: result, resolve: settle } = Promise.withResolvers<RpcResult>();
+    const timeout = this.#clock.setTimer(withinMs, () =>
+      this.#settle(rpcId, (pending) => ({ kind: 'late', sent: pending.sentTerm !== null })),
     );
-    const pending: Pending = { ask: longest, bytes, asked, settle, givenUp, sentTerm: null, sentBefore: false };
-    this.#pending.set(askId, pending);
-    this.#sendOne(pending);
-    this.#arm();
-    return asked;
+    const pending: PendingRpc = {
+      message: longest,
+      bytes,
+      result,
+      settle,
+      timeout,
+      sentTerm: null,
+      sentToEarlierLeader: false,
+    };
+    this.#pending.set(rpcId, pending);
+    this.#sendRequest(pending);
+    this.#scheduleRetry();
+    return result;
   }
 
-  /** Whether another node leads, and takes many tasks with one question. */
-  get takesMany(): boolean {
-    return this.#leadership.elsewhere !== null && this.#leadership.term === this.#takesManyTerm;
+  /** Whether another node is the leader and supports bulk writes. */
+  get supportsBulk(): boolean {
+    return this.#leadership.remoteLeader !== null && this.#leadership.term === this.#bulkSupportTerm;
   }
 
-  answered({ askId, answer, term }: Extract<PeerNote, { kind: 'answer' }>): void {
-    if (answer.type === 'submitted' && answer.takesMany === true) this.#takesManyTerm = term;
-    // If the other node does not lead, the question stays open for the next leader. The answer of an earlier leader
-    // does not count once a later one was asked, because that one may do it.
+  handleResponse({ askId, answer, term }: Extract<RpcMessage, { kind: 'answer' }>): void {
+    if (answer.type === 'submitted' && answer.takesMany === true) this.#bulkSupportTerm = term;
+    // If the responder is not the leader, the RPC stays pending for the next leader. An earlier leader's response is
+    // ignored once the request has gone to a later leader, which may still execute it.
     if (answer.type === 'not-leading' || this.#pending.get(askId)?.sentTerm !== term) return;
-    this.#settle(askId, ({ sentBefore }) => ({ kind: 'answered', answer, before: sentBefore }));
+    this.#settle(askId, ({ sentToEarlierLeader }) => ({ kind: 'answered', response: answer, sentToEarlierLeader }));
   }
 
-  /** Another node leads now, or this one does. */
+  /** Resends pending RPCs to the new leader, or returns them to their callers if this node is now the leader. */
   leaderChanged(): void {
     if (this.#leadership.mayDecide) {
-      for (const askId of [...this.#pending.keys()])
-        this.#settle(askId, ({ sentTerm }) => ({ kind: 'own', sent: sentTerm !== null }));
-    } else for (const pending of this.#pending.values()) this.#sendOne(pending);
+      for (const rpcId of [...this.#pending.keys()])
+        this.#settle(rpcId, ({ sentTerm }) => ({ kind: 'own', sent: sentTerm !== null }));
+    } else for (const pending of this.#pending.values()) this.#sendRequest(pending);
   }
 
   stop(): void {
-    for (const askId of [...this.#pending.keys()])
-      this.#settle(askId, ({ sentTerm }) => ({ kind: 'late', sent: sentTerm !== null }));
+    for (const rpcId of [...this.#pending.keys()])
+      this.#settle(rpcId, ({ sentTerm }) => ({ kind: 'late', sent: sentTerm !== null }));
   }
 
-  #sendOne(pending: Pending): void {
-    const leader = this.#leadership.elsewhere;
+  #sendRequest(pending: PendingRpc): void {
+    const leader = this.#leadership.remoteLeader;
     if (leader === null) return;
     const { term } = this.#leadership;
-    pending.sentBefore ||= pending.sentTerm !== null && pending.sentTerm !== term;
+    pending.sentToEarlierLeader ||= pending.sentTerm !== null && pending.sentTerm !== term;
     pending.sentTerm = term;
-    this.#send(leader, { note: { ...pending.ask, term }, bytes: pending.bytes });
+    this.#send(leader, { note: { ...pending.message, term }, bytes: pending.bytes });
   }
 
-  #arm(): void {
-    if (this.#again !== null) return;
-    this.#again = this.#clock.setTimer(ASK_AGAIN_MS, () => {
-      this.#again = null;
-      for (const pending of this.#pending.values()) this.#sendOne(pending);
-      if (this.#pending.size > 0) this.#arm();
+  #scheduleRetry(): void {
+    if (this.#retryTimer !== null) return;
+    this.#retryTimer = this.#clock.setTimer(RPC_RETRY_MS, () => {
+      this.#retryTimer = null;
+      for (const pending of this.#pending.values()) this.#sendRequest(pending);
+      if (this.#pending.size > 0) this.#scheduleRetry();
     });
   }
 
-  #settle(askId: CommandId, asked: (pending: Pending) => Asked): void {
-    const pending = this.#pending.get(askId);
+  #settle(rpcId: CommandId, toResult: (pending: PendingRpc) => RpcResult): void {
+    const pending = this.#pending.get(rpcId);
     if (pending === undefined) return;
-    this.#pending.delete(askId);
+    this.#pending.delete(rpcId);
     this.#pendingBytes -= pending.bytes;
-    pending.givenUp.cancel();
+    pending.timeout.cancel();
     if (this.#pending.size === 0) {
-      this.#again?.cancel();
-      this.#again = null;
+      this.#retryTimer?.cancel();
+      this.#retryTimer = null;
     }
-    pending.settle(asked(pending));
+    pending.settle(toResult(pending));
   }
 }
 
-interface AnsweringOptions {
+interface LeaderRpcServerOptions {
   readonly leadership: Leadership;
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  readonly answer: (askId: CommandId, ask: Ask) => Promise<Answer>;
-  readonly send: (to: MemberId, note: MeasuredNote) => void;
-  /** Called for a question that cannot be understood. It is not answered, but counted. */
+  readonly handle: (rpcId: CommandId, request: RpcRequest) => Promise<RpcResponse>;
+  readonly send: (to: MemberId, message: SizedRpcMessage) => void;
+  /** Called for a malformed request, which is counted and gets no response. */
   readonly failed: (from: MemberId, error: unknown) => void;
 }
 
-type AskNote = Extract<PeerNote, { kind: 'ask' }>;
+type RpcRequestMessage = Extract<RpcMessage, { kind: 'ask' }>;
 
 /**
- * Answers the questions of other nodes, as the leader. If a question is repeated while it is being answered, both get
- * the same answer. What was done is in the state, under the id of the question. What was refused is remembered here, so
- * that a late copy is not done after all. Copies for another leader name another term.
+ * Serves the RPCs of other nodes on the leader, and deduplicates them. A duplicate of a request in flight shares its
+ * response. Executed requests are recorded in the state under their RPC id. Refused requests are cached here, so that a
+ * late duplicate is not executed after all. Duplicates meant for another leader carry another term.
  */
-export class AnsweringAsks {
-  readonly #options: AnsweringOptions;
-  readonly #atWork = new Set<CommandId>();
-  /** Refusals of one term, oldest first. */
-  readonly #refused = new Map<CommandId, { readonly answer: Answer; readonly atMs: number }>();
+export class LeaderRpcServer {
+  readonly #options: LeaderRpcServerOptions;
+  readonly #inFlight = new Set<CommandId>();
+  /** The cached refusals of one term, oldest first. */
+  readonly #refused = new Map<CommandId, { readonly response: RpcResponse; readonly atMs: number }>();
   #refusedTerm: Term = 0;
-  #atWorkBytes = 0;
-  /** Questions that came before this leader could decide. */
-  readonly #early = new Map<CommandId, { readonly from: MemberId; readonly note: AskNote }>();
-  #earlyBytes = 0;
+  #inFlightBytes = 0;
+  /** Requests that arrived before this leader was able to make decisions. */
+  readonly #deferred = new Map<CommandId, { readonly from: MemberId; readonly message: RpcRequestMessage }>();
+  #deferredBytes = 0;
 
-  constructor(options: AnsweringOptions) {
+  constructor(options: LeaderRpcServerOptions) {
     this.#options = options;
   }
 
-  take(from: MemberId, note: AskNote): void {
-    const { askId, ask, term } = note;
-    const { leadership, answer, send, failed } = this.#options;
-    const reply = (answered: Answer): void => send(from, measured({ kind: 'answer', askId, answer: answered, term }));
-    if (leadership.term === term && leadership.isBeginning) {
-      this.#takeSoon(from, note);
+  handleRequest(from: MemberId, message: RpcRequestMessage): void {
+    const { askId, ask, term } = message;
+    const { leadership, handle, send, failed } = this.#options;
+    const reply = (response: RpcResponse): void =>
+      send(from, withSize({ kind: 'answer', askId, answer: response, term }));
+    if (leadership.term === term && leadership.isStartingTerm) {
+      this.#defer(from, message);
       return;
     }
     if (leadership.term !== term || !leadership.mayDecide) {
       reply({ type: 'not-leading' });
       return;
     }
-    const refused = this.#refusedBefore(askId, term);
+    const refused = this.#getCachedRefusal(askId, term);
     if (refused !== undefined) {
       reply(refused);
       return;
     }
-    // Above these limits a question is not answered. It will be asked again.
-    if (this.#atWork.has(askId) || this.#atWork.size >= ASKS_MAX) return;
-    const bytes = bytesOfJson(ask);
-    if (this.#atWorkBytes + bytes > ASKS_BYTES_MAX) return;
-    this.#atWork.add(askId);
-    this.#atWorkBytes += bytes;
-    const over = (): void => {
-      this.#atWork.delete(askId);
-      this.#atWorkBytes -= bytes;
+    // A duplicate, or a request beyond the limits, is dropped. The client will retry.
+    if (this.#inFlight.has(askId) || this.#inFlight.size >= RPCS_PENDING_MAX) return;
+    const bytes = estimateJsonBytes(ask);
+    if (this.#inFlightBytes + bytes > RPCS_PENDING_BYTES_MAX) return;
+    this.#inFlight.add(askId);
+    this.#inFlightBytes += bytes;
+    const finish = (): void => {
+      this.#inFlight.delete(askId);
+      this.#inFlightBytes -= bytes;
     };
-    answer(askId, ask).then(
-      (answered) => {
-        over();
-        if (isRefusal(answered) && term === this.#refusedTerm) this.#remember(askId, answered);
-        reply(answered);
+    handle(askId, ask).then(
+      (response) => {
+        finish();
+        if (isRefusal(response) && term === this.#refusedTerm) this.#cacheRefusal(askId, response);
+        reply(response);
       },
       (error: unknown) => {
-        over();
+        finish();
         failed(from, error);
       },
     );
   }
 
   /**
-   * The others hear of a new leader some 50 ms before it may decide, and ask it at once. If it refused, they would ask
-   * again only after half a second, and the places of ended callbacks would stay taken for that time.
+   * Defers a request until this leader can decide. Followers learn of a new leader about 50 ms before that, and send
+   * their requests at once. If it refused them, they would retry only after 500 ms, and the slots of finished callbacks
+   * would stay occupied meanwhile.
    */
-  #takeSoon(from: MemberId, note: AskNote): void {
-    const isFirst = this.#early.size === 0;
-    if (!this.#early.has(note.askId)) {
-      const bytes = bytesOfJson(note.ask);
-      if (this.#early.size >= ASKS_MAX || this.#earlyBytes + bytes > ASKS_BYTES_MAX) return;
-      this.#earlyBytes += bytes;
+  #defer(from: MemberId, message: RpcRequestMessage): void {
+    const isFirst = this.#deferred.size === 0;
+    if (!this.#deferred.has(message.askId)) {
+      const bytes = estimateJsonBytes(message.ask);
+      if (this.#deferred.size >= RPCS_PENDING_MAX || this.#deferredBytes + bytes > RPCS_PENDING_BYTES_MAX) return;
+      this.#deferredBytes += bytes;
     }
-    // A copy for a later term replaces the first one.
-    this.#early.set(note.askId, { from, note });
-    if (isFirst) this.#takeEarly().catch((error: unknown) => this.#options.failed(from, error));
+    // A duplicate for a later term replaces the first request.
+    this.#deferred.set(message.askId, { from, message });
+    if (isFirst) this.#handleDeferred().catch((error: unknown) => this.#options.failed(from, error));
   }
 
-  async #takeEarly(): Promise<void> {
+  async #handleDeferred(): Promise<void> {
     const { leadership } = this.#options;
-    while (leadership.isBeginning) await leadership.untilChange(ASK_AGAIN_MS);
-    const early = [...this.#early.values()];
-    this.#early.clear();
-    this.#earlyBytes = 0;
-    for (const { from, note } of early) this.take(from, note);
+    while (leadership.isStartingTerm) await leadership.waitForChange(RPC_RETRY_MS);
+    const deferred = [...this.#deferred.values()];
+    this.#deferred.clear();
+    this.#deferredBytes = 0;
+    for (const { from, message } of deferred) this.handleRequest(from, message);
   }
 
-  #refusedBefore(askId: CommandId, term: Term): Answer | undefined {
+  #getCachedRefusal(rpcId: CommandId, term: Term): RpcResponse | undefined {
     if (term !== this.#refusedTerm) this.#refused.clear();
     this.#refusedTerm = term;
-    return this.#refused.get(askId)?.answer;
+    return this.#refused.get(rpcId)?.response;
   }
 
-  #remember(askId: CommandId, answer: Answer): void {
+  #cacheRefusal(rpcId: CommandId, response: RpcResponse): void {
     const atMs = this.#options.clock.monotonicMs();
-    this.#refused.set(askId, { answer, atMs });
-    for (const [oldest, kept] of this.#refused) {
-      if (this.#refused.size <= REFUSALS_MAX && atMs - kept.atMs < REFUSALS_KEPT_MS) return;
+    this.#refused.set(rpcId, { response, atMs });
+    for (const [oldest, cached] of this.#refused) {
+      if (this.#refused.size <= REFUSAL_CACHE_SIZE_MAX && atMs - cached.atMs < REFUSAL_CACHE_TTL_MS) return;
       this.#refused.delete(oldest);
     }
   }
 }
 
-function isRefusal(answer: Answer): boolean {
-  if (answer.type === 'submitted-many') return answer.outcomes.some(({ outcome }) => outcome === 'refused');
-  return 'outcome' in answer && answer.outcome.outcome === 'refused';
+function isRefusal(response: RpcResponse): boolean {
+  if (response.type === 'submitted-many') return response.outcomes.some(({ outcome }) => outcome === 'refused');
+  return 'outcome' in response && response.outcome.outcome === 'refused';
 }
 
-export interface Errand<T extends Ended> {
-  readonly askId: CommandId;
-  readonly ask: Ask;
-  /** Does it on this node, if it leads. */
-  readonly here: () => Promise<T>;
+export interface LeaderRequest<T extends RequestOutcome> {
+  readonly rpcId: CommandId;
+  readonly body: RpcRequest;
+  /** Executes the request on this node, if it is the leader. */
+  readonly runLocally: () => Promise<T>;
   /**
-   * A cheaper way to do it on this node, as long as no other was asked. If the outcome is unknown, it cannot be asked
-   * again.
+   * A cheaper local execution, used only if the request was never forwarded. It cannot be retried if its outcome is
+   * unknown.
    */
-  readonly hereFirst?: () => Promise<T>;
-  /** Returns null if this is not an answer to this question. */
-  read(answer: Answer): T | null;
+  readonly runLocallyFirst?: () => Promise<T>;
+  /** Converts the leader's response to an outcome. Returns null if the response does not match this request. */
+  parseResponse(response: RpcResponse): T | null;
   unavailable(reason: UnavailableReason): T;
-  /** `doubt` is the last answer that did not know the outcome. It may say which task it is about. */
-  unknown(doubt: T | null): T;
+  /**
+   * Builds the `unknown` outcome. `lastUnknown` is the last response with an unknown outcome, which may name the task.
+   */
+  unknown(lastUnknown: T | null): T;
 }
 
-interface Ended {
+interface RequestOutcome {
   readonly outcome: string;
   readonly reason?: UnavailableReason;
 }
 
-interface ThroughLeaderOptions {
+interface LeaderForwarderOptions {
   readonly clock: Clock;
   readonly leadership: Leadership;
-  readonly asking: AskingLeader;
-  /** Returns why writes are not accepted now, or null if they are. */
-  readonly closed: () => UnavailableReason | null;
+  readonly leaderClient: LeaderClient;
+  /** Returns why writes are unavailable, or null if they are accepted. */
+  readonly onClosed: () => UnavailableReason | null;
 }
 
-/** How long to wait after an answer that does not help, if there is no news of a leader. */
-const LOOK_AGAIN_MS = 50;
+/** The delay before a retry after an inconclusive response, unless the leader changes sooner. */
+const RETRY_DELAY_MS = 50;
 
 /**
- * Has something done by the leader, whichever node that is, also if another one is elected in the meantime. The result
- * is always one of: done, refused, unavailable (certainly not done) or unknown.
+ * Executes a request on the leader, locally or by RPC, and retries across leader elections. The outcome is always one
+ * of: done, refused, unavailable (definitely not executed) or unknown.
  */
-export class ThroughLeader {
-  readonly #options: ThroughLeaderOptions;
+export class LeaderForwarder {
+  readonly #options: LeaderForwarderOptions;
 
-  constructor(options: ThroughLeaderOptions) {
+  constructor(options: LeaderForwarderOptions) {
     this.#options = options;
   }
 
-  async untilKnown<T extends Ended>(errand: Errand<T>): Promise<T> {
-    const { clock, leadership, closed } = this.#options;
+  async execute<T extends RequestOutcome>(request: LeaderRequest<T>): Promise<T> {
+    const { clock, leadership, onClosed } = this.#options;
     const untilMs = clock.monotonicMs() + SUBMIT_DEADLINE_MS;
-    const patientUntilMs = clock.monotonicMs() + NO_LEADER_WAIT_MS;
-    // If somebody may have done it, only the next leader knows. But the majority may be gone for good, so this does not
-    // wait for ever.
-    const overAtMs = (): number => {
-      if (!maybe) return patientUntilMs;
+    const leaderWaitUntilMs = clock.monotonicMs() + NO_LEADER_WAIT_MS;
+    // If a leader may have executed the request, only the next leader knows. The wait is still bounded, because the
+    // majority may be lost permanently.
+    const getDeadlineMs = (): number => {
+      if (!mayHaveRun) return leaderWaitUntilMs;
       return Math.min(untilMs, (leadership.leaderlessSinceMs ?? clock.monotonicMs()) + NO_LEADER_WAIT_MS);
     };
-    /** Somebody may have done it. From now on, it is known by its id or not at all. */
-    let maybe = false;
-    /** A copy of the question may be under way, even if one was answered. */
-    let asked = false;
-    let doubt: T | null = null;
+    /** A leader may have executed the request. From now on, only a retry with the same id can reveal the outcome. */
+    let mayHaveRun = false;
+    /** A duplicate of the request may still be in flight, even after a response. */
+    let wasForwarded = false;
+    let lastUnknown: T | null = null;
     for (;;) {
-      const why = closed();
-      if (why !== null) return maybe ? errand.unknown(doubt) : errand.unavailable(why);
-      const leads = leadership.mayDecide;
-      const first = leads && !asked ? errand.hereFirst : undefined;
-      if (!leads) asked = true;
-      const outcome = leads
-        ? await (first ?? errand.here)()
-        : await this.#askLeader(errand, overAtMs() - clock.monotonicMs());
+      const reason = onClosed();
+      if (reason !== null) return mayHaveRun ? request.unknown(lastUnknown) : request.unavailable(reason);
+      const isLeader = leadership.mayDecide;
+      const first = isLeader && !wasForwarded ? request.runLocallyFirst : undefined;
+      if (!isLeader) wasForwarded = true;
+      const outcome = isLeader
+        ? await (first ?? request.runLocally)()
+        : await this.#callLeader(request, getDeadlineMs() - clock.monotonicMs());
       if (outcome.outcome === 'unknown' && first !== undefined) return outcome;
       if (outcome.outcome === 'unknown') {
-        maybe = true;
-        doubt = outcome;
+        mayHaveRun = true;
+        lastUnknown = outcome;
       }
-      // That it was not done this time says nothing about the time before.
-      else if (outcome.outcome !== 'unavailable' || (outcome.reason !== 'no_leader' && !maybe)) return outcome;
-      if (clock.monotonicMs() >= overAtMs()) return maybe ? errand.unknown(doubt) : outcome;
-      if (leads === leadership.mayDecide) await leadership.untilChange(LOOK_AGAIN_MS);
+      // `unavailable` for this attempt does not mean that an earlier attempt was not executed.
+      else if (outcome.outcome !== 'unavailable' || (outcome.reason !== 'no_leader' && !mayHaveRun)) return outcome;
+      if (clock.monotonicMs() >= getDeadlineMs()) return mayHaveRun ? request.unknown(lastUnknown) : outcome;
+      if (isLeader === leadership.mayDecide) await leadership.waitForChange(RETRY_DELAY_MS);
     }
   }
 
-  async #askLeader<T extends Ended>(errand: Errand<T>, withinMs: number): Promise<T> {
-    const { leadership, asking } = this.#options;
-    if (withinMs <= 0) return errand.unavailable('no_leader');
-    if (leadership.elsewhere === null) {
-      await leadership.untilChange(withinMs);
-      if (leadership.elsewhere === null) return errand.unavailable('no_leader');
+  async #callLeader<T extends RequestOutcome>(request: LeaderRequest<T>, withinMs: number): Promise<T> {
+    const { leadership, leaderClient } = this.#options;
+    if (withinMs <= 0) return request.unavailable('no_leader');
+    if (leadership.remoteLeader === null) {
+      await leadership.waitForChange(withinMs);
+      if (leadership.remoteLeader === null) return request.unavailable('no_leader');
     }
-    const asked = await asking.ask(errand.askId, errand.ask, withinMs);
-    switch (asked.kind) {
+    const result = await leaderClient.call(request.rpcId, request.body, withinMs);
+    switch (result.kind) {
       case 'answered': {
-        const outcome = errand.read(asked.answer) ?? errand.unavailable('no_leader');
-        // That this leader has not done it says nothing about the leader before.
-        return asked.before && outcome.outcome === 'unavailable' ? errand.unknown(null) : outcome;
+        const outcome = request.parseResponse(result.response) ?? request.unavailable('no_leader');
+        // This leader did not execute the request, but the previous leader may have.
+        return result.sentToEarlierLeader && outcome.outcome === 'unavailable' ? request.unknown(null) : outcome;
       }
       case 'own':
       case 'late':
-        return asked.sent ? errand.unknown(null) : errand.unavailable('no_leader');
+        return result.sent ? request.unknown(null) : request.unavailable('no_leader');
       case 'overloaded':
-        return errand.unavailable('overloaded');
+        return request.unavailable('overloaded');
     }
   }
 }

@@ -5,16 +5,16 @@ import { SnapshotDamaged, type SnapshotStore } from '../../store/snapshots/snaps
 import type { Transport } from '../../transport/transport.ts';
 
 /**
- * Does what the core wants written, in that order. A snapshot replaces state and log when no write is under way. Until
- * it has, later writes wait and nothing is applied.
+ * Executes the Raft core's disk writes in order. A snapshot is installed, replacing the state and the log, only when no
+ * write is in flight. Until then, later writes are queued and nothing is applied.
  */
 type Persist = Extract<Effect, { readonly type: 'persist' }>;
 
-interface DiskWorkOptions {
+interface WriteQueueOptions {
   readonly write: LogWriter;
   readonly snapshots: SnapshotStore;
   readonly monotonicMs: () => number;
-  /** Whether the state is being loaded or flushed. It cannot be replaced then. */
+  /** Whether the state is being loaded or flushed, during which it cannot be replaced. */
   readonly isStateBusy: () => boolean;
   readonly completed: (input: Input) => void;
   readonly wrote: (tookMs: number) => void;
@@ -22,13 +22,13 @@ interface DiskWorkOptions {
   readonly failed: (error: unknown) => void;
 }
 
-export class DiskWork {
-  readonly #options: DiskWorkOptions;
+export class WriteQueue {
+  readonly #options: WriteQueueOptions;
   #outstanding = 0;
   #installing: SnapshotMetadata | null = null;
   #waiting: Persist[] = [];
 
-  constructor(options: DiskWorkOptions) {
+  constructor(options: WriteQueueOptions) {
     this.#options = options;
   }
 
@@ -40,40 +40,40 @@ export class DiskWork {
   }
 
   /**
-   * Writes to the disk. Usually that is done when the call returns. Then the core is told in the same turn, through
-   * `atOnce`.
+   * Writes to disk. The write usually completes synchronously; its completion is then pushed to `completedNow`, so that
+   * the Raft core sees it in the same turn.
    */
-  persist(effect: Persist, atOnce: Input[]): void {
+  persist(effect: Persist, completedNow: Input[]): void {
     if (this.#installing !== null) {
       this.#waiting.push(effect);
       return;
     }
     const { write, monotonicMs, completed, wrote, failed } = this.#options;
-    const began = monotonicMs();
+    const startedAtMs = monotonicMs();
     const durable: Input = { type: 'persisted', persistId: effect.persistId };
-    let calling = true;
+    let isSynchronous = true;
     this.#outstanding += 1;
     write(
       effect,
       () => {
         this.#outstanding -= 1;
-        wrote(monotonicMs() - began);
-        if (calling) atOnce.push(durable);
+        wrote(monotonicMs() - startedAtMs);
+        if (isSynchronous) completedNow.push(durable);
         else completed(durable);
-        this.goOn();
+        this.tryInstall();
       },
       failed,
     );
-    calling = false;
+    isSynchronous = false;
   }
 
   install(head: SnapshotMetadata): void {
     this.#installing = head;
-    this.goOn();
+    this.tryInstall();
   }
 
-  /** Something has ended that an installation may have waited for. */
-  goOn(): void {
+  /** Installs the pending snapshot if no write is in flight and the state is idle. */
+  tryInstall(): void {
     const head = this.#installing;
     if (head === null || this.#outstanding > 0 || this.#options.isStateBusy()) return;
     this.#outstanding += 1;
@@ -82,44 +82,44 @@ export class DiskWork {
       .then(
         () => {
           this.#options.installed(head);
-          this.#over({ type: 'snapshot-installed', snapshotId: head.snapshotId });
+          this.#finishInstall({ type: 'snapshot-installed', snapshotId: head.snapshotId });
         },
         (error: unknown) => {
           if (!(error instanceof SnapshotDamaged)) throw error;
-          this.#over({ type: 'snapshot-refused', snapshotId: head.snapshotId });
+          this.#finishInstall({ type: 'snapshot-refused', snapshotId: head.snapshotId });
         },
       )
       .catch(this.#options.failed);
   }
 
-  #over(outcome: Input): void {
+  #finishInstall(outcome: Input): void {
     const { completed } = this.#options;
     this.#outstanding -= 1;
     this.#installing = null;
     completed(outcome);
-    const atOnce: Input[] = [];
-    for (const effect of this.#waiting.splice(0)) this.persist(effect, atOnce);
-    for (const input of atOnce) completed(input);
+    const completedNow: Input[] = [];
+    for (const effect of this.#waiting.splice(0)) this.persist(effect, completedNow);
+    for (const input of completedNow) completed(input);
   }
 }
 
 /**
- * Writes in the order of the calls. `durable` is called when a write, and with it all earlier ones, is on disk. It is a
- * port, so that a simulator can let the disk take its time. A write that fails throws or calls `failed`, and the node
- * stops (known bug 24).
+ * Writes to the log in call order. `durable` is called when a write and all earlier ones are on disk. The writer is
+ * injected so that the simulator can delay the disk. A failed write throws or calls `failed`, and the node stops (known
+ * bug 24).
  */
 export type LogWriter = (write: LogWrite, durable: () => void, failed: (error: Error) => void) => void;
 
 /**
- * Writes after the messages of this turn were handed to the socket. A write blocks the event loop, so messages behind
- * it would be late by an fsync, in which time the others could have written as well. If the turn sent nothing, it
- * writes at once.
+ * Creates a log writer that waits until this turn's messages have been handed to the socket. A write blocks the event
+ * loop, so messages behind it would be delayed by an fsync that the peers could have spent on their own writes. If the
+ * turn sent nothing, the write is immediate.
  */
-export function writeAfterSends(log: LogStore, transport: Pick<Transport, 'whenWritten'>): LogWriter {
+export function createDeferredLogWriter(log: LogStore, transport: Pick<Transport, 'whenWritten'>): LogWriter {
   let waiting = 0;
   return (write, durable, failed) => {
     const handedOver = transport.whenWritten();
-    // A write must not overtake one that still waits.
+    // A write must not overtake a deferred one.
     if (handedOver === null && waiting === 0) {
       log.persist(write);
       durable();
@@ -138,26 +138,26 @@ export function writeAfterSends(log: LogStore, transport: Pick<Transport, 'whenW
 
 type SnapshotEffect = Extract<Effect, { readonly type: 'make-snapshot' | 'read-snapshot' | 'write-snapshot' }>;
 
-/** Does with snapshots what the core wants. The core is told when each step is done. */
-export function carryOutSnapshot(
+/** Executes a snapshot effect of the Raft core, and reports its completion as an input. */
+export function executeSnapshotEffect(
   snapshots: SnapshotStore,
   effect: SnapshotEffect,
-  arrived: (input: Input) => void,
+  onCompleted: (input: Input) => void,
   failed: (error: Error) => void,
 ): void {
   switch (effect.type) {
     case 'make-snapshot':
       snapshots.make().then(
-        (head) => arrived({ type: 'snapshot-made', head }),
-        // Most likely there was no space. The core asks again after a while.
-        () => arrived({ type: 'snapshot-made', head: null }),
+        (head) => onCompleted({ type: 'snapshot-made', head }),
+        // The disk is most likely full. The Raft core retries later.
+        () => onCompleted({ type: 'snapshot-made', head: null }),
       );
       return;
     case 'read-snapshot': {
       const { to, snapshotId, offset, maxBytes } = effect;
       snapshots.read(snapshotId, offset, maxBytes).then(
-        (piece) => arrived({ type: 'snapshot-read', to, snapshotId, offset, piece }),
-        () => arrived({ type: 'snapshot-read', to, snapshotId, offset, piece: null }),
+        (piece) => onCompleted({ type: 'snapshot-read', to, snapshotId, offset, piece }),
+        () => onCompleted({ type: 'snapshot-read', to, snapshotId, offset, piece: null }),
       );
       return;
     }
@@ -165,7 +165,11 @@ export function carryOutSnapshot(
       const { head, offset, data, checksum } = effect;
       snapshots
         .write(head, offset, { data, checksum })
-        .then((kept) => arrived({ type: 'snapshot-written', snapshotId: head.snapshotId, offset: kept }), failed);
+        .then(
+          (writtenOffset) =>
+            onCompleted({ type: 'snapshot-written', snapshotId: head.snapshotId, offset: writtenOffset }),
+          failed,
+        );
       return;
     }
   }

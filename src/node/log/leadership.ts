@@ -1,10 +1,10 @@
 import type { Clock } from '../../clock.ts';
 import type { MemberId, Term } from '../../raft/types.ts';
-import { ASK_LEADER_AFTER_MS, UNANSWERED_MS_MAX } from '../limits.ts';
+import { LEADER_CONTACT_TIMEOUT_MS, LEADER_PROBE_AFTER_MS } from '../limits.ts';
 
 /**
- * The leader as this node knows it, when a leader last answered, and whether this node may decide itself. It may
- * when it leads and the first entry of its term is applied (I5). Others can wait here for a change.
+ * Tracks the current leader, the last contact with a leader, and whether this node may make decisions. A node may
+ * decide once it is the leader and has applied the first entry of its term (I5). Callers can wait for a change.
  */
 export class Leadership {
   readonly #clock: Clock;
@@ -12,15 +12,15 @@ export class Leadership {
   #leader: MemberId | null = null;
   #term: Term = 0;
   #leaderlessSinceMs: number | null;
-  #answeredAtMs: number;
+  #lastContactAtMs: number;
   #mayDecide = false;
-  readonly #waiting = new Set<() => void>();
+  readonly #waiters = new Set<() => void>();
 
   constructor(clock: Clock, self: MemberId) {
     this.#clock = clock;
     this.#self = self;
     this.#leaderlessSinceMs = clock.monotonicMs();
-    this.#answeredAtMs = clock.monotonicMs();
+    this.#lastContactAtMs = clock.monotonicMs();
   }
 
   get leader(): MemberId | null {
@@ -32,150 +32,158 @@ export class Leadership {
   get mayDecide(): boolean {
     return this.#mayDecide;
   }
-  /** This node leads but may not decide yet. */
-  get isBeginning(): boolean {
+  /** Whether this node is the leader but has not applied the first entry of its term yet. */
+  get isStartingTerm(): boolean {
     return this.#leader === this.#self && !this.#mayDecide;
   }
-  /** Since when no leader is known. Null while one is. */
+  /** Since when no leader has been known, or null while there is one. */
   get leaderlessSinceMs(): number | null {
     return this.#leaderlessSinceMs;
   }
-  /** The other node that leads, and can be asked. Null if there is none. */
-  get elsewhere(): MemberId | null {
+  /** The leader, if it is another node. Otherwise null. */
+  get remoteLeader(): MemberId | null {
     return this.#leader === this.#self ? null : this.#leader;
   }
 
-  /** For how long no leader has shown that it hears this node. */
-  get unansweredMs(): number {
-    return this.#clock.monotonicMs() - this.#answeredAtMs;
+  /** The time since a leader last confirmed that it receives this node's messages. */
+  get sinceContactMs(): number {
+    return this.#clock.monotonicMs() - this.#lastContactAtMs;
   }
-  get isAnswered(): boolean {
-    return this.unansweredMs < UNANSWERED_MS_MAX;
+  get hasRecentContact(): boolean {
+    return this.sinceContactMs < LEADER_CONTACT_TIMEOUT_MS;
   }
-  /** Why a question got no answer in time. If a leader hears this node, it is this node that is behind. */
-  get whyLate(): 'starting' | 'no_leader' {
-    return this.elsewhere !== null && this.isAnswered ? 'starting' : 'no_leader';
-  }
-
-  /** A leader has shown that it heard this node, and how long ago that was. */
-  answered(agoMs = 0): void {
-    this.#answeredAtMs = Math.max(this.#answeredAtMs, this.#clock.monotonicMs() - Math.max(0, agoMs));
+  /**
+   * The reason to report when a request to the leader times out. With recent leader contact, this node is merely
+   * behind.
+   */
+  get timeoutReason(): 'starting' | 'no_leader' {
+    return this.remoteLeader !== null && this.hasRecentContact ? 'starting' : 'no_leader';
   }
 
-  changed(leader: MemberId | null, term: Term = this.#term): void {
+  /** Records that a leader received a message from this node `agoMs` ago. */
+  recordContact(agoMs = 0): void {
+    this.#lastContactAtMs = Math.max(this.#lastContactAtMs, this.#clock.monotonicMs() - Math.max(0, agoMs));
+  }
+
+  setLeader(leader: MemberId | null, term: Term = this.#term): void {
     this.#leader = leader;
     this.#leaderlessSinceMs = leader === null ? (this.#leaderlessSinceMs ?? this.#clock.monotonicMs()) : null;
     this.#term = term;
     if (leader !== this.#self) this.#mayDecide = false;
-    this.#tell();
+    this.#notifyWaiters();
   }
 
-  /** This node has failed or is stopping. It makes no more decisions, and requests go to the next leader. */
-  ended(): void {
-    this.changed(null);
+  /** Called when this node fails or shuts down. It makes no more decisions, and requests go to the next leader. */
+  stop(): void {
+    this.setLeader(null);
   }
 
-  termBegun(): void {
+  onTermStarted(): void {
     this.#mayDecide = true;
-    this.#tell();
+    this.#notifyWaiters();
   }
 
-  /** Resolves at the next change, or after `maxMs`. */
-  untilChange(maxMs: number): Promise<void> {
+  /** Resolves at the next leadership change, or after `maxMs`. */
+  waitForChange(maxMs: number): Promise<void> {
     return new Promise((resolve) => {
-      const over = (): void => {
+      const finish = (): void => {
         timer.cancel();
-        this.#waiting.delete(over);
+        this.#waiters.delete(finish);
         resolve();
       };
-      const timer = this.#clock.setTimer(maxMs, over);
-      this.#waiting.add(over);
+      const timer = this.#clock.setTimer(maxMs, finish);
+      this.#waiters.add(finish);
     });
   }
 
-  /** How many wait for a change. */
-  get waiting(): number {
-    return this.#waiting.size;
+  /** The number of callers waiting for a change. */
+  get waiterCount(): number {
+    return this.#waiters.size;
   }
 
-  #tell(): void {
-    for (const tell of [...this.#waiting]) tell();
+  #notifyWaiters(): void {
+    for (const notify of [...this.#waiters]) notify();
   }
 }
 
-interface ReadinessOptions {
+interface ReadinessMonitorOptions {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly leadership: Leadership;
   readonly isReady: () => boolean;
-  readonly isAlone: () => boolean;
-  /** Resolves to true when this node has applied what the leader had committed when it was asked. */
-  readonly ask: () => Promise<boolean>;
-  readonly ready: () => void;
-  readonly lost: () => void;
-  /** Called when it turns out that no leader hears this node. */
-  readonly unheard: () => void;
+  readonly isSingleNode: () => boolean;
+  /** Resolves to true when this node has applied everything that the leader had committed at the time of the call. */
+  readonly readBarrier: () => Promise<boolean>;
+  readonly onReady: () => void;
+  readonly onLeaderLost: () => void;
+  /** Called when the node finds that the leader does not receive its messages. */
+  readonly onLeaderUnresponsive: () => void;
   readonly failed: (error: Error) => void;
 }
 
 /**
- * Whether this node is of use: a leader answers it, and it has applied what was committed when it asked. A node that
- * starts, joins, stood still or had lost its leader has to show that first. After that, the word of the leader that it
- * hears this node is enough, and costs no messages.
+ * Determines readiness. A node is ready when a leader responds to it and it has applied everything committed at the
+ * time of its probe. A node must pass a probe after it starts, joins, stalls or loses its leader. After that, the
+ * leader's periodic status is sufficient and costs no extra messages.
  */
-export class Readiness {
-  readonly #options: ReadinessOptions;
-  #isAsking = false;
-  #lookedAtMs: number;
-  /** This node leads, and claims what is due. */
-  #hasBegun = false;
-  #isUnheard = false;
+export class ReadinessMonitor {
+  readonly #options: ReadinessMonitorOptions;
+  #isProbing = false;
+  #polledAtMs: number;
+  /** Whether this node is the leader and has started claiming due runs. */
+  #isScheduling = false;
+  #isLeaderUnresponsive = false;
 
-  constructor(options: ReadinessOptions) {
+  constructor(options: ReadinessMonitorOptions) {
     this.#options = options;
-    this.#lookedAtMs = options.clock.monotonicMs();
+    this.#polledAtMs = options.clock.monotonicMs();
   }
 
-  /** Whether a leader is known that does not answer. */
-  get isUnheard(): boolean {
+  /** Whether a leader is known but does not respond to this node. */
+  get isLeaderUnresponsive(): boolean {
     const { leadership } = this.#options;
-    return this.#isUnheard && leadership.elsewhere !== null && !leadership.isAnswered;
+    return this.#isLeaderUnresponsive && leadership.remoteLeader !== null && !leadership.hasRecentContact;
   }
 
-  begun(): void {
-    this.#hasBegun = true;
-    this.look();
+  onSchedulingStarted(): void {
+    this.#isScheduling = true;
+    this.poll();
   }
 
-  /** Called after each turn, which comes several times a second. */
-  look(): void {
-    const { clock, leadership, isReady, isAlone, lost } = this.#options;
+  /** Called after each turn, that is, several times a second. */
+  poll(): void {
+    const { clock, leadership, isReady, isSingleNode, onLeaderLost } = this.#options;
     const nowMs = clock.monotonicMs();
-    // After such a pause, even an answer that has just been read may be old.
-    const stoodStill = nowMs - this.#lookedAtMs >= UNANSWERED_MS_MAX;
-    this.#lookedAtMs = nowMs;
-    if (leadership.mayDecide) leadership.answered();
-    else this.#hasBegun = false;
-    if (isReady() && !isAlone() && (stoodStill || !leadership.isAnswered)) lost();
-    const isAskable = leadership.elsewhere !== null || this.#hasBegun;
-    if (isAskable && !(isReady() && leadership.unansweredMs < ASK_LEADER_AFTER_MS)) this.#ask();
+    // After such a stall, even a response that was just read may be stale.
+    const hasStalled = nowMs - this.#polledAtMs >= LEADER_CONTACT_TIMEOUT_MS;
+    this.#polledAtMs = nowMs;
+    if (leadership.mayDecide) leadership.recordContact();
+    else this.#isScheduling = false;
+    if (isReady() && !isSingleNode() && (hasStalled || !leadership.hasRecentContact)) onLeaderLost();
+    const canProbe = leadership.remoteLeader !== null || this.#isScheduling;
+    if (canProbe && !(isReady() && leadership.sinceContactMs < LEADER_PROBE_AFTER_MS)) this.#probe();
   }
 
-  #ask(): void {
-    if (this.#isAsking) return;
-    this.#isAsking = true;
-    const { clock, leadership, ask, isReady, ready, unheard, failed } = this.#options;
-    const askedAtMs = clock.monotonicMs();
-    ask().then((isUpToDate) => {
-      this.#isAsking = false;
-      const tookMs = clock.monotonicMs() - askedAtMs;
-      if (isUpToDate) leadership.answered(tookMs);
-      // If it took long to catch up, much was committed in the meantime, so this node asks again.
-      if (isUpToDate && tookMs < UNANSWERED_MS_MAX) {
-        this.#isUnheard = false;
-        if (!isReady()) ready();
-      } else if (!isUpToDate && !this.#isUnheard && !leadership.isAnswered && leadership.elsewhere !== null) {
-        this.#isUnheard = true;
-        unheard();
+  #probe(): void {
+    if (this.#isProbing) return;
+    this.#isProbing = true;
+    const { clock, leadership, readBarrier, isReady, onReady, onLeaderUnresponsive, failed } = this.#options;
+    const startedAtMs = clock.monotonicMs();
+    readBarrier().then((isUpToDate) => {
+      this.#isProbing = false;
+      const tookMs = clock.monotonicMs() - startedAtMs;
+      if (isUpToDate) leadership.recordContact(tookMs);
+      // After a slow catch-up, many more entries may have been committed, so the node probes again.
+      if (isUpToDate && tookMs < LEADER_CONTACT_TIMEOUT_MS) {
+        this.#isLeaderUnresponsive = false;
+        if (!isReady()) onReady();
+      } else if (
+        !isUpToDate &&
+        !this.#isLeaderUnresponsive &&
+        !leadership.hasRecentContact &&
+        leadership.remoteLeader !== null
+      ) {
+        this.#isLeaderUnresponsive = true;
+        onLeaderUnresponsive();
       }
     }, failed);
   }

@@ -1,84 +1,87 @@
 import type { MoveLine, StepLine } from '../../trace/format.ts';
 import { weightOf } from '../../trace/step-line.ts';
 import {
-  PAST_BYTES_MAX,
-  PAST_DATA_CHARS_MAX,
-  PAST_ELECTIONS_BYTES_MAX,
-  PAST_ELECTIONS_MS,
-  PAST_LINES_PER_SECOND,
-  TRACE_CUT_LINES,
+  ELECTION_HISTORY_BYTES_MAX,
+  ELECTION_HISTORY_RETENTION_MS,
+  TRACE_HISTORY_BYTES_MAX,
+  TRACE_HISTORY_DATA_CHARS_MAX,
+  TRACE_HISTORY_RECORDS_PER_SECOND,
+  TRACE_TRIM_RECORDS,
 } from '../limits.ts';
 
-export type PastLine = StepLine | MoveLine;
+export type TraceHistoryRecord = StepLine | MoveLine;
 
 /**
- * What consensus did lately, although nobody was watching. So somebody who asks in the morning why the leader has changed
- * can replay it. Elections and votes are kept for a day, and all else as far as a few megabytes go. A busy node keeps only
- * some of its steps, so that nobody notices what this costs.
+ * An always-on history of recent Raft steps, so that an operator can replay a leader change hours later. Elections and
+ * votes are retained for a day, and other steps up to a few megabytes. A busy node samples its steps, which keeps the
+ * overhead negligible.
  */
-export class PastSteps {
-  readonly #elections = new RecentLines(PAST_ELECTIONS_BYTES_MAX);
-  readonly #others = new RecentLines(PAST_BYTES_MAX);
+export class TraceHistory {
+  readonly #elections = new RecordBuffer(ELECTION_HISTORY_BYTES_MAX);
+  readonly #others = new RecordBuffer(TRACE_HISTORY_BYTES_MAX);
   #next = 1;
   #second = 0;
-  #inSecond = 0;
-  /** How far the clock is ahead of the monotonic one. Null once the node is ready, when the time is known. */
-  #aheadMs: number | null = Number.NaN;
+  #countInSecond = 0;
+  /** The offset of cluster time from the monotonic clock. Null once the node is ready and the time is reliable. */
+  #clockOffsetMs: number | null = Number.NaN;
 
-  /** Whether one more ordinary step can be kept now. */
-  hasRoom(nowMs: number): boolean {
+  /** Whether the per-second rate limit allows another ordinary step to be recorded. */
+  hasCapacity(nowMs: number): boolean {
     const second = Math.floor(nowMs / 1_000);
-    if (second !== this.#second) this.#inSecond = 0;
+    if (second !== this.#second) this.#countInSecond = 0;
     this.#second = second;
-    return this.#inSecond < PAST_LINES_PER_SECOND;
+    return this.#countInSecond < TRACE_HISTORY_RECORDS_PER_SECOND;
   }
 
-  add(line: PastLine, isElection: boolean, monotonicMs: number): void {
-    this.#correct(line.atMs - monotonicMs);
-    if (line.what === 'move' && line.to === 'serving') this.#aheadMs = null;
-    const kept = { ...(line.what === 'step' ? withoutLongData(line) : line), line: this.#next };
+  add(line: TraceHistoryRecord, isElection: boolean, monotonicMs: number): void {
+    this.#correctTimestamps(line.atMs - monotonicMs);
+    if (line.what === 'move' && line.to === 'serving') this.#clockOffsetMs = null;
+    const record = { ...(line.what === 'step' ? stripLongData(line) : line), line: this.#next };
     this.#next += 1;
-    this.#inSecond += 1;
-    if (isElection) this.#elections.dropBefore(line.atMs - PAST_ELECTIONS_MS);
-    (isElection ? this.#elections : this.#others).add(kept);
+    this.#countInSecond += 1;
+    if (isElection) this.#elections.dropBefore(line.atMs - ELECTION_HISTORY_RETENTION_MS);
+    (isElection ? this.#elections : this.#others).add(record);
   }
 
   /**
-   * At a start, time continues where the log ends, until another node tells it (cluster-time.ts). The lines from before
-   * that are dated again. Otherwise a node would seem to have come back before it was gone.
+   * At startup, cluster time resumes from the end of the log until a peer supplies it (`cluster-time.ts`). This
+   * corrects the timestamps recorded until then. Otherwise a node would appear to have restarted before it stopped.
    */
-  #correct(aheadMs: number): void {
-    if (this.#aheadMs === null) return;
-    const byMs = aheadMs - this.#aheadMs;
-    if (Math.abs(byMs) < CORRECTED_FROM_MS) return;
-    this.#aheadMs = aheadMs;
+  #correctTimestamps(clockOffsetMs: number): void {
+    if (this.#clockOffsetMs === null) return;
+    const byMs = clockOffsetMs - this.#clockOffsetMs;
+    if (Math.abs(byMs) < CORRECTION_THRESHOLD_MS) return;
+    this.#clockOffsetMs = clockOffsetMs;
     if (Number.isNaN(byMs)) return;
-    for (const lines of [this.#elections, this.#others]) lines.move(Math.round(byMs));
+    for (const lines of [this.#elections, this.#others]) lines.shiftTimestamps(Math.round(byMs));
   }
 
-  /** The lines of a time, oldest first, as many as fit, and how many did not. Elections come before all else. */
-  between(fromMs: number, untilMs: number, bytesMax: number): PastPage {
-    let room = bytesMax;
+  /**
+   * Returns the records in a time range that fit in `bytesMax`, oldest first, and the number skipped. Elections have
+   * priority.
+   */
+  between(fromMs: number, untilMs: number, bytesMax: number): TraceHistoryPage {
+    let bytesLeft = bytesMax;
     const wanted = [this.#elections, this.#others].flatMap((lines) => lines.between(fromMs, untilMs));
     const lines = wanted.filter((line) => {
-      room -= weightOfPast(line);
-      return room >= 0;
+      bytesLeft -= estimateBytes(line);
+      return bytesLeft >= 0;
     });
     return { lines: lines.sort((one, other) => one.line - other.line), skipped: wanted.length - lines.length };
   }
 }
 
-interface PastPage {
-  readonly lines: readonly PastLine[];
+interface TraceHistoryPage {
+  readonly lines: readonly TraceHistoryRecord[];
   readonly skipped: number;
 }
 
-const CORRECTED_FROM_MS = 50;
+const CORRECTION_THRESHOLD_MS = 50;
 
-/** The newest lines that fit. The array is shortened later, many lines at a time. */
-class RecentLines {
+/** A buffer of the newest records, bounded by size. The array is trimmed lazily, many records at a time. */
+class RecordBuffer {
   readonly #bytesMax: number;
-  #lines: PastLine[] = [];
+  #lines: TraceHistoryRecord[] = [];
   #first = 0;
   #bytes = 0;
 
@@ -86,9 +89,9 @@ class RecentLines {
     this.#bytesMax = bytesMax;
   }
 
-  add(line: PastLine): void {
+  add(line: TraceHistoryRecord): void {
     this.#lines.push(line);
-    this.#bytes += weightOfPast(line);
+    this.#bytes += estimateBytes(line);
     while (this.#bytes > this.#bytesMax) this.#dropFirst();
   }
 
@@ -96,34 +99,38 @@ class RecentLines {
     while ((this.#lines[this.#first]?.atMs ?? atMs) < atMs) this.#dropFirst();
   }
 
-  move(byMs: number): void {
+  shiftTimestamps(byMs: number): void {
     this.#lines = this.#lines.map((line) => ({ ...line, atMs: line.atMs + byMs }));
   }
 
-  between(fromMs: number, untilMs: number): readonly PastLine[] {
+  between(fromMs: number, untilMs: number): readonly TraceHistoryRecord[] {
     return this.#lines.slice(this.#first).filter(({ atMs }) => atMs >= fromMs && atMs <= untilMs);
   }
 
   #dropFirst(): void {
     const line = this.#lines[this.#first];
     if (line === undefined) return;
-    this.#bytes -= weightOfPast(line);
+    this.#bytes -= estimateBytes(line);
     this.#first += 1;
-    if (this.#first < TRACE_CUT_LINES && this.#first < this.#lines.length) return;
+    if (this.#first < TRACE_TRIM_RECORDS && this.#first < this.#lines.length) return;
     this.#lines = this.#lines.slice(this.#first);
     this.#first = 0;
   }
 }
 
-export const MOVE_BYTES = 240;
-const weightOfPast = (line: PastLine): number => (line.what === 'step' ? weightOf(line) : MOVE_BYTES);
+export const TRANSITION_RECORD_BYTES = 240;
+const estimateBytes = (line: TraceHistoryRecord): number =>
+  line.what === 'step' ? weightOf(line) : TRANSITION_RECORD_BYTES;
 
-/** A short text says what an entry did. Long ones are bodies of callbacks, and would push out everything else. */
-function withoutLongData(line: StepLine): StepLine {
+/**
+ * Strips long entry data. Short data shows what an entry did; long data holds callback bodies and would evict
+ * everything else.
+ */
+function stripLongData(line: StepLine): StepLine {
   const { wrote } = line;
-  if (wrote === undefined || wrote.every(({ data = '' }) => data.length <= PAST_DATA_CHARS_MAX)) return line;
+  if (wrote === undefined || wrote.every(({ data = '' }) => data.length <= TRACE_HISTORY_DATA_CHARS_MAX)) return line;
   const short = wrote.map(({ data, ...entry }) =>
-    data === undefined || data.length > PAST_DATA_CHARS_MAX ? entry : { ...entry, data },
+    data === undefined || data.length > TRACE_HISTORY_DATA_CHARS_MAX ? entry : { ...entry, data },
   );
   return { ...line, wrote: short };
 }

@@ -11,30 +11,30 @@ import type { AttemptOutcome } from '../../tasks/outcome.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { BATCH_BYTES_MAX } from '../../transport/limits.ts';
 import type { PeerBatch } from '../../transport/transport.ts';
-import type { OneOfMany, OperationOutcome, SeenTargets, SubmitOutcome, WriteCommand } from '../api.ts';
-import { ENTRY_BYTES_MAX, ENTRY_PAIRS_MAX, HTTP_URL_CHARS_MAX, PAIR_CHARS_MAX } from '../limits.ts';
-import type { TracePage, TracePlace, TraceSpan } from './tracing.ts';
+import type { BulkItemOutcome, OperationOutcome, SubmitOutcome, TargetStatusList, WriteCommand } from '../api.ts';
+import { DECISION_CHARS_MAX, ENTRY_BYTES_MAX, ENTRY_DECISIONS_MAX, HTTP_URL_CHARS_MAX } from '../limits.ts';
+import type { TraceCursor, TracePage, TraceSpan } from './tracing.ts';
 
 /**
- * The questions of nodes to their leader, apart from consensus. A question is repeated until it is answered, so it may
- * arrive several times or never.
+ * An RPC from a node to the leader, separate from Raft. It is retried until there is a response, so it may arrive
+ * several times or never.
  */
-export type Ask =
+export type RpcRequest =
   | { readonly type: 'submit'; readonly command: Command; readonly by: string }
-  /** Many tasks of one request. */
+  /** A batch of task writes from one client request. */
   | { readonly type: 'submit-many'; readonly commands: readonly WriteCommand[]; readonly by: string }
   | { readonly type: 'report'; readonly report: AttemptReport }
   | { readonly type: 'operate'; readonly operation: ClusterOperation; readonly by: string }
-  /** "This is the result of an operation." It comes from the node that carried it out. */
+  /** The result of an admin operation, from the node that executed it. */
   | {
       readonly type: 'operation-ended';
       readonly requestId: CommandId;
       readonly end: AdminOperationOutcome;
       readonly nodeId: string;
     }
-  /** The targets that are away. With a URL, they are also tried now. */
+  /** Lists the targets that are down. If `retry` is a URL, the matching targets are also retried immediately. */
   | { readonly type: 'targets'; readonly retry: string | null }
-  /** "I have started. Make that known, so that I can get claims." */
+  /** Registers a node's new incarnation, so that it can be assigned claims. */
   | { readonly type: 'start'; readonly nodeId: string; readonly instance: string; readonly incarnation: number };
 
 /** The result of an attempt, from the node that made it. */
@@ -42,12 +42,12 @@ export interface AttemptReport {
   readonly taskId: TaskId;
   readonly run: number;
   readonly attempt: number;
-  /** A report of the target comes from the node that got it. */
+  /** A target's job report is sent by the node that received it. */
   readonly outcome: AttemptOutcome | JobReport;
 }
 
-/** The state of a member, as another one sees it. */
-export interface Sighting {
+/** The status of a member, as observed by another member. */
+export interface PeerStatus {
   readonly member: MemberId;
   readonly httpUrl: string | null;
   readonly matchIndex: LogIndex | null;
@@ -61,65 +61,65 @@ export interface InFlightLimit {
   readonly incarnation: number;
 }
 
-export type Answer =
-  /** `takesMany`: this leader understands `submit-many`. One of an earlier version does not, and does not say so. */
+export type RpcResponse =
+  /** `takesMany` advertises support for `submit-many`. Leaders of earlier versions omit it. */
   | { readonly type: 'submitted'; readonly outcome: SubmitOutcome; readonly takesMany?: true }
-  | { readonly type: 'submitted-many'; readonly outcomes: readonly OneOfMany[] }
+  | { readonly type: 'submitted-many'; readonly outcomes: readonly BulkItemOutcome[] }
   | { readonly type: 'operated'; readonly outcome: OperationOutcome }
-  | { readonly type: 'targets'; readonly seen: SeenTargets }
-  /** It is committed, now or before. */
+  | { readonly type: 'targets'; readonly seen: TargetStatusList }
+  /** The request is committed, now or earlier. */
   | { readonly type: 'taken' }
   | { readonly type: 'not-leading' };
 
 /**
- * Notes that nodes send to each other. `term` is the term of the leader that is asked. No other leader does what the
- * question asks for, even if a copy of it arrives later.
+ * A message between nodes that is not part of Raft. `term` is the term of the addressed leader. No other leader
+ * executes the request, even if a duplicate arrives later.
  */
-export type PeerNote =
+export type RpcMessage =
   /** Versions without the setting `max_in_flight` neither send nor read `inFlight`. */
   | { readonly kind: 'here'; readonly httpUrl: string; readonly inFlight?: InFlightLimit }
-  | { readonly kind: 'seen'; readonly members: readonly Sighting[] }
-  | { readonly kind: 'ask'; readonly askId: CommandId; readonly ask: Ask; readonly term: Term }
-  | { readonly kind: 'answer'; readonly askId: CommandId; readonly answer: Answer; readonly term: Term }
-  /** "These programs are connected to me, since this start of mine." */
+  | { readonly kind: 'seen'; readonly members: readonly PeerStatus[] }
+  | { readonly kind: 'ask'; readonly askId: CommandId; readonly ask: RpcRequest; readonly term: Term }
+  | { readonly kind: 'answer'; readonly askId: CommandId; readonly answer: RpcResponse; readonly term: Term }
+  /** The receivers that are connected to the sender's current incarnation. */
   | { readonly kind: 'receiving'; readonly programs: ConnectedWorkers; readonly incarnation: number }
-  /** "This start of mine is about to end." */
+  /** Announces that this incarnation of the sender is shutting down. */
   | { readonly kind: 'retiring'; readonly incarnation: number }
-  /** The answer to that. The log has no claim for the ending node after this entry. */
+  /** Acknowledges `retiring`. The log has no claim for the draining node after `lastIndex`. */
   | { readonly kind: 'retired'; readonly lastIndex: LogIndex }
-  /** Somebody wants to see the trace of the receiver, and the answer to that. */
+  /** A request for the recipient's trace. `trace-told` is the response. */
   | {
       readonly kind: 'trace-asked';
       readonly askId: number;
-      readonly place: TracePlace | null;
+      readonly place: TraceCursor | null;
       readonly span?: TraceSpan;
     }
   | { readonly kind: 'trace-told'; readonly askId: number; readonly page: TracePage }
-  | StateAsked
-  | StateTold;
+  | StateChunkRequest
+  | StateChunkResponse;
 
-/** "My state and its last copy are damaged. Give me a piece of yours." */
-export interface StateAsked {
+/** Requests a chunk of a peer's state, because the sender's state and its last snapshot are corrupt. */
+export interface StateChunkRequest {
   readonly kind: 'state-asked';
-  /** The copy from which the asking node already has a part. Null if it has none. */
+  /** The snapshot that the requester has partly received, or null if it has none. */
   readonly snapshotId: string | null;
   readonly offset: number;
-  /** The log of the asking node begins here, so an older copy is of no use. */
+  /** The start of the requester's log. An older snapshot would be useless. */
   readonly fromIndex: LogIndex;
 }
-/** A piece of a copy, or null while the copy is being made. */
-export interface StateTold {
+/** A chunk of a state snapshot. `piece` is null while the snapshot is being created. */
+export interface StateChunkResponse {
   readonly kind: 'state-told';
   readonly piece: {
     readonly head: SnapshotMetadata;
     readonly offset: number;
-    /** In Base64. */
+    /** Base64-encoded. */
     readonly data: string;
     readonly checksum: number;
   } | null;
 }
 
-const ASKS: ReadonlySet<unknown> = new Set<Ask['type']>([
+const REQUEST_TYPES: ReadonlySet<unknown> = new Set<RpcRequest['type']>([
   'submit',
   'submit-many',
   'report',
@@ -128,7 +128,7 @@ const ASKS: ReadonlySet<unknown> = new Set<Ask['type']>([
   'operation-ended',
   'targets',
 ]);
-const ANSWERS: ReadonlySet<unknown> = new Set<Answer['type']>([
+const RESPONSE_TYPES: ReadonlySet<unknown> = new Set<RpcResponse['type']>([
   'submitted',
   'submitted-many',
   'operated',
@@ -138,109 +138,116 @@ const ANSWERS: ReadonlySet<unknown> = new Set<Answer['type']>([
 ]);
 
 /**
- * Returns null if this is not a note. It is dropped and counted then. The details of a question are checked where it is
- * decided.
+ * Validates the envelope of an RPC message. Returns null for a malformed message, which the caller drops and counts. A
+ * request's body is validated by its handler.
  */
-export function readNote(note: unknown): PeerNote | null {
-  if (typeof note !== 'object' || note === null) return null;
-  const { kind, askId, ask, answer, term, httpUrl, members, incarnation, lastIndex, place, page } = note as Readonly<
-    Record<string, unknown>
-  >;
+export function parseRpcMessage(rpcMessage: unknown): RpcMessage | null {
+  if (typeof rpcMessage !== 'object' || rpcMessage === null) return null;
+  const { kind, askId, ask, answer, term, httpUrl, members, incarnation, lastIndex, place, page } =
+    rpcMessage as Readonly<Record<string, unknown>>;
   if (kind === 'trace-asked') {
-    const { span = { fromMs: 0, untilMs: 0 } } = note as { readonly span?: unknown };
-    const isWhole = (place === null || isPlace(place)) && areCounts(span, ['fromMs', 'untilMs']);
-    return Number.isSafeInteger(askId) && isWhole ? (note as PeerNote) : null;
+    const { span = { fromMs: 0, untilMs: 0 } } = rpcMessage as { readonly span?: unknown };
+    const isValid = (place === null || isTraceCursor(place)) && hasIntegerFields(span, ['fromMs', 'untilMs']);
+    return Number.isSafeInteger(askId) && isValid ? (rpcMessage as RpcMessage) : null;
   }
-  if (kind === 'trace-told') return Number.isSafeInteger(askId) && isTracePage(page) ? (note as PeerNote) : null;
-  if (kind === 'state-asked') return isStateAsked(note) ? (note as PeerNote) : null;
-  if (kind === 'state-told') return isStateTold(note) ? (note as PeerNote) : null;
+  if (kind === 'trace-told')
+    return Number.isSafeInteger(askId) && isTracePage(page) ? (rpcMessage as RpcMessage) : null;
+  if (kind === 'state-asked') return isStateChunkRequest(rpcMessage) ? (rpcMessage as RpcMessage) : null;
+  if (kind === 'state-told') return isStateChunkResponse(rpcMessage) ? (rpcMessage as RpcMessage) : null;
   if (kind === 'receiving') {
-    const { programs } = note as { readonly programs?: object };
-    const isWhole = Object.values(programs ?? {}).every((program) => areCounts(program, ['places', 'sinceMs']));
-    return typeof programs === 'object' && isWhole && Number.isSafeInteger(incarnation) ? (note as PeerNote) : null;
+    const { programs } = rpcMessage as { readonly programs?: object };
+    const isValid = Object.values(programs ?? {}).every((program) => hasIntegerFields(program, ['places', 'sinceMs']));
+    return typeof programs === 'object' && isValid && Number.isSafeInteger(incarnation)
+      ? (rpcMessage as RpcMessage)
+      : null;
   }
-  if (kind === 'retiring') return Number.isSafeInteger(incarnation) ? (note as PeerNote) : null;
-  if (kind === 'retired') return Number.isSafeInteger(lastIndex) ? (note as PeerNote) : null;
-  if (kind === 'here') return isUrl(httpUrl) && hasValidLimit(note) ? (note as PeerNote) : null;
-  if (kind === 'seen') return Array.isArray(members) && members.every(isSighting) ? (note as PeerNote) : null;
+  if (kind === 'retiring') return Number.isSafeInteger(incarnation) ? (rpcMessage as RpcMessage) : null;
+  if (kind === 'retired') return Number.isSafeInteger(lastIndex) ? (rpcMessage as RpcMessage) : null;
+  if (kind === 'here') return isUrl(httpUrl) && hasValidLimit(rpcMessage) ? (rpcMessage as RpcMessage) : null;
+  if (kind === 'seen') return Array.isArray(members) && members.every(isPeerStatus) ? (rpcMessage as RpcMessage) : null;
   if (typeof askId !== 'string' || askId === '' || !Number.isSafeInteger(term)) return null;
-  if (kind === 'ask') return isOneOf(ask, ASKS) ? (note as PeerNote) : null;
-  if (kind === 'answer') return isOneOf(answer, ANSWERS) ? (note as PeerNote) : null;
+  if (kind === 'ask') return hasTypeIn(ask, REQUEST_TYPES) ? (rpcMessage as RpcMessage) : null;
+  if (kind === 'answer') return hasTypeIn(answer, RESPONSE_TYPES) ? (rpcMessage as RpcMessage) : null;
   return null;
 }
 
-/** People see this URL and may follow it. */
+/** Accepts only HTTP(S), because users see this URL and may open it. */
 const isUrl = (value: unknown): boolean =>
   typeof value === 'string' && value.length <= HTTP_URL_CHARS_MAX && /^https?:$/.test(URL.parse(value)?.protocol ?? '');
 
-const areCounts = (value: unknown, names: readonly string[]): value is Readonly<Record<string, unknown>> =>
+const hasIntegerFields = (value: unknown, names: readonly string[]): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' &&
   value !== null &&
   names.every((name) => Number.isSafeInteger((value as Readonly<Record<string, unknown>>)[name]));
 
 function hasValidLimit({ inFlight }: { readonly inFlight?: unknown }): boolean {
-  return inFlight === undefined || (areCounts(inFlight, ['max', 'incarnation']) && Number(inFlight.max) > 0);
+  return inFlight === undefined || (hasIntegerFields(inFlight, ['max', 'incarnation']) && Number(inFlight.max) > 0);
 }
 
-const isPlace = (value: unknown): boolean => areCounts(value, ['epoch', 'line']);
+const isTraceCursor = (value: unknown): boolean => hasIntegerFields(value, ['epoch', 'line']);
 
-/** The readers of the lines check their content. Nothing here depends on it. */
+/** Checks only the envelope. Consumers of the trace validate the records, and nothing here depends on their content. */
 const isTracePage = (value: unknown): boolean =>
-  areCounts(value, ['epoch', 'skipped']) &&
+  hasIntegerFields(value, ['epoch', 'skipped']) &&
   Array.isArray(value.lines) &&
-  value.lines.every((line) => areCounts(line, ['line']));
+  value.lines.every((line) => hasIntegerFields(line, ['line']));
 
-function isStateAsked(note: object): boolean {
-  const { snapshotId } = note as Partial<StateAsked>;
-  return areCounts(note, ['offset', 'fromIndex']) && (snapshotId === null || typeof snapshotId === 'string');
+function isStateChunkRequest(rpcMessage: object): boolean {
+  const { snapshotId } = rpcMessage as Partial<StateChunkRequest>;
+  return (
+    hasIntegerFields(rpcMessage, ['offset', 'fromIndex']) && (snapshotId === null || typeof snapshotId === 'string')
+  );
 }
 
-function isStateTold(note: object): boolean {
-  const { piece } = note as Partial<StateTold>;
+function isStateChunkResponse(rpcMessage: object): boolean {
+  const { piece } = rpcMessage as Partial<StateChunkResponse>;
   if (piece === null) return true;
-  if (!areCounts(piece, ['offset', 'checksum']) || typeof piece.data !== 'string') return false;
-  const { head } = piece as Partial<NonNullable<StateTold['piece']>>;
+  if (!hasIntegerFields(piece, ['offset', 'checksum']) || typeof piece.data !== 'string') return false;
+  const { head } = piece as Partial<NonNullable<StateChunkResponse['piece']>>;
   return (
-    areCounts(head, ['index', 'term', 'bytes']) &&
+    hasIntegerFields(head, ['index', 'term', 'bytes']) &&
     typeof head.snapshotId === 'string' &&
     isConfiguration((head.configuration ?? null) as SnapshotMetadata['configuration'] | null)
   );
 }
 
-function isSighting(value: unknown): boolean {
+function isPeerStatus(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return false;
   const { member, httpUrl, matchIndex, lagMs, alive } = value as Readonly<Record<string, unknown>>;
   const areNumbers = [matchIndex, lagMs].every((number) => number === null || typeof number === 'number');
   return typeof member === 'string' && (httpUrl === null || isUrl(httpUrl)) && areNumbers && typeof alive === 'boolean';
 }
 
-const isOneOf = (body: unknown, types: ReadonlySet<unknown>): boolean =>
+const hasTypeIn = (body: unknown, types: ReadonlySet<unknown>): boolean =>
   typeof body === 'object' && body !== null && types.has((body as Readonly<Record<string, unknown>>).type);
 
 /**
- * Cuts what one turn has for another node into batches that the transport can carry (I10). Encoding everything twice to
- * know its size would cost more than sending it, so the sizes here are upper bounds. The text inside is JSON, which has
- * no control characters. Inside another JSON text, a character of it takes three bytes at most.
+ * Batch sizes are upper bounds (I10), because encoding everything twice to measure it would cost more than sending it.
+ * The payload is JSON, which has no control characters, so one character takes at most three bytes when it is embedded
+ * in another JSON text.
  */
 const BYTES_PER_CHAR_MAX = 3;
-/** Names and numbers around the data of an entry, and around the rest of a message. */
+/** The overhead of field names and numbers around an entry's data, and around the rest of a message. */
 const ENTRY_FRAME_BYTES = 96;
 const MESSAGE_FRAME_BYTES = 768;
 const BATCH_FRAME_BYTES = 256;
 const READ_ID_BYTES_MAX = 17;
-/** Node id, instance and kind. */
+/** The maximum size of a member's node id, instance and kind. */
 const MEMBER_BYTES_MAX = 192;
 
-/** A note with its size. The size is computed once, when the note is made. */
-export interface MeasuredNote {
-  readonly note: PeerNote;
+/** An RPC message with its size, which is computed once when the message is created. */
+export interface SizedRpcMessage {
+  readonly note: RpcMessage;
   readonly bytes: number;
 }
 
-export const measured = (note: PeerNote): MeasuredNote => ({ note, bytes: bytesOfJson(note) });
+export const withSize = (rpcMessage: RpcMessage): SizedRpcMessage => ({
+  note: rpcMessage,
+  bytes: estimateJsonBytes(rpcMessage),
+});
 
 /** An upper bound for the size of a value that is sent as JSON. */
-export const bytesOfJson = (value: unknown): number => JSON.stringify(value).length * BYTES_PER_CHAR_MAX;
+export const estimateJsonBytes = (value: unknown): number => JSON.stringify(value).length * BYTES_PER_CHAR_MAX;
 
 /** An upper bound for the size of a message, without encoding it. */
 function bytesOfMessage(message: Message): number {
@@ -265,55 +272,55 @@ const bytesOfMembers = ({ members, outgoing = [] }: Configuration): number =>
 type Batch = Pick<PeerBatch, 'raft' | 'notes'>;
 
 /**
- * Returns the batches in order. Messages come first, because notes can wait. A note that fits into no batch is not
- * sent, and `tooLarge` is called.
+ * Splits one turn's output for a peer into batches that the transport can carry (I10). Raft messages come first,
+ * because RPC messages can wait. An RPC message that fits in no batch is dropped, and `onTooLarge` is called.
  */
-export function* batchesOf(
+export function* splitIntoBatches(
   raft: readonly Message[],
-  notes: readonly MeasuredNote[],
-  tooLarge: () => void,
+  notes: readonly SizedRpcMessage[],
+  onTooLarge: () => void,
 ): Generator<Batch> {
-  let batch: { readonly raft: Message[]; readonly notes: PeerNote[] } = { raft: [], notes: [] };
-  let room = BATCH_BYTES_MAX - BATCH_FRAME_BYTES;
-  const whole = room;
-  function* take(bytes: number): Generator<Batch> {
-    if (bytes > room) {
+  let batch: { readonly raft: Message[]; readonly notes: RpcMessage[] } = { raft: [], notes: [] };
+  let bytesLeft = BATCH_BYTES_MAX - BATCH_FRAME_BYTES;
+  const capacity = bytesLeft;
+  function* reserve(bytes: number): Generator<Batch> {
+    if (bytes > bytesLeft) {
       yield batch;
       batch = { raft: [], notes: [] };
-      room = whole;
+      bytesLeft = capacity;
     }
-    room -= bytes;
+    bytesLeft -= bytes;
   }
   for (const message of raft) {
     const bytes = bytesOfMessage(message);
-    invariant(bytes <= whole, 'I10', `a message ${message.type} of up to ${bytes} bytes fits no batch`);
-    yield* take(bytes);
+    invariant(bytes <= capacity, 'I10', `a message ${message.type} of up to ${bytes} bytes fits no batch`);
+    yield* reserve(bytes);
     batch.raft.push(message);
   }
-  for (const { note, bytes } of notes) {
-    if (bytes > whole) {
-      tooLarge();
+  for (const { note: rpcMessage, bytes } of notes) {
+    if (bytes > capacity) {
+      onTooLarge();
       continue;
     }
-    yield* take(bytes);
-    batch.notes.push(note);
+    yield* reserve(bytes);
+    batch.notes.push(rpcMessage);
   }
   if (batch.raft.length > 0 || batch.notes.length > 0) yield batch;
 }
 
-/** The largest entry must fit into one batch, and so must all other messages. */
-const room = BATCH_BYTES_MAX - BATCH_FRAME_BYTES - MESSAGE_FRAME_BYTES;
-/** This adds the commas between the decisions and the text before the first one. */
-const ENTRY_CHARS_MAX = Math.max(ENTRY_BYTES_MAX, PAIR_CHARS_MAX) + ENTRY_PAIRS_MAX + 64;
-invariant(bytesOfEntry(ENTRY_CHARS_MAX) <= room, 'I10', 'the largest entry fits a batch');
+/** The space for one Raft message. The largest entry and every other message must fit in one batch. */
+const MESSAGE_BYTES_MAX = BATCH_BYTES_MAX - BATCH_FRAME_BYTES - MESSAGE_FRAME_BYTES;
+/** Includes the commas between the decisions and the header before the first one. */
+const ENTRY_CHARS_MAX = Math.max(ENTRY_BYTES_MAX, DECISION_CHARS_MAX) + ENTRY_DECISIONS_MAX + 64;
+invariant(bytesOfEntry(ENTRY_CHARS_MAX) <= MESSAGE_BYTES_MAX, 'I10', 'the largest entry fits a batch');
 invariant(
-  APPEND_ENTRIES_MAX * ENTRY_FRAME_BYTES + APPEND_BYTES_MAX * BYTES_PER_CHAR_MAX <= room,
+  APPEND_ENTRIES_MAX * ENTRY_FRAME_BYTES + APPEND_BYTES_MAX * BYTES_PER_CHAR_MAX <= MESSAGE_BYTES_MAX,
   'I10',
   'the largest append fits a batch',
 );
-invariant(READS_WAITING_MAX * READ_ID_BYTES_MAX <= room, 'I10', 'all reads that may wait fit a batch');
+invariant(READS_WAITING_MAX * READ_ID_BYTES_MAX <= MESSAGE_BYTES_MAX, 'I10', 'all reads that may wait fit a batch');
 invariant(
-  base64Bytes(SNAPSHOT_CHUNK_BYTES) + 2 * 64 * MEMBER_BYTES_MAX <= room,
+  base64Bytes(SNAPSHOT_CHUNK_BYTES) + 2 * 64 * MEMBER_BYTES_MAX <= MESSAGE_BYTES_MAX,
   'I10',
   'a piece of a snapshot fits a batch',
 );

@@ -5,139 +5,143 @@ import type { LogIndex, Term } from '../../raft/types.ts';
 import type { ApplyResult, EntryContent, LogDecision, Precondition } from '../../tasks/entry.ts';
 import { encodeDecision, joinEncodedDecisions } from '../../tasks/entry-text.ts';
 import {
+  DECISION_CHARS_MAX,
   ENTRY_BYTES_MAX,
-  ENTRY_PAIRS_MAX,
+  ENTRY_DECISIONS_MAX,
   NO_LEADER_WAIT_MS,
-  PAIR_CHARS_MAX,
-  PROPOSALS_WAITING_CHARS_MAX,
-  PROPOSALS_WAITING_MAX,
+  PROPOSALS_PENDING_CHARS_MAX,
+  PROPOSALS_PENDING_MAX,
   TURN_BYTES_MAX,
-  TURN_PAIRS_MAX,
+  TURN_DECISIONS_MAX,
 } from '../limits.ts';
 
 /**
- * Decisions on their way into the log and back. They wait for a turn, go to the core as entries, stand in the log, and
- * are applied. The caller of each one is answered exactly once.
+ * The outcome of a proposal. A decision waits in the queue for a turn, is passed to the Raft core in an entry, is
+ * appended to the log, and is applied. Each proposer gets exactly one outcome.
  */
 export type ProposeOutcome =
   | { readonly kind: 'applied'; readonly index: LogIndex }
-  /** It was committed but changed nothing, because the state was no longer what it was decided on. Decide again. */
+  /**
+   * The decision was committed but had no effect, because a precondition no longer held. The caller should decide
+   * again.
+   */
   | { readonly kind: 'not-applied'; readonly failed: Precondition }
   | { readonly kind: 'refused'; readonly why: 'no_leader' | 'storage_failed' | 'overloaded' | 'stopping' | 'too_large' }
-  /** It may be in the log. This node does not know what became of it. */
+  /** The decision may be in the log, but this node does not know whether it was committed. */
   | { readonly kind: 'unknown' };
 
-export type Settle = (outcome: ProposeOutcome) => void;
+export type ProposalCallback = (outcome: ProposeOutcome) => void;
 
-/** Like `propose`, but returns a promise. Creations and claims do not use it, because there are too many of them. */
-export const proposed = (
-  replica: { propose(pair: LogDecision, settle: Settle): void },
+/** The promise form of `propose`. Task creations and claims are too frequent to use it. */
+export const proposeAsync = (
+  replica: { propose(pair: LogDecision, settle: ProposalCallback): void },
   pair: LogDecision,
 ): Promise<ProposeOutcome> => new Promise((settle) => replica.propose(pair, settle));
 
 /** The author of a decision: the node itself, or a client. */
 export type Proposer = 'node' | 'client';
 /**
- * The answer if this node stops leading while the decision is in its log: `doubt` says at once that the outcome is
- * unknown, `follow` waits until the log shows it.
+ * What happens to an uncommitted proposal when this node loses leadership: `doubt` resolves it as unknown immediately,
+ * and `follow` waits until the log shows the outcome.
  */
-export type OnceDeposed = 'doubt' | 'follow';
+export type DeposedPolicy = 'doubt' | 'follow';
 
-interface Waiting {
+interface PendingProposal {
   readonly pair: LogDecision;
   readonly encoded: string;
-  readonly settle: Settle;
-  readonly onceDeposed: OnceDeposed;
+  readonly settle: ProposalCallback;
+  readonly deposedPolicy: DeposedPolicy;
 }
 
-export interface OwnEntry {
+export interface ProposedEntry {
   readonly data: string;
   readonly content: EntryContent;
-  readonly waiters: readonly Waiting[];
+  readonly waiters: readonly PendingProposal[];
 }
 
 export class ProposalQueue {
-  #waiting: Waiting[] = [];
-  #waitingChars = 0;
-  /** Entries given to the core in this turn, by proposal id. */
-  readonly #handed = new Map<number, OwnEntry>();
+  #pending: PendingProposal[] = [];
+  #pendingChars = 0;
+  /** Entries passed to the Raft core in this turn, by proposal id. */
+  readonly #submitted = new Map<number, ProposedEntry>();
   /** Entries that this node proposed as the leader, and that are not applied yet. */
-  readonly #inLog = new Map<LogIndex, OwnEntry & { readonly term: Term }>();
-  readonly #left = new LeftInLog();
+  readonly #inLog = new Map<LogIndex, ProposedEntry & { readonly term: Term }>();
+  readonly #orphaned = new OrphanedProposals();
   #nextProposalId = 1;
-  readonly #readable: () => number;
-  /** The version of entries in which the waiting decisions are written. */
+  readonly #getReadableVersion: () => number;
+  /** The entry version in which the pending decisions are encoded. */
   #version = 1;
 
-  /** `readable` returns the version that all members can read at present. */
-  constructor(readable: () => number) {
-    this.#readable = readable;
+  /** `getReadableVersion` returns the entry version that all members can currently read. */
+  constructor(getReadableVersion: () => number) {
+    this.#getReadableVersion = getReadableVersion;
   }
 
   get waiting(): number {
-    return this.#waiting.length;
+    return this.#pending.length;
   }
-  /** Whether requests of clients must be refused. */
+  /** Whether client requests must be refused as overloaded. */
   get isFull(): boolean {
-    return this.#waiting.length >= PROPOSALS_WAITING_MAX || this.#waitingChars >= PROPOSALS_WAITING_CHARS_MAX;
+    return this.#pending.length >= PROPOSALS_PENDING_MAX || this.#pendingChars >= PROPOSALS_PENDING_CHARS_MAX;
   }
 
-  add(pair: LogDecision, settle: Settle, from: Proposer, onceDeposed: OnceDeposed = 'doubt'): void {
-    this.#writeForAll();
+  add(pair: LogDecision, settle: ProposalCallback, from: Proposer, deposedPolicy: DeposedPolicy = 'doubt'): void {
+    this.#syncEncodingVersion();
     const encoded = encodeDecision(pair, this.#version);
-    if (encoded.length > PAIR_CHARS_MAX) {
+    if (encoded.length > DECISION_CHARS_MAX) {
       invariant(from === 'client', 'I10', `a decision of ${encoded.length} characters fits no message between nodes`);
       settle({ kind: 'refused', why: 'too_large' });
       return;
     }
-    this.#waitingChars += encoded.length;
-    this.#waiting.push({ pair, encoded, settle, onceDeposed });
+    this.#pendingChars += encoded.length;
+    this.#pending.push({ pair, encoded, settle, deposedPolicy });
   }
 
   /**
-   * Takes as many entries as fit into one turn. Each decision was already encoded when it came, so this costs little.
+   * Batches pending decisions into as many entries as one turn may write. This is cheap, because decisions are encoded
+   * on arrival.
    */
-  gather(atMs: number): { readonly proposals: readonly Proposal[]; readonly pairs: number } {
-    this.#writeForAll();
+  takeBatch(atMs: number): { readonly proposals: readonly Proposal[]; readonly pairs: number } {
+    this.#syncEncodingVersion();
     const proposals: Proposal[] = [];
     let taken = 0;
     let bytes = 0;
-    while (taken < this.#waiting.length && taken < TURN_PAIRS_MAX && bytes < TURN_BYTES_MAX) {
+    while (taken < this.#pending.length && taken < TURN_DECISIONS_MAX && bytes < TURN_BYTES_MAX) {
       const from = taken;
       let entryBytes = 0;
-      while (taken < this.#waiting.length && taken - from < ENTRY_PAIRS_MAX) {
-        const size = this.#waiting[taken]?.encoded.length ?? 0;
+      while (taken < this.#pending.length && taken - from < ENTRY_DECISIONS_MAX) {
+        const size = this.#pending[taken]?.encoded.length ?? 0;
         if (taken > from && entryBytes + size > ENTRY_BYTES_MAX) break;
         entryBytes += size;
         taken += 1;
       }
       bytes += entryBytes;
-      this.#waitingChars -= entryBytes;
-      proposals.push(this.#entryOf(this.#waiting.slice(from, taken), atMs));
+      this.#pendingChars -= entryBytes;
+      proposals.push(this.#createEntry(this.#pending.slice(from, taken), atMs));
     }
-    this.#waiting = taken === this.#waiting.length ? [] : this.#waiting.slice(taken);
+    this.#pending = taken === this.#pending.length ? [] : this.#pending.slice(taken);
     return { proposals, pairs: taken };
   }
 
   /**
-   * The version can be raised while decisions wait, and an election can take that back. Then they are encoded again,
-   * because a reader fills in what was left out according to the version.
+   * Re-encodes the pending decisions if the readable version has changed: it can be raised, and an election can revert
+   * that. Decoders fill in omitted fields according to the version.
    */
-  #writeForAll(): void {
-    const version = this.#readable();
-    if (version !== this.#version && this.#waiting.length > 0) {
-      this.#waiting = this.#waiting.map((one) => ({ ...one, encoded: encodeDecision(one.pair, version) }));
-      this.#waitingChars = this.#waiting.reduce((sum, { encoded }) => sum + encoded.length, 0);
+  #syncEncodingVersion(): void {
+    const version = this.#getReadableVersion();
+    if (version !== this.#version && this.#pending.length > 0) {
+      this.#pending = this.#pending.map((one) => ({ ...one, encoded: encodeDecision(one.pair, version) }));
+      this.#pendingChars = this.#pending.reduce((sum, { encoded }) => sum + encoded.length, 0);
     }
     this.#version = version;
   }
 
-  #entryOf(waiters: readonly Waiting[], atMs: number): Proposal {
+  #createEntry(waiters: readonly PendingProposal[], atMs: number): Proposal {
     const proposalId = this.#nextProposalId++;
     const v = this.#version;
     const encoded = waiters.map((one) => one.encoded);
     const data = joinEncodedDecisions(v, atMs, encoded);
-    this.#handed.set(proposalId, {
+    this.#submitted.set(proposalId, {
       data,
       content: { v, atMs, pairs: waiters.map(({ pair }) => pair) },
       waiters,
@@ -145,20 +149,20 @@ export class ProposalQueue {
     return { proposalId, kind: 'events', data };
   }
 
-  accepted(proposalId: number, index: LogIndex, term: Term): void {
-    const own = this.#handed.get(proposalId);
-    this.#handed.delete(proposalId);
+  onAccepted(proposalId: number, index: LogIndex, term: Term): void {
+    const own = this.#submitted.get(proposalId);
+    this.#submitted.delete(proposalId);
     if (own !== undefined) this.#inLog.set(index, { ...own, term });
   }
 
-  refused(proposalId: number): void {
-    const own = this.#handed.get(proposalId);
-    this.#handed.delete(proposalId);
+  onRefused(proposalId: number): void {
+    const own = this.#submitted.get(proposalId);
+    this.#submitted.delete(proposalId);
     for (const { settle } of own?.waiters ?? []) settle({ kind: 'refused', why: 'no_leader' });
   }
 
-  /** Returns the entry at this index if it was proposed here. Then it need not be read from the log. */
-  at(index: LogIndex): OwnEntry | undefined {
+  /** Returns the entry at this index if this node proposed it, which saves reading it from the log. */
+  at(index: LogIndex): ProposedEntry | undefined {
     return this.#inLog.get(index);
   }
 
@@ -166,124 +170,131 @@ export class ProposalQueue {
     this.#inLog.delete(index);
   }
 
-  refuseWaiting(why: 'storage_failed' | 'stopping'): void {
-    this.#waitingChars = 0;
-    for (const { settle } of this.#waiting.splice(0)) settle({ kind: 'refused', why });
+  refusePending(why: 'storage_failed' | 'stopping'): void {
+    this.#pendingChars = 0;
+    for (const { settle } of this.#pending.splice(0)) settle({ kind: 'refused', why });
   }
 
   /**
-   * A node that stops leading does not know whether the entries in its log will be committed. Their callers must be
-   * answered all the same (known bug 22).
+   * A deposed leader does not know whether its entries will be committed, but their proposers must still get an outcome
+   * (known bug 22).
    */
-  roleIs(role: RaftRole): void {
-    // A node that was removed does not hear what is committed.
-    if (role === 'removed') this.doubtAll();
-    else if (role !== 'leader') this.#deposed();
+  onRoleChanged(role: RaftRole): void {
+    // A removed node never learns what is committed.
+    if (role === 'removed') this.resolveAllUnknown();
+    else if (role !== 'leader') this.#onDeposed();
   }
 
-  #deposed(): void {
-    const left = [...this.#inLog];
+  #onDeposed(): void {
+    const orphaned = [...this.#inLog];
     this.#inLog.clear();
-    for (const [index, { term, waiters }] of left)
-      for (const [at, waiter] of waiters.entries()) this.#leave(waiter, at, index, term);
+    for (const [index, { term, waiters }] of orphaned)
+      for (const [at, waiter] of waiters.entries()) this.#orphan(waiter, at, index, term);
   }
 
-  #leave({ settle, onceDeposed }: Waiting, at: number, index: LogIndex, term: Term): void {
-    if (onceDeposed === 'doubt') settle({ kind: 'unknown' });
+  #orphan({ settle, deposedPolicy }: PendingProposal, at: number, index: LogIndex, term: Term): void {
+    if (deposedPolicy === 'doubt') settle({ kind: 'unknown' });
     else
-      this.#left.add({
+      this.#orphaned.add({
         index,
         term,
         at,
-        done: (result) => settle(outcomeOf(result, index)),
-        neverDone: () => settle({ kind: 'refused', why: 'no_leader' }),
-        doubt: () => settle({ kind: 'unknown' }),
+        onApplied: (result) => settle(toProposeOutcome(result, index)),
+        onDiscarded: () => settle({ kind: 'refused', why: 'no_leader' }),
+        onUnknown: () => settle({ kind: 'unknown' }),
       });
   }
 
-  /** Whether the log may still hold decisions from an earlier time when this node led. */
-  get hasLeft(): boolean {
-    return !this.#left.isEmpty;
+  /** Whether the log may still hold unresolved proposals from an earlier leadership of this node. */
+  get hasOrphaned(): boolean {
+    return !this.#orphaned.isEmpty;
   }
-  committed(index: LogIndex, term: Term, results: readonly ApplyResult[]): void {
-    this.#left.committed(index, term, results);
-  }
-
-  /** Called again and again. */
-  look(isLed: boolean, nowMs: number): void {
-    this.#left.look(isLed, nowMs);
+  onCommitted(index: LogIndex, term: Term, results: readonly ApplyResult[]): void {
+    this.#orphaned.onCommitted(index, term, results);
   }
 
-  /** A snapshot has replaced the log, and does not tell what was in it. */
-  replaced(): void {
-    this.#left.doubtAll();
+  /** Called periodically to time out orphaned proposals. */
+  poll(hasLeader: boolean, nowMs: number): void {
+    this.#orphaned.poll(hasLeader, nowMs);
   }
 
-  /** The entries given to the core may be in the log or not. Nobody knows before the next start. */
-  doubtAll(): void {
-    const doubted = [...this.#handed.values(), ...this.#inLog.values()];
-    this.#handed.clear();
+  /** Called when a snapshot has replaced the log. A snapshot does not show which entries it covers. */
+  onLogReplaced(): void {
+    this.#orphaned.resolveAllUnknown();
+  }
+
+  /**
+   * Resolves as unknown all entries passed to the Raft core. Only the next start shows whether they reached the log.
+   */
+  resolveAllUnknown(): void {
+    const unresolved = [...this.#submitted.values(), ...this.#inLog.values()];
+    this.#submitted.clear();
     this.#inLog.clear();
-    for (const own of doubted) for (const { settle } of own.waiters) settle({ kind: 'unknown' });
-    this.#left.doubtAll();
+    for (const own of unresolved) for (const { settle } of own.waiters) settle({ kind: 'unknown' });
+    this.#orphaned.resolveAllUnknown();
   }
 }
 
-export const outcomeOf = (result: ApplyResult, index: LogIndex): ProposeOutcome =>
+export const toProposeOutcome = (result: ApplyResult, index: LogIndex): ProposeOutcome =>
   result.applied ? { kind: 'applied', index } : { kind: 'not-applied', failed: result.failed };
 
-interface LeftPair {
+interface OrphanedProposal {
   readonly index: LogIndex;
   readonly term: Term;
-  /** The place of the decision in its entry. */
+  /** The index of the decision within its entry. */
   readonly at: number;
-  done(result: ApplyResult): void;
-  /** It was certainly not done, and may be decided again. */
-  neverDone(): void;
-  doubt(): void;
+  onApplied(result: ApplyResult): void;
+  /** The decision was definitely not applied and may be made again. */
+  onDiscarded(): void;
+  onUnknown(): void;
 }
 
 /**
- * Decisions that were in the log of a leader when it was deposed. Its own log tells later what became of them, because
- * index and term identify an entry (paper §5.3, known bug 22). If that entry is committed, they were done. If another
- * entry is committed at the same index, or one of a later term at or before it, they never will be, because terms in a
- * log never go down. That the log was cut off says nothing: another node may still have the entries, and lead.
+ * Proposals that were uncommitted in a leader's log when it was deposed. Its own log shows their outcome later, because
+ * index and term identify an entry (paper §5.3, known bug 22). If that entry is committed, they were applied. If
+ * another entry is committed at the same index, or one of a later term at or before it, they never will be, because
+ * terms in a log never decrease. Truncation of the local log proves nothing: another node may still have the entries
+ * and become the leader.
  */
-export class LeftInLog {
-  #pairs: LeftPair[] = [];
+export class OrphanedProposals {
+  #proposals: OrphanedProposal[] = [];
   #leaderlessSinceMs: number | null = null;
 
   get isEmpty(): boolean {
-    return this.#pairs.length === 0;
+    return this.#proposals.length === 0;
   }
 
-  add(pair: LeftPair): void {
-    this.#pairs.push(pair);
+  add(proposal: OrphanedProposal): void {
+    this.#proposals.push(proposal);
   }
 
-  /** Called for each committed entry, in the order of the log. `results` are those of its decisions. */
-  committed(index: LogIndex, term: Term, results: readonly ApplyResult[]): void {
-    this.#pairs = this.#pairs.filter((pair) => {
-      if (pair.index === index && pair.term === term) {
-        const result = results[pair.at];
-        invariant(result !== undefined, 'I4', `entry ${index} has no result for its pair ${pair.at}`);
-        pair.done(result);
+  /** Called for each committed entry, in log order. `results` holds the results of the entry's decisions. */
+  onCommitted(index: LogIndex, term: Term, results: readonly ApplyResult[]): void {
+    this.#proposals = this.#proposals.filter((proposal) => {
+      if (proposal.index === index && proposal.term === term) {
+        const result = results[proposal.at];
+        invariant(result !== undefined, 'I4', `entry ${index} has no result for its pair ${proposal.at}`);
+        proposal.onApplied(result);
         return false;
       }
-      if (pair.index > index && pair.term >= term) return true;
-      pair.neverDone();
+      if (proposal.index > index && proposal.term >= term) return true;
+      proposal.onDiscarded();
       return false;
     });
   }
 
-  /** Without a leader nothing is committed. If the majority is lost for good, the log would never tell. */
-  look(isLed: boolean, nowMs: number): void {
-    this.#leaderlessSinceMs = isLed || this.isEmpty ? null : (this.#leaderlessSinceMs ?? nowMs);
-    if (this.#leaderlessSinceMs !== null && nowMs - this.#leaderlessSinceMs >= NO_LEADER_WAIT_MS) this.doubtAll();
+  /**
+   * Gives up after NO_LEADER_WAIT_MS without a leader. If the majority is permanently lost, the log never shows the
+   * outcome.
+   */
+  poll(hasLeader: boolean, nowMs: number): void {
+    this.#leaderlessSinceMs = hasLeader || this.isEmpty ? null : (this.#leaderlessSinceMs ?? nowMs);
+    if (this.#leaderlessSinceMs !== null && nowMs - this.#leaderlessSinceMs >= NO_LEADER_WAIT_MS)
+      this.resolveAllUnknown();
   }
 
-  /** The log will tell nothing more about them. */
-  doubtAll(): void {
-    for (const pair of this.#pairs.splice(0)) pair.doubt();
+  /** Resolves all proposals as unknown, because the log will not show their outcome. */
+  resolveAllUnknown(): void {
+    for (const proposal of this.#proposals.splice(0)) proposal.onUnknown();
   }
 }

@@ -1,17 +1,17 @@
 import type { RaftInitialState, RaftTimings } from '../../raft/ports.ts';
 import { memberId } from '../../raft/types.ts';
 import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
-import { ELECTION_TIMEOUT_MAX_MS, ELECTION_TIMEOUT_MIN_MS, HEARTBEAT_MS } from '../limits.ts';
-import type { NodeParts } from '../node-parts.ts';
+import { ELECTION_TIMEOUT_MAX_MS, ELECTION_TIMEOUT_MIN_MS, RAFT_HEARTBEAT_INTERVAL_MS } from '../limits.ts';
+import type { NodeDeps } from '../node-parts.ts';
 
-/** The content of the disk, as consensus needs it at the start. */
-export const raftStartOf = ({
+/** Builds the Raft core's initial state from the persisted log and state. */
+export const readRaftStart = ({
   log,
   projection,
   configurations,
   identity,
   featureLevel,
-}: NodeParts): RaftInitialState => ({
+}: NodeDeps): RaftInitialState => ({
   self: memberId(identity.nodeId, identity.instance),
   hardState: log.hardState,
   configurations,
@@ -25,7 +25,7 @@ export const raftStartOf = ({
 });
 
 export const RAFT_TIMINGS: RaftTimings = {
-  heartbeatMs: HEARTBEAT_MS,
+  heartbeatMs: RAFT_HEARTBEAT_INTERVAL_MS,
   electionTimeoutMinMs: ELECTION_TIMEOUT_MIN_MS,
   electionTimeoutMaxMs: ELECTION_TIMEOUT_MAX_MS,
 };

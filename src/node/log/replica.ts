@@ -14,23 +14,34 @@ import type { SnapshotStore } from '../../store/snapshots/snapshot-store.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import type { LogDecision } from '../../tasks/entry.ts';
 import { ENTRY_VERSION, FIRST_RELEASED_ENTRY_VERSION } from '../../tasks/entry-version.ts';
-import { createHistogram, FSYNC_BUCKETS_SECONDS, type RunningHistogram } from '../histogram.ts';
-import { GATHERING_MS_MAX, TICK_EVERY_MS_MAX, TICK_LATE_MS, TICK_MOVED_MS, TURN_PAIRS_MAX } from '../limits.ts';
-import { type AppliedEntry, Applying } from './applying.ts';
-import { carryOutSnapshot, DiskWork, type LogWriter } from './disk-work.ts';
-import { type OnceDeposed, ProposalQueue, type Proposer, type Settle } from './proposal-queue.ts';
-import type { Tracing } from './tracing.ts';
+import { createHistogram, FSYNC_BUCKETS_SECONDS, type HistogramRecorder } from '../histogram.ts';
+import {
+  BATCH_WAIT_MS_MAX,
+  TICK_INTERVAL_MS_MAX,
+  TICK_RESCHEDULE_THRESHOLD_MS,
+  TICK_SLACK_MS,
+  TURN_DECISIONS_MAX,
+} from '../limits.ts';
+import { type AppliedEntry, Applier } from './applying.ts';
+import { executeSnapshotEffect, type LogWriter, WriteQueue } from './disk-work.ts';
+import { type DeposedPolicy, type ProposalCallback, ProposalQueue, type Proposer } from './proposal-queue.ts';
+import type { Tracer } from './tracing.ts';
 
-/** This node's copy of the log and its state. `../turn.ts` shows how a turn uses it. */
+/**
+ * Callbacks from the replica, which drives Raft over this node's copy of the log and the state. See `../turn.ts` for
+ * its use.
+ */
 export interface ReplicaListener {
-  /** Takes one turn, because there is something to do (`../turn.ts`). `time` is what consensus has to know first. */
+  /** Runs one turn (`../turn.ts`). `time` must be the first input to the Raft core. */
   turn(time: Input): void;
-  /** A snapshot has replaced the state. The entries in it were applied elsewhere and are not reported. */
+  /**
+   * A snapshot has replaced the state. The entries that it covers were applied on another node and are not reported.
+   */
   replaced(): void;
   roleChanged(role: RaftRole, term: Term, leader: MemberId | null): void;
-  /** The first entry of this leader is applied. From now on it may decide (I5). */
+  /** This leader has applied the first entry of its term and may now make decisions (I5). */
   termStarted(term: Term): void;
-  /** An impossible message was dropped. */
+  /** An invalid message was dropped. */
   dropped(from: MemberId, cause: string): void;
   failed(error: Error): void;
 }
@@ -42,12 +53,12 @@ interface ReplicaOptions {
   readonly write: LogWriter;
   readonly projection: Projection;
   readonly snapshots: SnapshotStore;
-  /** They get the messages of a turn before its write begins. */
+  /** The peers. They get a turn's messages before its disk write starts. */
   readonly peers: () => { sendRaft(messages: readonly Message[]): void; lookFor(peer: MemberId): void };
   readonly clock: Clock;
   readonly random: () => number;
   readonly listener: ReplicaListener;
-  readonly tracing: Tracing;
+  readonly tracer: Tracer;
 }
 
 export class Replica {
@@ -57,22 +68,22 @@ export class Replica {
   readonly #listener: ReplicaListener;
   readonly #proposals: ProposalQueue;
   readonly #reads: ReadBarriers;
-  readonly #changes = new PendingAsks<ChangeOutcome>();
-  readonly #transfers = new PendingAsks<TransferOutcome>();
-  /** Messages and completed work that wait for the next turn, in the order in which they arrived. */
-  #arrived: Input[] = [];
-  readonly #disk: DiskWork;
-  readonly #applying: Applying;
-  readonly #start: TurnStart;
+  readonly #changes = new PendingRequests<ChangeOutcome>();
+  readonly #transfers = new PendingRequests<TransferOutcome>();
+  /** Messages and work completions waiting for the next turn, in arrival order. */
+  #inbox: Input[] = [];
+  readonly #disk: WriteQueue;
+  readonly #applier: Applier;
+  readonly #turnScheduler: TurnScheduler;
   #inTurn = false;
-  /** Another turn was asked for during this one, for example because something fell due. */
-  #wanted = false;
-  readonly ticking: Ticking;
-  /** The log is about to be closed, so nothing more is done. */
-  #isOver = false;
-  #ended: 'stopping' | 'storage_failed' | null = null;
+  /** Another turn was requested during the current one, for example because a run became due. */
+  #isTurnRequested = false;
+  readonly ticker: Ticker;
+  /** The log is about to be closed, so no more turns run. */
+  #isClosed = false;
+  #endReason: 'stopping' | 'storage_failed' | null = null;
   readonly counters = { proposals: 0, entries: 0, turns: 0, fsyncs: 0, elections: 0 };
-  readonly fsyncSeconds: RunningHistogram = createHistogram(FSYNC_BUCKETS_SECONDS);
+  readonly fsyncSeconds: HistogramRecorder = createHistogram(FSYNC_BUCKETS_SECONDS);
 
   constructor(options: ReplicaOptions) {
     this.#options = options;
@@ -83,238 +94,244 @@ export class Replica {
       Math.max(FIRST_RELEASED_ENTRY_VERSION, Math.min(ENTRY_VERSION, featureLevelOf(this.#core.configuration))),
     );
     this.#reads = new ReadBarriers(options.identity.incarnation);
-    this.#start = new TurnStart(options.clock, this.#proposals, () => {
-      // Time passes between ticks, and a read must count as confirmed at the present time.
+    this.#turnScheduler = new TurnScheduler(options.clock, this.#proposals, () => {
+      // Pass the current time, because it advances between ticks and a read must be confirmed as of now.
       this.#turn({ type: 'now', monotonicMs: options.clock.monotonicMs() });
     });
-    this.ticking = new Ticking(options, (tick) => {
+    this.ticker = new Ticker(options, (tick) => {
       this.#turn(tick);
-      this.#proposals.look(this.#core.role.context.leader !== null, this.#core.monotonicMs);
+      this.#proposals.poll(this.#core.role.context.leader !== null, this.#core.monotonicMs);
     });
-    this.#disk = new DiskWork({
+    this.#disk = new WriteQueue({
       ...options,
       monotonicMs: () => this.#options.clock.monotonicMs(),
-      isStateBusy: () => this.#applying.isWaiting,
-      completed: (input) => this.take(input),
+      isStateBusy: () => this.#applier.isBlocked,
+      completed: (input) => this.enqueue(input),
       wrote: (tookMs) => this.fsyncSeconds.observe(tookMs / 1_000),
-      installed: ({ index }) => this.#stateReplaced(index),
-      failed: (error) => this.#broken(error),
+      installed: ({ index }) => this.#onStateReplaced(index),
+      failed: (error) => this.#handleFailure(error),
     });
-    this.#applying = new Applying({
+    this.#applier = new Applier({
       ...options,
       proposals: this.#proposals,
-      reached: (index) => this.#reads.applied(index),
+      onApplied: (index) => this.#reads.onApplied(index),
       termStarted: options.listener.termStarted,
-      replaced: (index) => {
-        this.#stateReplaced(index);
-        this.take({ type: 'applied', index });
+      onReplaced: (index) => {
+        this.#onStateReplaced(index);
+        this.enqueue({ type: 'applied', index });
       },
-      goOn: () => this.#goOn(),
-      failed: (error) => this.#broken(error),
+      onUnblocked: () => this.#onUnblocked(),
+      failed: (error) => this.#handleFailure(error),
     });
   }
 
-  /** The first tick comes at once, because a node that is alone has nobody to wait for. */
+  /** Ticks immediately, because a single node has no election timeout to wait for. */
   start(): void {
-    this.ticking.tick();
+    this.ticker.tick();
   }
 
-  /** Whether this node leads and accepts decisions. */
+  /** Whether this node is the leader and accepts proposals. */
   get isLeading(): boolean {
-    return this.#ended === null && roleOf(this.#core.role) === 'leader';
+    return this.#endReason === null && roleOf(this.#core.role) === 'leader';
   }
   get core(): Readonly<RaftCore> {
     return this.#core;
   }
-  /** The last entry that was applied to the state. */
+  /** The index of the last entry applied to the state. */
   get appliedIndex(): LogIndex {
-    return this.#applying.index;
+    return this.#applier.index;
   }
   /** Whether there are committed entries that are not applied yet. */
   get isBehind(): boolean {
-    return this.#applying.isBehind;
+    return this.#applier.isBehind;
   }
 
-  /**
-   * Runs `work`, which replaces the file of the state, and applies nothing meanwhile. If a snapshot is replacing it
-   * already, `work` is not run.
-   */
-  whileStill = async (work: () => Promise<LogIndex>): Promise<void> =>
-    this.#disk.isInstalling ? undefined : this.#applying.standStill(work);
+  /** Pauses applying while `work` replaces the state file. Skips `work` if a snapshot is already being installed. */
+  pauseApplyingWhile = async (work: () => Promise<LogIndex>): Promise<void> =>
+    this.#disk.isInstalling ? undefined : this.#applier.pauseWhile(work);
 
-  /** Takes a message, or the news that some work is done, for the next turn. */
-  take(input: Input): void {
-    if (this.#ended === 'storage_failed' || this.#isOver) return;
-    this.#arrived.push(input);
+  /** Queues a message or a work completion for the next turn. */
+  enqueue(input: Input): void {
+    if (this.#endReason === 'storage_failed' || this.#isClosed) return;
+    this.#inbox.push(input);
     if (!canDeferInput(this.#core, input)) this.wake();
   }
 
   changeMembers(change: MembershipChange): Promise<ChangeOutcome> {
-    if (this.#ended !== null) return Promise.resolve({ kind: 'refused', reason: 'this node has ended' });
-    return this.#changes.ask((changeId) => this.take({ type: 'change-members', changeId, change }));
+    if (this.#endReason !== null) return Promise.resolve({ kind: 'refused', reason: 'this node has ended' });
+    return this.#changes.request((changeId) => this.enqueue({ type: 'change-members', changeId, change }));
   }
 
   transferTo(to: NodeId): Promise<TransferOutcome> {
-    if (this.#ended !== null) return Promise.resolve({ kind: 'refused', reason: 'this node has ended' });
-    return this.#transfers.ask((transferId) => this.take({ type: 'transfer', transferId, to }));
+    if (this.#endReason !== null) return Promise.resolve({ kind: 'refused', reason: 'this node has ended' });
+    return this.#transfers.request((transferId) => this.enqueue({ type: 'transfer', transferId, to }));
   }
 
   /**
-   * Puts a decision into the next turn. `settle` is called once, when its fate is known here. Only requests of clients
-   * are limited here. The node's own decisions are limited by its claims, and a result that was refused would leave its
-   * attempt open (I7).
+   * Queues a decision for the next turn. `settle` is called once with the outcome. Only client proposals are subject to
+   * the queue limit: the node's own are bounded by its claims, and refusing a result would leave its attempt open (I7).
    */
-  propose(pair: LogDecision, settle: Settle, from: Proposer = 'node', onceDeposed: OnceDeposed = 'doubt'): void {
-    if (this.#ended !== null) settle({ kind: 'refused', why: this.#ended });
+  propose(
+    pair: LogDecision,
+    settle: ProposalCallback,
+    from: Proposer = 'node',
+    deposedPolicy: DeposedPolicy = 'doubt',
+  ): void {
+    if (this.#endReason !== null) settle({ kind: 'refused', why: this.#endReason });
     else if (from === 'client' && this.#proposals.isFull) settle({ kind: 'refused', why: 'overloaded' });
     else {
-      this.#proposals.add(pair, settle, from, onceDeposed);
-      // A decision that is made during a turn is mostly part of it. If not, the end of the turn finds it waiting.
+      this.#proposals.add(pair, settle, from, deposedPolicy);
+      // A decision made during a turn is usually included in it. Otherwise the end of the turn schedules another.
       if (!this.#inTurn) this.wake();
     }
   }
 
-  /** Resolves to true when all acknowledged writes are applied here, and to false if nobody leads. */
+  /** Resolves to true when this node has applied all acknowledged writes, and to false if there is no leader. */
   readBarrier(): Promise<boolean> {
-    if (this.#ended !== null) return Promise.resolve(this.showsAll);
-    const ready = this.#reads.ask();
+    if (this.#endReason !== null) return Promise.resolve(this.hasLatestState);
+    const ready = this.#reads.request();
     this.wake();
     return ready;
   }
 
-  /** The disk failed while this node was the only voter, so no other node can have acknowledged anything newer. */
-  get showsAll(): boolean {
+  /**
+   * Whether the applied state is still the latest after a disk failure. That holds for a sole voter, because no other
+   * node can have acknowledged anything newer.
+   */
+  get hasLatestState(): boolean {
     const { voters, self, role, durableIndex } = this.#core;
-    const decided = this.#ended === 'storage_failed' && isSoleVoter(voters, self) && roleOf(role) === 'leader';
+    const decided = this.#endReason === 'storage_failed' && isSoleVoter(voters, self) && roleOf(role) === 'leader';
     return decided && this.appliedIndex >= durableIndex;
   }
 
   wake(): void {
-    if (this.#inTurn) this.#wanted = true;
-    else this.#start.soon();
+    if (this.#inTurn) this.#isTurnRequested = true;
+    else this.#turnScheduler.schedule();
   }
 
-  /** Accepts no more decisions. What is already in the log is still carried out. */
+  /** Stops accepting proposals. Entries that are already in the log are still applied. */
   stop(): void {
-    if (this.#ended === null) this.#ended = 'stopping';
-    this.ticking.stop();
-    this.#proposals.refuseWaiting('stopping');
-    this.#reads.settleAll(false);
+    if (this.#endReason === null) this.#endReason = 'stopping';
+    this.ticker.stop();
+    this.#proposals.refusePending('stopping');
+    this.#reads.resolveAll(false);
   }
 
-  /** Called after `stop`. Resolves when the disk is idle and every caller has an answer. */
-  async end(): Promise<void> {
-    this.#isOver = true;
-    while (this.#ended !== 'storage_failed' && this.#disk.isWriting) await nextTurnOf(this.#options.clock);
-    this.#proposals.doubtAll();
-    this.#reads.settleAll(false);
-    this.#changes.answerAll({ kind: 'unknown' });
-    this.#transfers.answerAll({ kind: 'unknown' });
+  /** Call after `stop`. Resolves when the disk is idle and every pending request has been resolved. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    while (this.#endReason !== 'storage_failed' && this.#disk.isWriting) await nextTurnOf(this.#options.clock);
+    this.#proposals.resolveAllUnknown();
+    this.#reads.resolveAll(false);
+    this.#changes.resolveAll({ kind: 'unknown' });
+    this.#transfers.resolveAll({ kind: 'unknown' });
   }
 
   /** Resolves when everything that is committed is applied. */
   async idle(): Promise<void> {
-    while (this.#ended !== 'storage_failed' && this.#applying.isBehind) await nextTurnOf(this.#options.clock);
+    while (this.#endReason !== 'storage_failed' && this.#applier.isBehind) await nextTurnOf(this.#options.clock);
   }
 
-  /** Stops at once. Only the next start shows what reached the disk, so until then it counts as unknown. */
+  /**
+   * Stops immediately. Pending proposals resolve as unknown, because only the next start shows what reached the disk.
+   */
   fail(): void {
-    if (this.#ended === 'storage_failed') return;
-    this.#ended = 'storage_failed';
-    this.ticking.stop();
-    this.#proposals.doubtAll();
-    this.#proposals.refuseWaiting('storage_failed');
-    this.#reads.settleAll(this.showsAll);
-    this.#changes.answerAll({ kind: 'unknown' });
-    this.#transfers.answerAll({ kind: 'unknown' });
+    if (this.#endReason === 'storage_failed') return;
+    this.#endReason = 'storage_failed';
+    this.ticker.stop();
+    this.#proposals.resolveAllUnknown();
+    this.#proposals.refusePending('storage_failed');
+    this.#reads.resolveAll(this.hasLatestState);
+    this.#changes.resolveAll({ kind: 'unknown' });
+    this.#transfers.resolveAll({ kind: 'unknown' });
   }
 
   #turn(time: Input): void {
-    if (this.#ended === 'storage_failed' || this.#isOver) return;
+    if (this.#endReason === 'storage_failed' || this.#isClosed) return;
     this.#inTurn = true;
     try {
       this.counters.turns += 1;
       this.#listener.turn(time);
-      this.ticking.turned();
+      this.ticker.afterTurn();
     } catch (error) {
-      this.#broken(error);
+      this.#handleFailure(error);
     } finally {
       this.#inTurn = false;
     }
     if (this.#log.checkpointDue) this.#options.clock.nextTurn(() => this.#maintain());
-    this.#wakeForMore();
+    this.#wakeIfWorkPending();
   }
 
-  #wakeForMore(): void {
-    if (this.#arrived.length > 0) this.wake();
-    if (this.#applying.isWaiting || this.#disk.isInstalling) return;
-    if (this.#wanted || this.#proposals.waiting > 0 || this.#reads.waiting > 0 || this.#applying.isBehind) {
-      this.#wanted = false;
+  #wakeIfWorkPending(): void {
+    if (this.#inbox.length > 0) this.wake();
+    if (this.#applier.isBlocked || this.#disk.isInstalling) return;
+    if (this.#isTurnRequested || this.#proposals.waiting > 0 || this.#reads.waiting > 0 || this.#applier.isBehind) {
+      this.#isTurnRequested = false;
       this.wake();
     }
   }
 
-  /** A checkpoint takes milliseconds, so it comes after the answers of this turn. */
+  /** Checkpoints the log. This takes milliseconds, so it runs after the turn's responses. */
   #maintain(): void {
-    if (this.#ended !== null || !this.#log.checkpointDue) return;
+    if (this.#endReason !== null || !this.#log.checkpointDue) return;
     try {
       this.#log.maintain();
     } catch (error) {
-      this.#broken(error);
+      this.#handleFailure(error);
     }
   }
 
-  #broken(error: unknown): void {
+  #handleFailure(error: unknown): void {
     this.fail();
     this.#listener.failed(error instanceof Error ? error : new Error(String(error)));
   }
 
-  /** Takes what has arrived since the turn before. */
-  arrived(): readonly Input[] {
-    const arrived = this.#arrived;
-    this.#arrived = [];
-    return arrived;
-  }
-
-  /** Whether anything may be put into the next entry. */
-  get #hasRoom(): boolean {
-    return !this.#applying.isPressed && !this.#disk.isInstalling;
-  }
-  /** Whether this turn may decide on what is due. */
-  get takesDecisions(): boolean {
-    return this.#ended === null && this.#hasRoom;
-  }
-
-  /** Whether this turn makes an entry. */
-  get isAboutToWrite(): boolean {
-    return this.isLeading && this.#hasRoom && this.#proposals.waiting > 0;
-  }
-
-  /** Makes an entry of the decisions that wait, and takes the reads that wait for the leader's word. */
-  gather(nowMs: number): readonly Input[] {
-    const inputs: Input[] = [];
-    if (!this.#hasRoom) return inputs;
-    if (this.#proposals.waiting > 0) {
-      const { proposals, pairs } = this.#proposals.gather(this.#applying.timeOfEntry(nowMs));
-      this.counters.proposals += pairs;
-      inputs.push({ type: 'propose', proposals });
-    }
-    if (this.#reads.waiting > 0) inputs.push({ type: 'read', readIds: this.#reads.gather() });
+  /** Removes and returns the inputs that have arrived since the previous turn. */
+  takeInputs(): readonly Input[] {
+    const inputs = this.#inbox;
+    this.#inbox = [];
     return inputs;
   }
 
-  /** Steps the core and does what it wants, until nothing more is completed at once. */
+  /** Whether new entries may be proposed: the overlay is not full and no snapshot is being installed. */
+  get #hasCapacity(): boolean {
+    return !this.#applier.isBackpressured && !this.#disk.isInstalling;
+  }
+  /** Whether this turn may claim due runs. */
+  get acceptsDecisions(): boolean {
+    return this.#endReason === null && this.#hasCapacity;
+  }
+
+  /** Whether this turn will append an entry. */
+  get isAboutToWrite(): boolean {
+    return this.isLeading && this.#hasCapacity && this.#proposals.waiting > 0;
+  }
+
+  /** Turns the pending decisions and the pending read barriers into inputs for the Raft core. */
+  takeProposalsAndReads(nowMs: number): readonly Input[] {
+    const inputs: Input[] = [];
+    if (!this.#hasCapacity) return inputs;
+    if (this.#proposals.waiting > 0) {
+      const { proposals, pairs } = this.#proposals.takeBatch(this.#applier.nextEntryTime(nowMs));
+      this.counters.proposals += pairs;
+      inputs.push({ type: 'propose', proposals });
+    }
+    if (this.#reads.waiting > 0) inputs.push({ type: 'read', readIds: this.#reads.takeBatch() });
+    return inputs;
+  }
+
+  /** Steps the Raft core and executes its effects, repeating while effects complete synchronously. */
   step(inputs: readonly Input[]): void {
     let pending = inputs;
     while (pending.length > 0) {
       const completed: Input[] = [];
-      const effects = this.#options.tracing.step(this.#core, this.#applying.index, pending);
-      for (const effect of effects) this.#carryOut(effect, completed);
+      const effects = this.#options.tracer.step(this.#core, this.#applier.index, pending);
+      for (const effect of effects) this.#executeEffect(effect, completed);
       pending = completed;
     }
   }
 
-  #carryOut(effect: Effect, completed: Input[]): void {
+  #executeEffect(effect: Effect, completed: Input[]): void {
     switch (effect.type) {
       case 'send':
         this.#options.peers().sendRaft(effect.messages);
@@ -328,44 +345,44 @@ export class Replica {
         this.counters.entries += effect.entries.length;
         return;
       case 'accepted':
-        for (const { proposalId, index } of effect.at) this.#proposals.accepted(proposalId, index, effect.term);
-        // It may have lost its leadership in the same step.
-        this.#proposals.roleIs(roleOf(this.#core.role));
+        for (const { proposalId, index } of effect.at) this.#proposals.onAccepted(proposalId, index, effect.term);
+        // The node may have lost leadership in the same step.
+        this.#proposals.onRoleChanged(roleOf(this.#core.role));
         return;
       case 'refused':
-        for (const proposalId of effect.proposalIds) this.#proposals.refused(proposalId);
+        for (const proposalId of effect.proposalIds) this.#proposals.onRefused(proposalId);
         return;
       case 'read-ready':
-        this.#reads.confirmed(effect.readIds, effect.index);
-        this.#reads.applied(this.#applying.index);
+        this.#reads.onConfirmed(effect.readIds, effect.index);
+        this.#reads.onApplied(this.#applier.index);
         return;
       case 'read-refused':
-        this.#reads.refused(effect.readIds);
+        this.#reads.onRefused(effect.readIds);
         return;
       case 'role-changed':
         if (effect.role === 'candidate') this.counters.elections += 1;
-        this.#proposals.roleIs(effect.role);
-        this.#rememberRecovering(effect.role);
+        this.#proposals.onRoleChanged(effect.role);
+        this.#persistRecovering(effect.role);
         this.#listener.roleChanged(effect.role, effect.term, effect.leader);
         return;
       case 'committed':
       case 'configuration-changed':
-        // The core is asked for these when they are needed.
+        // These values are read from the Raft core on demand.
         return;
       case 'change-settled':
-        this.#changes.answer(effect.changeId, effect.outcome);
+        this.#changes.resolve(effect.changeId, effect.outcome);
         return;
       case 'transfer-settled':
-        this.#transfers.answer(effect.transferId, effect.outcome);
+        this.#transfers.resolve(effect.transferId, effect.outcome);
         return;
       case 'make-snapshot':
       case 'read-snapshot':
       case 'write-snapshot':
-        carryOutSnapshot(
+        executeSnapshotEffect(
           this.#options.snapshots,
           effect,
-          (input) => this.take(input),
-          (error) => this.#broken(error),
+          (input) => this.enqueue(input),
+          (error) => this.#handleFailure(error),
         );
         return;
       case 'install-snapshot':
@@ -379,54 +396,54 @@ export class Replica {
     }
   }
 
-  /** Remembers on disk that the log is not whole, so that this node does not vote after a restart (known bug 30). */
-  #rememberRecovering(role: RaftRole): void {
+  /** Persists that the log is incomplete, so that this node does not vote after a restart (known bug 30). */
+  #persistRecovering(role: RaftRole): void {
     if (role === 'recovering') this.#log.markTailLost();
     else if (this.#log.lostTail) this.#log.markRecovered();
   }
 
-  /** Applies what is committed, as much as one turn may take, and passes on each entry that is about tasks. */
+  /** Applies committed entries for up to one time slice, and calls `applied` for each entry of task events. */
   apply(applied: (entry: AppliedEntry) => void): void {
     if (this.#disk.isInstalling) return;
-    const before = this.#applying.index;
-    this.#applying.apply((entry) => {
-      if (this.#options.tracing.isOn) this.#options.tracing.folded(entry.index, entry.results);
+    const before = this.#applier.index;
+    this.#applier.apply((entry) => {
+      if (this.#options.tracer.isOn) this.#options.tracer.recordResults(entry.index, entry.results);
       applied(entry);
     });
-    const { index } = this.#applying;
-    // The core is told once for all entries, because it does nothing for a single one.
+    const { index } = this.#applier;
+    // Inform the Raft core once per batch, because it needs no per-entry update.
     if (index > before) this.step([{ type: 'applied', index }]);
   }
 
-  /** Answers those whose decisions are in this entry. */
-  answer(entry: AppliedEntry): void {
-    this.#applying.answer(entry);
+  /** Resolves the proposals whose decisions are in this entry. */
+  resolveProposals(entry: AppliedEntry): void {
+    this.#applier.resolveProposals(entry);
   }
 
-  /** The state is in another file now, and belongs to a later entry. */
-  #stateReplaced(index: LogIndex): void {
-    this.#applying.replaced(index);
-    this.#reads.applied(index);
+  /** Called when the state file was replaced by one at a later index. */
+  #onStateReplaced(index: LogIndex): void {
+    this.#applier.onStateReplaced(index);
+    this.#reads.onApplied(index);
     this.#listener.replaced();
   }
 
-  /** Applying has what it waited for. */
-  #goOn(): void {
-    this.#disk.goOn();
-    this.#wakeForMore();
+  /** Called when the applier is no longer blocked. */
+  #onUnblocked(): void {
+    this.#disk.tryInstall();
+    this.#wakeIfWorkPending();
   }
 }
 
 /**
- * Decides when a turn begins. All requests that arrived together share its fsync. As long as each look at the sockets
- * brings more requests, it waits for another look: otherwise they would wait for this fsync and then for their own
- * (0022).
+ * Decides when a turn starts (group commit). Requests that arrive together share one fsync. As long as each poll of the
+ * sockets brings more requests, the turn waits for another poll; otherwise those requests would wait for this fsync and
+ * then for their own (0022).
  */
-export class TurnStart {
+export class TurnScheduler {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'nextTurn'>;
   readonly #proposals: { readonly waiting: number };
   readonly #turn: () => void;
-  #isComing = false;
+  #isScheduled = false;
 
   constructor(
     clock: Pick<Clock, 'monotonicMs' | 'nextTurn'>,
@@ -438,27 +455,27 @@ export class TurnStart {
     this.#turn = turn;
   }
 
-  soon(): void {
-    if (this.#isComing) return;
-    this.#isComing = true;
-    // A single decision does not wait for others.
-    this.#afterPoll(1, this.#clock.monotonicMs() + GATHERING_MS_MAX);
+  schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    // A single decision is not delayed.
+    this.#afterPoll(1, this.#clock.monotonicMs() + BATCH_WAIT_MS_MAX);
   }
 
-  #afterPoll(seen: number, untilMs: number): void {
+  #afterPoll(lastPending: number, untilMs: number): void {
     this.#clock.nextTurn(() => {
       const { waiting } = this.#proposals;
-      if (waiting > seen && waiting < TURN_PAIRS_MAX && this.#clock.monotonicMs() < untilMs) {
+      if (waiting > lastPending && waiting < TURN_DECISIONS_MAX && this.#clock.monotonicMs() < untilMs) {
         this.#afterPoll(waiting, untilMs);
         return;
       }
-      this.#isComing = false;
+      this.#isScheduled = false;
       this.#turn();
     });
   }
 }
 
-interface TickingOptions {
+interface TickerOptions {
   readonly core: Readonly<RaftCore>;
   readonly clock: Clock;
   readonly random: () => number;
@@ -466,155 +483,155 @@ interface TickingOptions {
 
 const LAG_BUCKETS_SECONDS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1];
 
-/** Gives the core the time when it needs it, and not much more often. */
-export class Ticking {
+/** Sends ticks to the Raft core when it needs them, and few beyond that. */
+export class Ticker {
   /**
-   * How late the ticks came, which is how long something else kept the event loop busy. A timer only for that would be
-   * a sixth of the cost of an idle node.
+   * Event loop lag, measured as the lateness of ticks. A dedicated timer would account for a sixth of an idle node's
+   * cost.
    */
-  readonly lagSeconds: RunningHistogram = createHistogram(LAG_BUCKETS_SECONDS);
-  readonly #options: TickingOptions;
-  readonly #take: (tick: Input) => void;
+  readonly lagSeconds: HistogramRecorder = createHistogram(LAG_BUCKETS_SECONDS);
+  readonly #options: TickerOptions;
+  readonly #onTick: (tick: Input) => void;
   #timer: Timer | null = null;
   #atMs = Number.POSITIVE_INFINITY;
   #tickedAtMs = 0;
-  #isOver = false;
+  #isStopped = false;
 
-  constructor(options: TickingOptions, take: (tick: Input) => void) {
+  constructor(options: TickerOptions, onTick: (tick: Input) => void) {
     this.#options = options;
-    this.#take = take;
+    this.#onTick = onTick;
   }
 
   tick(): void {
     this.#atMs = Number.POSITIVE_INFINITY;
     const { clock, random } = this.#options;
     this.#tickedAtMs = clock.monotonicMs();
-    this.#take({ type: 'tick', monotonicMs: this.#tickedAtMs, random: random() });
+    this.#onTick({ type: 'tick', monotonicMs: this.#tickedAtMs, random: random() });
   }
 
   /**
-   * Called after each turn. The core may now need the next tick sooner or later than before. A follower that hears its
-   * leader should not wake up only to check that. There are always some ticks, because they measure how late the event
-   * loop is.
+   * Reschedules the next tick, which the Raft core may now need sooner or later. A follower in contact with its leader
+   * should not wake up just to confirm that. Some ticks always remain, because they measure event loop lag.
    */
-  turned(): void {
+  afterTurn(): void {
     const { core, clock } = this.#options;
-    if (!core.hasTicked || this.#isOver) return;
-    const atMs = Math.min(nextTickAtMs(core), this.#tickedAtMs + TICK_EVERY_MS_MAX);
-    // A tick that is due is not moved. Otherwise a busy leader, with one turn after the other, would never send its
+    if (!core.hasTicked || this.#isStopped) return;
+    const atMs = Math.min(nextTickAtMs(core), this.#tickedAtMs + TICK_INTERVAL_MS_MAX);
+    // A tick that is already due is not postponed. Otherwise a leader with back-to-back turns would never send
     // heartbeats.
     const isDue = this.#atMs <= clock.monotonicMs();
-    if (atMs >= this.#atMs && (isDue || atMs < this.#atMs + TICK_MOVED_MS)) return;
+    if (atMs >= this.#atMs && (isDue || atMs < this.#atMs + TICK_RESCHEDULE_THRESHOLD_MS)) return;
     this.#timer?.cancel();
     this.#atMs = atMs;
-    const dueAtMs = Math.max(atMs, clock.monotonicMs()) + TICK_LATE_MS;
+    const dueAtMs = Math.max(atMs, clock.monotonicMs()) + TICK_SLACK_MS;
     this.#timer = clock.setTimer(dueAtMs - clock.monotonicMs(), () => {
       this.lagSeconds.observe(Math.max(0, clock.monotonicMs() - dueAtMs) / 1_000);
       this.tick();
     });
   }
 
-  /** Ends the ticks for good. */
+  /** Stops ticking permanently. */
   stop(): void {
     this.#timer?.cancel();
-    this.#isOver = true;
+    this.#isStopped = true;
   }
 }
 
 /**
- * Linearizable reads that are on their way. The leader confirms each one at an index, and it is answered when that
- * index is applied here (thesis §6.4).
+ * Completes a linearizable read (ReadIndex). The leader confirms each read at an index, and the read completes when
+ * this node has applied that index (thesis §6.4).
  */
-type Confirmed = (ready: boolean) => void;
+type ReadCallback = (ready: boolean) => void;
 
-/** The product of both is a whole number that JSON can carry exactly. */
-const STARTS_TOLD_APART = 2 ** 13;
-const READS_OF_A_START = 2 ** 40;
+/** The product of these two is a safe integer, which JSON represents exactly. */
+const INCARNATION_RANGE = 2 ** 13;
+const READ_IDS_PER_INCARNATION = 2 ** 40;
 
 /**
- * The leader's answer to an earlier start of this node may arrive now. It must not confirm a read or a lease that was
- * asked for later (I2), so no two starts use the same ids.
+ * Gives each incarnation its own range of read ids. A late response to an earlier incarnation must not confirm a read
+ * or a lease that was requested later (I2).
  */
-const firstIdOf = (incarnation: Incarnation): number => (incarnation % STARTS_TOLD_APART) * READS_OF_A_START + 1;
+const firstReadIdOf = (incarnation: Incarnation): number =>
+  (incarnation % INCARNATION_RANGE) * READ_IDS_PER_INCARNATION + 1;
 
 export class ReadBarriers {
-  #asked: Confirmed[] = [];
-  readonly #handed = new Map<number, Confirmed>();
-  readonly #confirmed: { readonly index: LogIndex; readonly settle: Confirmed }[] = [];
+  #queued: ReadCallback[] = [];
+  readonly #submitted = new Map<number, ReadCallback>();
+  readonly #confirmed: { readonly index: LogIndex; readonly settle: ReadCallback }[] = [];
   #nextId: number;
 
   constructor(incarnation: Incarnation) {
-    this.#nextId = firstIdOf(incarnation);
+    this.#nextId = firstReadIdOf(incarnation);
   }
 
   get waiting(): number {
-    return this.#asked.length;
+    return this.#queued.length;
   }
 
-  ask(): Promise<boolean> {
-    return new Promise((settle) => this.#asked.push(settle));
+  request(): Promise<boolean> {
+    return new Promise((settle) => this.#queued.push(settle));
   }
 
-  gather(): readonly number[] {
-    return this.#asked.splice(0).map((settle) => {
+  takeBatch(): readonly number[] {
+    return this.#queued.splice(0).map((settle) => {
       const id = this.#nextId++;
-      this.#handed.set(id, settle);
+      this.#submitted.set(id, settle);
       return id;
     });
   }
 
-  confirmed(readIds: readonly number[], index: LogIndex): void {
+  onConfirmed(readIds: readonly number[], index: LogIndex): void {
     for (const readId of readIds) {
-      const settle = this.#handed.get(readId);
-      this.#handed.delete(readId);
+      const settle = this.#submitted.get(readId);
+      this.#submitted.delete(readId);
       if (settle !== undefined) this.#confirmed.push({ index, settle });
     }
   }
 
-  refused(readIds: readonly number[]): void {
+  onRefused(readIds: readonly number[]): void {
     for (const readId of readIds) {
-      this.#handed.get(readId)?.(false);
-      this.#handed.delete(readId);
+      this.#submitted.get(readId)?.(false);
+      this.#submitted.delete(readId);
     }
   }
 
-  applied(index: LogIndex): void {
+  onApplied(index: LogIndex): void {
     while (this.#confirmed[0] !== undefined && this.#confirmed[0].index <= index) this.#confirmed.shift()?.settle(true);
   }
 
-  settleAll(ready: boolean): void {
+  resolveAll(ready: boolean): void {
     const all = [
-      ...this.#asked.splice(0),
-      ...this.#handed.values(),
+      ...this.#queued.splice(0),
+      ...this.#submitted.values(),
       ...this.#confirmed.splice(0).map(({ settle }) => settle),
     ];
-    this.#handed.clear();
+    this.#submitted.clear();
     for (const settle of all) settle(ready);
   }
 }
 
-/** Questions to the core that it answers later, by their number. */
-class PendingAsks<Answer> {
-  readonly #asks = new Map<number, (answer: Answer) => void>();
+/** Requests to the Raft core that complete asynchronously, by id. */
+class PendingRequests<Result> {
+  readonly #callbacks = new Map<number, (result: Result) => void>();
   #nextId = 1;
 
-  ask(begin: (id: number) => void): Promise<Answer> {
+  request(send: (id: number) => void): Promise<Result> {
     return new Promise((settle) => {
       const id = this.#nextId++;
-      this.#asks.set(id, settle);
-      begin(id);
+      this.#callbacks.set(id, settle);
+      send(id);
     });
   }
 
-  answer(id: number, answer: Answer): void {
-    const settle = this.#asks.get(id);
-    this.#asks.delete(id);
-    settle?.(answer);
+  resolve(id: number, resolve: Result): void {
+    const settle = this.#callbacks.get(id);
+    this.#callbacks.delete(id);
+    settle?.(resolve);
   }
 
-  answerAll(answer: Answer): void {
-    const all = [...this.#asks.values()];
-    this.#asks.clear();
-    for (const settle of all) settle(answer);
+  resolveAll(result: Result): void {
+    const all = [...this.#callbacks.values()];
+    this.#callbacks.clear();
+    for (const settle of all) settle(result);
   }
 }

@@ -9,31 +9,31 @@ import type { ApplyResult } from '../../tasks/entry.ts';
 import type { MoveLine, PairRefused, StepLine } from '../../trace/format.ts';
 import { publicLine } from '../../trace/public-line.ts';
 import { type StepSeen, saysNothing, stepLine, weightOf } from '../../trace/step-line.ts';
-import { TRACE_BYTES_MAX, TRACE_CUT_LINES, TRACE_LINES_MAX, TRACE_PAGE_BYTES_MAX } from '../limits.ts';
-import { MOVE_BYTES, PastSteps } from './past-steps.ts';
+import { TRACE_BYTES_MAX, TRACE_PAGE_BYTES_MAX, TRACE_RECORDS_MAX, TRACE_TRIM_RECORDS } from '../limits.ts';
+import { TRANSITION_RECORD_BYTES, TraceHistory } from './past-steps.ts';
 
 /**
- * Records what consensus was told and what it answered, one line for each step, while somebody wants to see it.
- * Otherwise only a part of it is kept (past-steps.ts). It keeps the newest lines and counts those that it drops (I10).
+ * Records the inputs and effects of each Raft step while tracing is enabled. Otherwise only a sample is recorded
+ * (`past-steps.ts`). The tracer keeps the newest records and counts the dropped ones (I10).
  */
-export class Tracing {
+export class Tracer {
   readonly node: string;
-  readonly #past = new PastSteps();
+  readonly #history = new TraceHistory();
   #moves: RaftRoleEvent[] = [];
   readonly #clock: Clock;
   #lines: (StepLine | MoveLine)[] = [];
-  #weights: number[] = [];
-  /** The lines before this one are dropped. The arrays are shortened later, many lines at a time. */
+  #sizes: number[] = [];
+  /** The index of the oldest record that is not dropped. The arrays are trimmed lazily, many records at a time. */
   #first = 0;
   #bytes = 0;
   #next = 1;
   #refused: PairRefused[] = [];
-  #life: string | null = null;
-  #kept = false;
+  #lifecycleState: string | null = null;
+  #isPinned = false;
   #lease: Timer | null = null;
-  /** Called with each new line, for callers that store them. */
-  onLine: ((line: StepLine | MoveLine) => void) | null = null;
-  #stood = false;
+  /** Called with each new record, for callers that persist the trace. */
+  onRecord: ((line: StepLine | MoveLine) => void) | null = null;
+  #hasInitialRecord = false;
   isOn = false;
 
   constructor(node: string, clock: Clock) {
@@ -41,131 +41,134 @@ export class Tracing {
     this.#clock = clock;
   }
 
-  /** An operator has switched the trace on or off. */
-  keep(on: boolean): void {
-    this.#kept = on;
-    this.#look();
+  /** Enables or disables tracing on behalf of an operator. */
+  setEnabled(on: boolean): void {
+    this.#isPinned = on;
+    this.#updateEnabled();
   }
 
   /**
-   * Keeps the trace on for this time. A watcher has to call this again and again, so one that disappears costs nothing
-   * for long.
+   * Enables tracing for `forMs`. A watcher must keep renewing this lease, so tracing stops soon after the watcher
+   * disappears.
    */
   watch(forMs: number): void {
     this.#lease?.cancel();
     this.#lease = this.#clock.setTimer(forMs, () => {
       this.#lease = null;
-      this.#look();
+      this.#updateEnabled();
     });
-    this.#look();
+    this.#updateEnabled();
   }
 
-  #look(): void {
+  #updateEnabled(): void {
     const wasOn = this.isOn;
-    this.isOn = this.#kept || this.#lease !== null;
-    if (!this.isOn) this.#forget();
-    else if (!wasOn && this.#life !== null) this.moved('node', this.node, 'watched', this.#life, this.#life);
+    this.isOn = this.#isPinned || this.#lease !== null;
+    if (!this.isOn) this.#clear();
+    else if (!wasOn && this.#lifecycleState !== null)
+      this.recordTransition('node', this.node, 'watched', this.#lifecycleState, this.#lifecycleState);
   }
 
-  /** Steps the core, and records the step if somebody wants to see it, or might want to later. */
+  /** Steps the Raft core, and records the step if tracing is enabled or the history samples it. */
   step(core: RaftCore, applied: LogIndex, inputs: readonly Input[]): readonly Effect[] {
     const before = core.role;
     core.tracedEvents = this.#moves;
     const effects = step(core, inputs);
     core.tracedEvents = null;
     const moves = this.#moves;
-    const isElection = hasVoted(before, core.role);
+    const isElection = hasElectionStateChanged(before, core.role);
     const atMs = this.#clock.nowMs();
-    if (!this.isOn && !isElection && !this.#past.hasRoom(atMs)) {
+    if (!this.isOn && !isElection && !this.#history.hasCapacity(atMs)) {
       moves.length = 0;
       return effects;
     }
     if (moves.length > 0) this.#moves = [];
     const { node } = this;
     const refused = this.#refused;
-    const seen: StepSeen = { line: this.#next, atMs, node, core, applied, before, moves, inputs, effects, refused };
-    // The first line is always written, because it tells the state at the beginning.
-    if (saysNothing(seen) && (this.#stood || !this.isOn)) return effects;
-    const line = stepLine(seen);
-    this.#past.add(line, isElection, this.#clock.monotonicMs());
+    const observed: StepSeen = { line: this.#next, atMs, node, core, applied, before, moves, inputs, effects, refused };
+    // The first record is always written, because it shows the initial state.
+    if (saysNothing(observed) && (this.#hasInitialRecord || !this.isOn)) return effects;
+    const line = stepLine(observed);
+    this.#history.add(line, isElection, this.#clock.monotonicMs());
     if (this.isOn) {
-      this.#stood = true;
+      this.#hasInitialRecord = true;
       this.#refused = [];
       this.#add(line, weightOf(line));
     }
     return effects;
   }
 
-  /** Decisions that had no effect (I5) are in the line that says that the entry is applied. */
-  folded(index: LogIndex, results: readonly ApplyResult[]): void {
+  /** Collects decisions that had no effect (I5), for the record that reports the entry as applied. */
+  recordResults(index: LogIndex, results: readonly ApplyResult[]): void {
     for (const [pair, result] of results.entries()) {
       if (!result.applied) this.#refused.push({ index, pair, failed: result.failed });
     }
   }
 
   /**
-   * The state machine of this node has moved. Its state is remembered from the start, so that later watchers see it as
-   * well.
+   * Records a transition of the node's lifecycle machine. The state is always tracked, so that later watchers see it
+   * too.
    */
-  lived(seen: InspectionEvent): void {
-    if (seen.type !== '@xstate.snapshot') return;
-    const to = String((seen.snapshot as { readonly value?: unknown }).value);
-    const from = this.#life ?? to;
-    this.#life = to;
+  recordLifecycle(inspection: InspectionEvent): void {
+    if (inspection.type !== '@xstate.snapshot') return;
+    const to = String((inspection.snapshot as { readonly value?: unknown }).value);
+    const from = this.#lifecycleState ?? to;
+    this.#lifecycleState = to;
     const atMs = this.#clock.nowMs();
     const { node } = this;
-    this.#past.add(
-      { what: 'move', line: 0, atMs, node, machine: 'node', of: node, event: seen.event.type, from, to },
+    this.#history.add(
+      { what: 'move', line: 0, atMs, node, machine: 'node', of: node, event: inspection.event.type, from, to },
       true,
       this.#clock.monotonicMs(),
     );
-    if (this.isOn) this.moved('node', this.node, seen.event.type, from, to);
+    if (this.isOn) this.recordTransition('node', this.node, inspection.event.type, from, to);
   }
 
-  moved(machine: MoveLine['machine'], of: string, event: string, from: string, to: string): void {
+  recordTransition(machine: MoveLine['machine'], of: string, event: string, from: string, to: string): void {
     const atMs = this.#clock.nowMs();
-    this.#add({ what: 'move', line: this.#next, atMs, node: this.node, machine, of, event, from, to }, MOVE_BYTES);
+    this.#add(
+      { what: 'move', line: this.#next, atMs, node: this.node, machine, of, event, from, to },
+      TRANSITION_RECORD_BYTES,
+    );
   }
 
   #add(line: StepLine | MoveLine, bytes: number): void {
     this.#next += 1;
     this.#lines.push(line);
-    this.#weights.push(bytes);
+    this.#sizes.push(bytes);
     this.#bytes += bytes;
-    while (this.#lines.length - this.#first > TRACE_LINES_MAX || this.#bytes > TRACE_BYTES_MAX) {
+    while (this.#lines.length - this.#first > TRACE_RECORDS_MAX || this.#bytes > TRACE_BYTES_MAX) {
       if (this.#first === this.#lines.length - 1) break;
-      this.#bytes -= this.#weights[this.#first] ?? 0;
-      // This frees the dropped line at once.
+      this.#bytes -= this.#sizes[this.#first] ?? 0;
+      // Overwrite the dropped record, so that it can be garbage collected immediately.
       this.#lines[this.#first] = line;
       this.#first += 1;
     }
-    if (this.#first >= TRACE_CUT_LINES) this.#cut();
-    this.onLine?.(line);
+    if (this.#first >= TRACE_TRIM_RECORDS) this.#trim();
+    this.onRecord?.(line);
   }
 
-  #cut(): void {
+  #trim(): void {
     this.#lines = this.#lines.slice(this.#first);
-    this.#weights = this.#weights.slice(this.#first);
+    this.#sizes = this.#sizes.slice(this.#first);
     this.#first = 0;
   }
 
   /**
-   * Returns the lines after `line`, oldest first, as many as fit on a page. It also tells how many were dropped in
-   * between.
+   * Returns one page of the records after number `line`, oldest first, and the number of records dropped in between.
    */
-  after(
+  readAfter(
     line: number,
     limit: number,
   ): { readonly lines: readonly (StepLine | MoveLine)[]; readonly dropped: number; readonly newest: number } {
     const count = this.#lines.length - this.#first;
     const oldest = this.#next - count;
-    // A restarted process counts from 1 again. A reader that continues from before gets all lines.
+    // Numbering restarts at 1 with the process. A reader with a cursor from an earlier process gets all records.
     const from = line >= this.#next ? oldest : Math.max(oldest, line + 1);
     const at = this.#first + (from - oldest);
     let end = at;
-    for (let room = TRACE_PAGE_BYTES_MAX; end < Math.min(this.#lines.length, at + limit); end += 1) {
-      room -= this.#weights[end] ?? 0;
-      if (room < 0 && end > at) break;
+    for (let bytesLeft = TRACE_PAGE_BYTES_MAX; end < Math.min(this.#lines.length, at + limit); end += 1) {
+      bytesLeft -= this.#sizes[end] ?? 0;
+      if (bytesLeft < 0 && end > at) break;
     }
     return {
       lines: this.#lines.slice(at, end).map(publicLine),
@@ -174,32 +177,32 @@ export class Tracing {
     };
   }
 
-  /** Returns the newest lines after `line`. If there are too many, the older ones are left out. */
-  newest(
+  /** Returns the newest records after number `line`. If there are too many, the older ones are skipped. */
+  readNewest(
     line: number,
     limit: number,
     bytesMax: number,
   ): { readonly lines: readonly (StepLine | MoveLine)[]; readonly skipped: number } {
     const oldest = Math.max(this.#first, this.#lines.length - (this.#next - 1 - line));
     let from = this.#lines.length;
-    for (let room = bytesMax; from > oldest && this.#lines.length - from < limit; from -= 1) {
-      room -= this.#weights[from - 1] ?? 0;
-      if (room < 0 && from < this.#lines.length) break;
+    for (let bytesLeft = bytesMax; from > oldest && this.#lines.length - from < limit; from -= 1) {
+      bytesLeft -= this.#sizes[from - 1] ?? 0;
+      if (bytesLeft < 0 && from < this.#lines.length) break;
     }
     const lines = this.#lines.slice(from).map(publicLine);
     return { lines, skipped: Math.max(0, this.#next - 1 - line - lines.length) };
   }
 
-  /** What is known of a time, as much as fits. */
-  between({ fromMs, untilMs }: TraceSpan, bytesMax: number): Omit<TracePage, 'epoch'> {
-    const { lines, skipped } = this.#past.between(fromMs, untilMs, bytesMax);
+  /** Returns the history records in a time range, up to `bytesMax`. */
+  readHistory({ fromMs, untilMs }: TraceSpan, bytesMax: number): Omit<TracePage, 'epoch'> {
+    const { lines, skipped } = this.#history.between(fromMs, untilMs, bytesMax);
     return { lines: lines.map(publicLine), skipped };
   }
 
-  #forget(): void {
-    this.#stood = false;
+  #clear(): void {
+    this.#hasInitialRecord = false;
     this.#lines = [];
-    this.#weights = [];
+    this.#sizes = [];
     this.#refused = [];
     this.#first = 0;
     this.#bytes = 0;
@@ -207,29 +210,29 @@ export class Tracing {
 }
 
 /** Whether the role, the term or the vote has changed. */
-const hasVoted = (before: RaftCore['role'], after: RaftCore['role']): boolean =>
+const hasElectionStateChanged = (before: RaftCore['role'], after: RaftCore['role']): boolean =>
   before !== after &&
   (before.value !== after.value ||
     before.context.term !== after.context.term ||
     before.context.votedFor !== after.context.votedFor);
 
-/** The part of a node's trace since somebody looked last. */
+/** The records of a node's trace since the previous request. */
 export interface TracePage {
-  /** The start of the process that has numbered the lines. */
+  /** The incarnation of the process that numbered the records. */
   readonly epoch: number;
-  /** How many lines were left out, because they were dropped or did not fit. */
+  /** The number of records that were dropped or did not fit in the page. */
   readonly skipped: number;
   readonly lines: readonly (StepLine | MoveLine)[];
 }
 
-/** A time in the past, for which only lines are wanted that are kept anyway. */
+/** A past time range. It is served from the always-on history and does not enable tracing. */
 export interface TraceSpan {
   readonly fromMs: number;
   readonly untilMs: number;
 }
 
-/** Where somebody has stopped looking. */
-export interface TracePlace {
+/** The position of the last trace record that a client has read. */
+export interface TraceCursor {
   readonly epoch: number;
   readonly line: number;
 }

@@ -7,20 +7,23 @@ import { roleOf } from '../../raft/role.ts';
 import type { Configuration, LogIndex, MemberId } from '../../raft/types.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import type { ClusterStatus } from '../api.ts';
-import { NODE_LOST_MS, SIGHTING_KNOWN_MS, SIGHTINGS_EVERY_MS } from '../limits.ts';
+import { NODE_LOST_TIMEOUT_MS, PEER_STATUS_INTERVAL_MS, PEER_STATUS_TTL_MS } from '../limits.ts';
 import type { Leadership } from '../log/leadership.ts';
-import { type InFlightLimit, type MeasuredNote, measured, type Sighting } from '../log/peer-notes.ts';
-import type { NodeParts } from '../node-parts.ts';
+import { type InFlightLimit, type PeerStatus, type SizedRpcMessage, withSize } from '../log/peer-notes.ts';
+import type { NodeDeps } from '../node-parts.ts';
 
 interface StatusSource {
   readonly core: RaftCore;
-  readonly identity: NodeParts['identity'];
+  readonly identity: NodeDeps['identity'];
   readonly replica: { readonly appliedIndex: LogIndex };
   readonly meta: () => StateMeta;
 }
 
-/** Returns the cluster as this node sees it, and as its leader has told it. */
-export function statusOf({ core, identity, replica, meta }: StatusSource, sightings: Sightings): ClusterStatus {
+/** Builds the cluster status from this node's own view and the leader's latest report. */
+export function buildClusterStatus(
+  { core, identity, replica, meta }: StatusSource,
+  peerStatuses: PeerStatuses,
+): ClusterStatus {
   const { schedulingPaused, limits, drained = [] } = meta();
   const { term, leader } = core.role.context;
   const role = roleOf(core.role);
@@ -37,7 +40,7 @@ export function statusOf({ core, identity, replica, meta }: StatusSource, sighti
     members: core.configuration.members.map((member) => {
       const { nodeId, instance, kind } = member;
       const id = memberIdOf(member);
-      const { httpUrl, matchIndex, lagMs, alive } = sightings.of(id);
+      const { httpUrl, matchIndex, lagMs, alive } = peerStatuses.get(id);
       return {
         nodeId,
         instance,
@@ -53,8 +56,8 @@ export function statusOf({ core, identity, replica, meta }: StatusSource, sighti
   };
 }
 
-/** The status of a node that has not begun yet. */
-export const statusBefore = ({ nodeId }: Pick<NodeParts['identity'], 'nodeId'>): ClusterStatus => ({
+/** The status of a node that has not started yet. */
+export const createInitialStatus = ({ nodeId }: Pick<NodeDeps['identity'], 'nodeId'>): ClusterStatus => ({
   clusterId: '',
   nodeId,
   role: 'learner',
@@ -66,7 +69,7 @@ export const statusBefore = ({ nodeId }: Pick<NodeParts['identity'], 'nodeId'>):
   members: [],
 });
 
-interface SightingsOptions {
+interface PeerStatusesOptions {
   readonly core: RaftCore;
   readonly clock: Clock;
   readonly leadership: Leadership;
@@ -74,72 +77,73 @@ interface SightingsOptions {
   /** The limit that this node advertises to the leader, if any. */
   readonly inFlight?: InFlightLimit | undefined;
   /** Unless `isUrgent` is set, the message waits for the next batch. */
-  readonly send: (to: MemberId, note: MeasuredNote, isUrgent: boolean) => void;
+  readonly send: (to: MemberId, message: SizedRpcMessage, isUrgent: boolean) => void;
 }
 
-/** Older versions tell the address they listen on. A wildcard address would lead each reader to their own machine. */
+/** Older versions advertise their listen address. A wildcard address would point each client at its own machine. */
 const WILDCARD_URL = /^http:\/\/(?:0\.0\.0\.0|\[::\])(?=[:/]|$)/;
 /** Sent by a node that has a limit to advertise but no URL. Every version requires a URL, and ignores this one. */
 const NO_URL = 'http://0.0.0.0';
 
 /**
- * The status of each member, as any node can report it. Only the leader hears from all members. Each node tells it its
- * HTTP URL, and the leader tells everybody what it knows. From this, a node also learns that the leader hears it.
+ * Tracks the status of every member, so that any node can report it. Only the leader is in contact with all members:
+ * each node sends it its HTTP URL, and the leader broadcasts all statuses. The broadcast also confirms to a node that
+ * the leader receives its messages.
  */
-export class Sightings {
-  readonly #options: SightingsOptions;
-  /** These are kept when the leader changes, so that the next one can tell them. */
+export class PeerStatuses {
+  readonly #options: PeerStatusesOptions;
+  /** The members' HTTP URLs. They survive leader changes, so that the next leader can broadcast them. */
   readonly #urls = new Map<MemberId, string>();
-  #told: { readonly by: MemberId; readonly atMs: number; readonly all: readonly Sighting[] } | null = null;
-  #tellAtMs = 0;
+  #leaderReport: { readonly by: MemberId; readonly atMs: number; readonly all: readonly PeerStatus[] } | null = null;
+  #nextSendAtMs = 0;
   /** The last term whose leader was sent this node's limit. */
   #advertisedTerm: number | null = null;
 
-  constructor(options: SightingsOptions) {
+  constructor(options: PeerStatusesOptions) {
     this.#options = options;
   }
 
   /**
-   * Called after each turn. The note travels with the next heartbeat or its answer, because it is not worth a message
-   * of its own. Only a new leader is sent this node's limit immediately.
+   * Sends the periodic status message. It is piggybacked on the next heartbeat or heartbeat response. Only this node's
+   * limit for a new leader is sent immediately.
    */
-  turned(): void {
+  afterTurn(): void {
     const { core, leadership, httpUrl, inFlight, send } = this.#options;
-    const { elsewhere, term } = leadership;
-    const isUrgent = inFlight !== undefined && elsewhere !== null && term !== this.#advertisedTerm;
-    if (core.monotonicMs < this.#tellAtMs && !isUrgent) return;
-    this.#tellAtMs = core.monotonicMs + SIGHTINGS_EVERY_MS;
+    const { remoteLeader, term } = leadership;
+    const isUrgent = inFlight !== undefined && remoteLeader !== null && term !== this.#advertisedTerm;
+    if (core.monotonicMs < this.#nextSendAtMs && !isUrgent) return;
+    this.#nextSendAtMs = core.monotonicMs + PEER_STATUS_INTERVAL_MS;
     const url = httpUrl?.() ?? null;
-    if (elsewhere !== null) {
+    if (remoteLeader !== null) {
       this.#advertisedTerm = term;
       if (inFlight !== undefined)
-        send(elsewhere, measured({ kind: 'here', httpUrl: url ?? NO_URL, inFlight }), isUrgent);
-      else if (url !== null) send(elsewhere, measured({ kind: 'here', httpUrl: url }), false);
+        send(remoteLeader, withSize({ kind: 'here', httpUrl: url ?? NO_URL, inFlight }), isUrgent);
+      else if (url !== null) send(remoteLeader, withSize({ kind: 'here', httpUrl: url }), false);
     } else if (core.leading !== null) {
-      const members = allMemberIds(core.configuration).map((member) => this.of(member));
-      const note = measured({ kind: 'seen', members });
-      for (const peer of core.leading.peers.keys()) send(peer, note, false);
+      const members = allMemberIds(core.configuration).map((member) => this.get(member));
+      const message = withSize({ kind: 'seen', members });
+      for (const peer of core.leading.peers.keys()) send(peer, message, false);
     }
   }
 
-  here(from: MemberId, httpUrl: string): void {
+  recordUrl(from: MemberId, httpUrl: string): void {
     const members = allMemberIds(this.#options.core.configuration);
     if (!members.includes(from) || WILDCARD_URL.test(httpUrl)) return;
     this.#urls.set(from, httpUrl);
     for (const known of this.#urls.keys()) if (!members.includes(known)) this.#urls.delete(known);
   }
 
-  seen(from: MemberId, all: readonly Sighting[]): void {
+  handleLeaderReport(from: MemberId, all: readonly PeerStatus[]): void {
     const { core, leadership, clock } = this.#options;
-    if (from !== leadership.elsewhere) return;
-    this.#told = { by: from, atMs: clock.monotonicMs(), all };
+    if (from !== leadership.remoteLeader) return;
+    this.#leaderReport = { by: from, atMs: clock.monotonicMs(), all };
     const own = all.find(({ member }) => member === core.self);
-    // Without an entry that this node acknowledged to it, the leader only knows since when it leads.
-    if (own?.matchIndex && own.lagMs !== null) leadership.answered(own.lagMs);
-    for (const { member, httpUrl } of all) if (httpUrl !== null) this.here(member, httpUrl);
+    // Until this node has acknowledged an entry, the leader's `lagMs` only measures the time since its election.
+    if (own?.matchIndex && own.lagMs !== null) leadership.recordContact(own.lagMs);
+    for (const { member, httpUrl } of all) if (httpUrl !== null) this.recordUrl(member, httpUrl);
   }
 
-  of(member: MemberId): Sighting {
+  get(member: MemberId): PeerStatus {
     const { core, httpUrl } = this.#options;
     if (member === core.self) {
       return { member, httpUrl: httpUrl?.() ?? null, matchIndex: core.durableIndex, lagMs: 0, alive: true };
@@ -148,56 +152,56 @@ export class Sightings {
     const progress = core.leading?.peers.get(member);
     if (progress !== undefined) {
       const lagMs = Math.round(core.monotonicMs - progress.lastContactAtMs);
-      const alive = isRecentlyActive(progress, core.monotonicMs, NODE_LOST_MS);
+      const alive = isRecentlyActive(progress, core.monotonicMs, NODE_LOST_TIMEOUT_MS);
       return { member, httpUrl: url, matchIndex: progress.matchIndex, lagMs, alive };
     }
-    if (member === this.#options.leadership.elsewhere) return this.#leader(member, url);
-    const told = this.#freshWord?.all.find((one) => one.member === member);
-    return { ...(told ?? { member, matchIndex: null, lagMs: null, alive: false }), httpUrl: url };
+    if (member === this.#options.leadership.remoteLeader) return this.#getLeaderStatus(member, url);
+    const reported = this.#freshReport?.all.find((one) => one.member === member);
+    return { ...(reported ?? { member, matchIndex: null, lagMs: null, alive: false }), httpUrl: url };
   }
 
-  #leader(member: MemberId, httpUrl: string | null): Sighting {
+  #getLeaderStatus(member: MemberId, httpUrl: string | null): PeerStatus {
     const { core, clock } = this.#options;
-    // A follower gets the time from its core only now and then, so this asks the clock.
+    // A follower's Raft core gets the time only occasionally, so read the clock directly.
     const lagMs = core.leaderContact === null ? null : Math.round(clock.monotonicMs() - core.leaderContact.atMs);
-    const matchIndex = this.#freshWord?.all.find((one) => one.member === member)?.matchIndex ?? null;
-    return { member, httpUrl, matchIndex, lagMs, alive: lagMs !== null && lagMs < NODE_LOST_MS };
+    const matchIndex = this.#freshReport?.all.find((one) => one.member === member)?.matchIndex ?? null;
+    return { member, httpUrl, matchIndex, lagMs, alive: lagMs !== null && lagMs < NODE_LOST_TIMEOUT_MS };
   }
 
-  /** Returns what the present leader has told lately. */
-  get #freshWord() {
+  /** The current leader's latest report, or null if it has expired. */
+  get #freshReport() {
     const { leadership, clock } = this.#options;
-    const told = this.#told;
-    if (told === null || told.by !== leadership.elsewhere) return null;
-    return clock.monotonicMs() - told.atMs < SIGHTING_KNOWN_MS ? told : null;
+    const leaderReport = this.#leaderReport;
+    if (leaderReport === null || leaderReport.by !== leadership.remoteLeader) return null;
+    return clock.monotonicMs() - leaderReport.atMs < PEER_STATUS_TTL_MS ? leaderReport : null;
   }
 }
 
-interface MembersToldOptions {
+interface MembershipNotifierOptions {
   readonly core: Pick<RaftCore, 'configuration' | 'configurations' | 'commitIndex' | 'leading'>;
   readonly events: { membersChanged(configuration: Configuration): void };
 }
 
 /**
- * Reports the members whenever they have changed for good. Only the leader reports; the others just remember it, so
- * that the next leader does not report it again.
+ * Reports each committed membership change. Only the leader reports; followers just record the change, so that the next
+ * leader does not report it again.
  */
-export class MembersTold {
-  readonly #options: MembersToldOptions;
-  #known: Configuration;
+export class MembershipNotifier {
+  readonly #options: MembershipNotifierOptions;
+  #lastReported: Configuration;
 
-  constructor(options: MembersToldOptions) {
+  constructor(options: MembershipNotifierOptions) {
     this.#options = options;
-    this.#known = options.core.configuration;
+    this.#lastReported = options.core.configuration;
   }
 
   /** Called after each turn. */
-  look(): void {
+  poll(): void {
     const { core, events } = this.#options;
     const { configuration } = core;
-    if (configuration === this.#known) return;
+    if (configuration === this.#lastReported) return;
     if (isJoint(configuration) || (core.configurations.at(-1)?.index ?? 0) > core.commitIndex) return;
-    this.#known = configuration;
+    this.#lastReported = configuration;
     if (core.leading !== null) events.membersChanged(configuration);
   }
 }

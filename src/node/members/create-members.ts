@@ -1,87 +1,86 @@
 import type { MemberId } from '../../raft/types.ts';
-import type { AskingLeader } from '../log/asking.ts';
-import type { MeasuredNote, PeerNote } from '../log/peer-notes.ts';
-import type { SharedParts } from '../shared-parts.ts';
-import { MembersTold, Sightings } from './cluster-status.ts';
+import type { LeaderClient } from '../log/asking.ts';
+import type { RpcMessage, SizedRpcMessage } from '../log/peer-notes.ts';
+import type { SharedDeps } from '../shared-parts.ts';
+import { MembershipNotifier, PeerStatuses } from './cluster-status.ts';
 import { InFlightLimits } from './in-flight-limits.ts';
-import { LaterStart, type LaterStartOptions } from './later-start.ts';
+import { DuplicateProcessMonitor, type DuplicateProcessMonitorOptions } from './later-start.ts';
 import { Peers } from './peers.ts';
-import { Retiring } from './retiring.ts';
-import { Announcing, TakingIn } from './taking-in.ts';
+import { Drainer } from './retiring.ts';
+import { IncarnationAnnouncer, JoinHandler } from './taking-in.ts';
 
-/** Notes of other nodes that are not about members. */
-export type OtherNote = Exclude<PeerNote, { readonly kind: 'here' | 'seen' | 'retiring' | 'retired' }>;
+/** RPC messages that do not concern membership. */
+export type NonMembershipMessage = Exclude<RpcMessage, { readonly kind: 'here' | 'seen' | 'retiring' | 'retired' }>;
 
-interface MembersOptions extends SharedParts, Pick<LaterStartOptions, 'outrun'> {
-  readonly asking: AskingLeader;
-  readonly noted: (from: MemberId, note: OtherNote) => void;
-  /** Whether the state of this node is damaged and has to come from another member. */
+interface MembersOptions extends SharedDeps, Pick<DuplicateProcessMonitorOptions, 'fence'> {
+  readonly leaderClient: LeaderClient;
+  readonly onMessage: (from: MemberId, message: NonMembershipMessage) => void;
+  /** Whether this node's state is corrupt and must be fetched from another member. */
   readonly lacksState: () => boolean;
 }
 
 export type Members = ReturnType<typeof createMembers>;
 
-/** Creates what this node knows of the other members, and what it tells them about itself. */
+/** Creates the membership subsystem, which tracks the other members and advertises this node to them. */
 export function createMembers(options: MembersOptions) {
   const { transport, clock, identity, replica, events } = options;
   const peers: Peers = new Peers({
     transport,
     clock,
-    take: (input) => replica.take(input),
-    noted,
-    hailed: (said) => takingIn.hailed(said),
-    outrun: (incarnation) => laterStart.heard(incarnation),
-    dropped: (from, cause) => events.dropped(from, cause),
+    take: (input) => replica.enqueue(input),
+    onMessage: handleMessage,
+    onDiscovery: (message) => joinHandler.handleDiscovery(message),
+    onFenced: (incarnation) => duplicateMonitor.handleDuplicate(incarnation),
+    dropped: (from, cause) => events.messageDropped(from, cause),
   });
-  const send = (to: MemberId, note: MeasuredNote): void => peers.sendNote(to, note);
-  const retiring = new Retiring({ ...options, incarnation: identity.incarnation, send });
+  const send = (to: MemberId, message: SizedRpcMessage): void => peers.sendRpc(to, message);
+  const drainer = new Drainer({ ...options, incarnation: identity.incarnation, send });
   const inFlightLimits = new InFlightLimits(options);
-  const sightings = new Sightings({
+  const peerStatuses = new PeerStatuses({
     ...options,
     inFlight: inFlightLimits.own,
-    send: (to, note, isUrgent) => peers.sendNote(to, note, isUrgent),
+    send: (to, message, isUrgent) => peers.sendRpc(to, message, isUrgent),
   });
-  const takingIn = new TakingIn(options);
-  const announcing = new Announcing(options);
-  const laterStart = new LaterStart(options);
-  const told = new MembersTold(options);
+  const joinHandler = new JoinHandler(options);
+  const announcer = new IncarnationAnnouncer(options);
+  const duplicateMonitor = new DuplicateProcessMonitor(options);
+  const notifier = new MembershipNotifier(options);
 
-  function noted(from: MemberId, note: PeerNote): void {
-    switch (note.kind) {
+  function handleMessage(from: MemberId, message: RpcMessage): void {
+    switch (message.kind) {
       case 'here':
-        sightings.here(from, note.httpUrl);
-        if (note.inFlight !== undefined) inFlightLimits.record(from, note.inFlight);
+        peerStatuses.recordUrl(from, message.httpUrl);
+        if (message.inFlight !== undefined) inFlightLimits.record(from, message.inFlight);
         return;
       case 'seen':
-        sightings.seen(from, note.members);
+        peerStatuses.handleLeaderReport(from, message.members);
         return;
       case 'retiring':
-        retiring.heard(from, note.incarnation);
+        drainer.handleAnnouncement(from, message.incarnation);
         return;
       case 'retired':
-        retiring.answered(from, note.lastIndex);
+        drainer.handleAck(from, message.lastIndex);
         return;
       default:
-        options.noted(from, note);
+        options.onMessage(from, message);
     }
   }
 
   return {
     peers,
     send,
-    retiring,
-    sightings,
+    drainer,
+    peerStatuses,
     inFlightLimits,
-    takingIn,
-    announcing,
-    laterStart,
-    /** Called after each turn. */
-    turned(): void {
-      retiring.look();
-      sightings.turned();
-      takingIn.turned();
-      laterStart.turned();
-      told.look();
+    joinHandler,
+    announcer,
+    duplicateMonitor,
+    afterTurn(): void {
+      drainer.poll();
+      peerStatuses.afterTurn();
+      joinHandler.afterTurn();
+      duplicateMonitor.afterTurn();
+      notifier.poll();
     },
   };
 }

@@ -13,124 +13,128 @@ import type { SchedulePlanner } from '../../tasks/due-times.ts';
 import { maxPayloadWarning } from '../../transport/counts.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { ClusterStatus, NodeHealth, NodeMetrics, Overview, ReadOutcome, SchedulerNode } from '../api.ts';
-import { type EventFeed, NO_FEED } from '../events/event-feed.ts';
-import { HAIL_EVERY_MS, RETRY_AFTER_MS } from '../limits.ts';
-import type { Tracing } from '../log/tracing.ts';
-import { NO_TOKENS, type TokenChecks } from '../token-checks.ts';
-import type { StatisticsSeen, StatisticsWindow } from '../watching/statistics.ts';
+import { type EventFeed, UNAVAILABLE_FEED } from '../events/event-feed.ts';
+import { DISCOVERY_INTERVAL_MS, RETRY_AFTER_MS } from '../limits.ts';
+import type { Tracer } from '../log/tracing.ts';
+import { type TokenVerifier, UNAVAILABLE_TOKEN_VERIFIER } from '../token-checks.ts';
+import type { StatisticsReport, StatisticsWindow } from '../watching/statistics.ts';
 
 /**
- * Finds the cluster of a node with an empty data directory. The node founds one together with the nodes on its list, or
- * finds one that exists.
+ * Cluster discovery for a node with an empty data directory. The node either bootstraps a new cluster with its listed
+ * peers, or finds an existing one.
  */
-interface FindingOptions {
+interface DiscoveryOptions {
   readonly self: { readonly nodeId: NodeId; readonly instance: InstanceId };
-  /** The value of `--peers`. Only a node with an empty data directory reads it. */
+  /** The value of `--peers`. Used only if the data directory is empty. */
   readonly peers: readonly NodeId[];
   readonly wants: JoinIntent;
   readonly transport: Transport;
   readonly clock: Clock;
   readonly digest: (text: string) => string;
-  /** Called whenever it changes for whom the node waits. */
-  readonly waiting: (nodeIds: readonly NodeId[]) => void;
+  /** Called whenever the set of awaited nodes changes. */
+  readonly onWaiting: (nodeIds: readonly NodeId[]) => void;
 }
 
-export interface FoundCluster {
+export interface DiscoveredCluster {
   readonly clusterId: ClusterId;
-  /** The first entry of the log. Null if the log begins empty and everything comes from the others. */
+  /**
+   * The configuration for the first log entry. Null when joining: the log then starts empty and is replicated from the
+   * leader.
+   */
   readonly configuration: Configuration | null;
 }
 
-export interface Finding {
-  /** Null if it was stopped. */
-  readonly found: Promise<FoundCluster | null>;
+export interface Discovery {
+  /** Resolves to the cluster, or to null if discovery was stopped. */
+  readonly found: Promise<DiscoveredCluster | null>;
   stop(): void;
 }
 
-export function findCluster(options: FindingOptions): Finding {
-  const { self, peers, wants, transport, clock, digest, waiting } = options;
-  const forming = startBootstrap(self, peers, wants);
-  const { promise, resolve } = Promise.withResolvers<FoundCluster | null>();
+export function discoverCluster(options: DiscoveryOptions): Discovery {
+  const { self, peers, wants, transport, clock, digest, onWaiting } = options;
+  const bootstrap = startBootstrap(self, peers, wants);
+  const { promise, resolve } = Promise.withResolvers<DiscoveredCluster | null>();
   let timer: Timer | null = null;
   let awaited = '';
   let ended = false;
 
-  function end(found: FoundCluster | null): void {
+  function finish(found: DiscoveredCluster | null): void {
     ended = true;
     timer?.cancel();
     resolve(found);
   }
 
-  function look(): void {
-    const outcome = decideBootstrap(forming, digest);
+  function checkOutcome(): void {
+    const outcome = decideBootstrap(bootstrap, digest);
     if (outcome.kind === 'found') {
-      // The node's health says that messages are too small for a cluster. This is looked at again when the NATS server
-      // was restarted.
+      // The maximum message size is too small for a cluster, which the node's health reports. The check is repeated
+      // after the NATS server restarts.
       if (maxPayloadWarning(transport.counts()) !== null) return;
-      // The others may not have heard yet that this node agrees. Without this, they would wait for a node that does not
-      // call any more.
-      transport.broadcast(createDiscoveryRequest(forming));
-      end(outcome);
-    } else if (outcome.kind === 'join') end({ clusterId: outcome.clusterId, configuration: null });
+      // Broadcast once more, because the peers may not know yet that this node agrees. Otherwise they would wait for a
+      // node that has stopped broadcasting.
+      transport.broadcast(createDiscoveryRequest(bootstrap));
+      finish(outcome);
+    } else if (outcome.kind === 'join') finish({ clusterId: outcome.clusterId, configuration: null });
     else if (outcome.for.join() !== awaited) {
       awaited = outcome.for.join();
-      waiting(outcome.for);
+      onWaiting(outcome.for);
     }
   }
 
-  function call(): void {
-    transport.broadcast(createDiscoveryRequest(forming));
-    timer = clock.setTimer(HAIL_EVERY_MS, call);
+  function broadcast(): void {
+    transport.broadcast(createDiscoveryRequest(bootstrap));
+    timer = clock.setTimer(DISCOVERY_INTERVAL_MS, broadcast);
   }
 
   transport.listen({
     received() {},
     unreachable() {},
     absent() {},
-    onDiscovery(said) {
-      const hail = parseDiscoveryMessage(said);
-      if (hail === null || ended) return;
-      onDiscoveryMessage(forming, hail);
-      look();
+    onDiscovery(message) {
+      const request = parseDiscoveryMessage(message);
+      if (request === null || ended) return;
+      onDiscoveryMessage(bootstrap, request);
+      checkOutcome();
     },
   });
-  call();
-  look();
-  return { found: promise, stop: () => end(null) };
+  broadcast();
+  checkOutcome();
+  return { found: promise, stop: () => finish(null) };
 }
 
-interface FindingNodeOptions {
-  /** Null if it was stopped before. */
-  readonly becomes: Promise<SchedulerNode | null>;
-  stopFinding(): void;
-  /** Returns for whom it waits, in words. */
-  waitsFor(): string;
+interface PendingNodeOptions {
+  /** Resolves to the real node, or to null if the node was stopped first. */
+  readonly startedNode: Promise<SchedulerNode | null>;
+  cancel(): void;
+  /** Describes what the node is waiting for. */
+  describeWait(): string;
   /** Returns the metrics of a node that has done nothing yet. */
   metrics(): NodeMetrics;
   status(): ClusterStatus;
-  statistics(window: StatisticsWindow): StatisticsSeen;
-  /** There is nothing to see in it before the node has begun. */
-  readonly tracing: Tracing;
+  statistics(window: StatisticsWindow): StatisticsReport;
+  /** A placeholder tracer, which stays empty. */
+  readonly tracer: Tracer;
   readonly planner: SchedulePlanner;
   failed(error: Error): void;
-  /** Closes what the real node did not take over. */
+  /** Closes the resources if the real node never took them over. */
   close(): Promise<void>;
 }
 
 /**
- * A node that needs something from others before it can begin: its cluster, or a state in place of its own damaged one.
- * Until then it accepts nothing and says for whom it waits. Afterwards it passes everything on to the real node.
+ * A proxy for a node that cannot start until it has discovered its cluster or fetched a replacement for its corrupt
+ * state. Until then, it refuses all requests and reports what it is waiting for. Afterwards it delegates to the real
+ * node.
  */
-export class FindingNode implements SchedulerNode {
-  readonly #options: FindingNodeOptions;
-  readonly #begun: Promise<void>;
+export class PendingNode implements SchedulerNode {
+  readonly #options: PendingNodeOptions;
+  readonly #started: Promise<void>;
   #node: SchedulerNode | null = null;
   #ended: { readonly state: 'storageFailed' | 'draining' | 'stopped'; readonly reason: string } | null = null;
   #stopping: Promise<void> | null = null;
 
-  constructor(options: FindingNodeOptions) {
+  constructor(options: PendingNodeOptions) {
     this.#options = options;
-    this.#begun = options.becomes.then(
+    this.#started = options.startedNode.then(
       (node) => {
         this.#node = node;
       },
@@ -138,34 +142,41 @@ export class FindingNode implements SchedulerNode {
     );
   }
 
-  submit: SchedulerNode['submit'] = (command, asked) => this.#node?.submit(command, asked) ?? Promise.resolve(NOT_YET);
-  submitMany: SchedulerNode['submitMany'] = (commands, asked) =>
-    this.#node?.submitMany(commands, asked) ?? Promise.resolve(commands.map(() => NOT_YET));
-  report: SchedulerNode['report'] = (...about) => this.#node?.report(...about) ?? Promise.resolve(NOT_YET);
-  rehearse: SchedulerNode['rehearse'] = (...about) => this.#node?.rehearse(...about) ?? notReadable();
-  readTask: SchedulerNode['readTask'] = (...about) => this.#node?.readTask(...about) ?? notReadable();
-  listTasks: SchedulerNode['listTasks'] = (...about) => this.#node?.listTasks(...about) ?? notReadable();
-  listExecutions: SchedulerNode['listExecutions'] = (...about) => this.#node?.listExecutions(...about) ?? notReadable();
-  seenExecutions: SchedulerNode['seenExecutions'] = (...about) => this.#node?.seenExecutions(...about) ?? notReadable();
-  listDeadLetters: SchedulerNode['listDeadLetters'] = (...about) =>
-    this.#node?.listDeadLetters(...about) ?? notReadable();
-  listMissed: SchedulerNode['listMissed'] = (...about) => this.#node?.listMissed(...about) ?? notReadable();
-  readExecution: SchedulerNode['readExecution'] = (...about) => this.#node?.readExecution(...about) ?? notReadable();
-  seenTasks: SchedulerNode['seenTasks'] = (...about) => this.#node?.seenTasks(...about) ?? notReadable();
-  operate: SchedulerNode['operate'] = (operation, asked, requestId) =>
-    this.#node?.operate(operation, asked, requestId) ?? Promise.resolve(NOT_YET);
-  operateHere: SchedulerNode['operateHere'] = async (operation, asked, requestId, work) =>
-    this.#node?.operateHere(operation, asked, requestId, work) ?? { audited: false, result: (await work()).result };
-  targets: SchedulerNode['targets'] = () => this.#node?.targets() ?? notReadable();
-  retryTarget: SchedulerNode['retryTarget'] = (url) => this.#node?.retryTarget(url) ?? notReadable();
+  submit: SchedulerNode['submit'] = (command, context) =>
+    this.#node?.submit(command, context) ?? Promise.resolve(STARTING_OUTCOME);
+  submitMany: SchedulerNode['submitMany'] = (commands, context) =>
+    this.#node?.submitMany(commands, context) ?? Promise.resolve(commands.map(() => STARTING_OUTCOME));
+  report: SchedulerNode['report'] = (...args) => this.#node?.report(...args) ?? Promise.resolve(STARTING_OUTCOME);
+  dryRun: SchedulerNode['dryRun'] = (...args) => this.#node?.dryRun(...args) ?? unavailableRead();
+  readTask: SchedulerNode['readTask'] = (...args) => this.#node?.readTask(...args) ?? unavailableRead();
+  listTasks: SchedulerNode['listTasks'] = (...args) => this.#node?.listTasks(...args) ?? unavailableRead();
+  listExecutions: SchedulerNode['listExecutions'] = (...args) =>
+    this.#node?.listExecutions(...args) ?? unavailableRead();
+  listVisibleExecutions: SchedulerNode['listVisibleExecutions'] = (...args) =>
+    this.#node?.listVisibleExecutions(...args) ?? unavailableRead();
+  listDeadLetters: SchedulerNode['listDeadLetters'] = (...args) =>
+    this.#node?.listDeadLetters(...args) ?? unavailableRead();
+  listMissed: SchedulerNode['listMissed'] = (...args) => this.#node?.listMissed(...args) ?? unavailableRead();
+  readExecution: SchedulerNode['readExecution'] = (...args) => this.#node?.readExecution(...args) ?? unavailableRead();
+  readTaskViews: SchedulerNode['readTaskViews'] = (...args) => this.#node?.readTaskViews(...args) ?? unavailableRead();
+  operate: SchedulerNode['operate'] = (operation, context, requestId) =>
+    this.#node?.operate(operation, context, requestId) ?? Promise.resolve(STARTING_OUTCOME);
+  operateLocally: SchedulerNode['operateLocally'] = async (operation, context, requestId, work) =>
+    this.#node?.operateLocally(operation, context, requestId, work) ?? {
+      audited: false,
+      result: (await work()).result,
+    };
+  targets: SchedulerNode['targets'] = () => this.#node?.targets() ?? unavailableRead();
+  retryTarget: SchedulerNode['retryTarget'] = (url) => this.#node?.retryTarget(url) ?? unavailableRead();
   healthChecks: SchedulerNode['healthChecks'] = () => this.#node?.healthChecks() ?? {};
   calendars: SchedulerNode['calendars'] = () => this.#node?.calendars() ?? { days: {}, changing: [] };
   history: SchedulerNode['history'] = () => this.#node?.history() ?? [];
   operations: SchedulerNode['operations'] = () => this.#node?.operations() ?? [];
-  compactLog: SchedulerNode['compactLog'] = () => this.#node?.compactLog() ?? Promise.resolve(NOT_BEGUN);
-  backUp: SchedulerNode['backUp'] = () => this.#node?.backUp() ?? Promise.resolve(refused(NOT_BEGUN));
-  traceOf: SchedulerNode['traceOf'] = (...about) => this.#node?.traceOf(...about) ?? Promise.resolve(null);
-  settle: SchedulerNode['settle'] = (untilMs) => this.#node?.settle(untilMs) ?? Promise.resolve(null);
+  compactLog: SchedulerNode['compactLog'] = () => this.#node?.compactLog() ?? Promise.resolve(NOT_STARTED_MESSAGE);
+  backUp: SchedulerNode['backUp'] = () => this.#node?.backUp() ?? Promise.resolve(refused(NOT_STARTED_MESSAGE));
+  readTrace: SchedulerNode['readTrace'] = (...args) => this.#node?.readTrace(...args) ?? Promise.resolve(null);
+  waitUntilIdle: SchedulerNode['waitUntilIdle'] = (untilMs) =>
+    this.#node?.waitUntilIdle(untilMs) ?? Promise.resolve(null);
   status = (): ClusterStatus => this.#node?.status() ?? this.#options.status();
   metrics = (): NodeMetrics => this.#node?.metrics() ?? this.#options.metrics();
   queueMetrics: SchedulerNode['queueMetrics'] = () => this.#node?.queueMetrics() ?? [];
@@ -176,25 +187,25 @@ export class FindingNode implements SchedulerNode {
   get planner(): SchedulePlanner {
     return this.#node?.planner ?? this.#options.planner;
   }
-  get tokens(): TokenChecks {
-    return this.#node?.tokens ?? NO_TOKENS;
+  get tokens(): TokenVerifier {
+    return this.#node?.tokens ?? UNAVAILABLE_TOKEN_VERIFIER;
   }
   get feed(): EventFeed {
-    return this.#node?.feed ?? NO_FEED;
+    return this.#node?.feed ?? UNAVAILABLE_FEED;
   }
 
   get overview(): Overview {
-    return this.#node?.overview ?? NO_OVERVIEW;
+    return this.#node?.overview ?? UNAVAILABLE_OVERVIEW;
   }
 
-  get tracing(): Tracing {
-    return this.#node?.tracing ?? this.#options.tracing;
+  get tracer(): Tracer {
+    return this.#node?.tracer ?? this.#options.tracer;
   }
 
   health(): NodeHealth {
     if (this.#node !== null) return this.#node.health();
     if (this.#ended !== null) return { ...this.#ended, ready: false };
-    return { state: 'booting', ready: false, reason: this.#options.waitsFor() };
+    return { state: 'booting', ready: false, reason: this.#options.describeWait() };
   }
 
   stop(): Promise<void> {
@@ -208,8 +219,8 @@ export class FindingNode implements SchedulerNode {
   }
 
   async #stop(): Promise<void> {
-    this.#options.stopFinding();
-    await this.#begun;
+    this.#options.cancel();
+    await this.#started;
     if (this.#node !== null) return this.#node.stop();
     this.#ended ??= { state: 'draining', reason: 'stopping' };
     await this.#options.close();
@@ -217,17 +228,17 @@ export class FindingNode implements SchedulerNode {
   }
 }
 
-const NOT_BEGUN = 'this node has not begun yet';
+const NOT_STARTED_MESSAGE = 'this node has not begun yet';
 
-const NOT_YET = { outcome: 'unavailable', reason: 'starting', retryAfterMs: RETRY_AFTER_MS } as const;
+const STARTING_OUTCOME = { outcome: 'unavailable', reason: 'starting', retryAfterMs: RETRY_AFTER_MS } as const;
 
-const notReadable = <T>(): Promise<ReadOutcome<T>> =>
+const unavailableRead = <T>(): Promise<ReadOutcome<T>> =>
   Promise.resolve({ ok: false, reason: 'starting', retryAfterMs: RETRY_AFTER_MS });
 
-const NO_OVERVIEW: Overview = {
-  failing: notReadable,
-  soonest: notReadable,
-  failures: notReadable,
-  running: notReadable,
-  forecast: notReadable,
+const UNAVAILABLE_OVERVIEW: Overview = {
+  failing: unavailableRead,
+  soonest: unavailableRead,
+  failures: unavailableRead,
+  running: unavailableRead,
+  forecast: unavailableRead,
 };

@@ -2,13 +2,13 @@ import { allMemberIds } from '../../raft/membership.ts';
 import type { MemberId } from '../../raft/types.ts';
 import { BASE_IN_FLIGHT } from '../limits.ts';
 import type { InFlightLimit } from '../log/peer-notes.ts';
-import type { SharedParts } from '../shared-parts.ts';
+import type { SharedDeps } from '../shared-parts.ts';
 
-type InFlightLimitsOptions = Pick<SharedParts, 'core' | 'identity' | 'maxInFlight'>;
+type InFlightLimitsOptions = Pick<SharedDeps, 'core' | 'identity' | 'maxInFlight'>;
 
 /**
  * Tracks each member's limit of requests in flight, from which the leader derives how many claims the member may get.
- * Followers advertise their limit in the `here` message (see `Sightings`). Limits are not stored in the log.
+ * Followers advertise their limit in the `here` message (see `PeerStatuses`). Limits are not stored in the log.
  */
 export class InFlightLimits {
   readonly #options: InFlightLimitsOptions;

@@ -1,57 +1,57 @@
 import type { Clock, Timer } from '../../clock.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import type { Transport } from '../../transport/transport.ts';
-import { OTHER_PROCESS_LOOK_MS } from '../limits.ts';
-import type { NodeEvents, NodeParts } from '../node-parts.ts';
+import { DUPLICATE_PROCESS_POLL_INTERVAL_MS } from '../limits.ts';
+import type { NodeDeps, NodeEvents } from '../node-parts.ts';
 
 /**
- * Notices that another process has run as this very member, with later messages: on a copy of the data directory, or
- * before an older copy of it was put back. The others take the messages of this process for late ones, and ignore them.
- * So the node has to start anew, once the other process has ended.
+ * Detects a duplicate process, for fencing: another process has run as this member and sent later messages, either on a
+ * copy of the data directory or before an older copy was restored. The peers discard this process's messages as stale,
+ * so the node must restart once the duplicate has exited.
  */
-export interface LaterStartOptions {
-  readonly identity: NodeParts['identity'];
+export interface DuplicateProcessMonitorOptions {
+  readonly identity: NodeDeps['identity'];
   readonly meta: () => StateMeta;
   readonly transport: Pick<Transport, 'detectDuplicateProcess'>;
   readonly clock: Clock;
   /**
-   * Called once. From now on this process must promise nothing, and the next start needs a number above this one (I8).
-   * Returns false if the node could not persist that its next start must not vote.
+   * Called once. From now on this process must make no promises, and the next incarnation must exceed this one (I8).
+   * Returns false if the node could not persist that its next incarnation must not vote.
    */
-  readonly outrun: (incarnation: number) => boolean;
-  readonly events: Pick<NodeEvents, 'otherProcess' | 'fencingFailed'>;
+  readonly fence: (incarnation: number) => boolean;
+  readonly events: Pick<NodeEvents, 'duplicateProcessDetected' | 'fencingFailed'>;
 }
 
-export class LaterStart {
-  readonly #options: LaterStartOptions;
-  /** Whether the other process still runs. Null if there was none. */
+export class DuplicateProcessMonitor {
+  readonly #options: DuplicateProcessMonitorOptions;
+  /** Whether the duplicate process is still running. Null if none was detected. */
   #isRunning: boolean | null = null;
   #isStopped = false;
   #timer: Timer | null = null;
 
-  constructor(options: LaterStartOptions) {
+  constructor(options: DuplicateProcessMonitorOptions) {
     this.#options = options;
   }
 
-  /** Null if there is nothing to say. */
-  get inWords(): string | null {
+  /** Describes the duplicate process for the health report. Null if none was detected. */
+  get description(): string | null {
     if (this.#isRunning === null) return null;
     return `another process ${this.#isRunning ? 'runs' : 'has run'} as this node, and the others listen to that one`;
   }
 
-  /** Called after each turn. The state has the number of each node's last start. */
-  turned(): void {
+  /** Checks whether the state records a later incarnation of this node. */
+  afterTurn(): void {
     const { identity, meta } = this.#options;
     const known = meta().nodes[identity.nodeId];
     if (known?.instance === identity.instance && known.incarnation > identity.incarnation)
-      this.heard(known.incarnation);
+      this.handleDuplicate(known.incarnation);
   }
 
-  /** Others have heard this start of the other process. */
-  heard(incarnation: number): void {
+  /** Called when the peers have seen this incarnation of a duplicate process. */
+  handleDuplicate(incarnation: number): void {
     if (this.#isRunning !== null) return;
     this.#isRunning = false;
-    if (this.#options.outrun(incarnation)) void this.#look();
+    if (this.#options.fence(incarnation)) void this.#poll();
     else this.#options.events.fencingFailed();
   }
 
@@ -60,12 +60,12 @@ export class LaterStart {
     this.#timer?.cancel();
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { transport, clock, events } = this.#options;
     const isRunning = await transport.detectDuplicateProcess();
     if (this.#isStopped) return;
-    if (!isRunning || !this.#isRunning) events.otherProcess(isRunning);
+    if (!isRunning || !this.#isRunning) events.duplicateProcessDetected(isRunning);
     this.#isRunning = isRunning;
-    if (isRunning) this.#timer = clock.setTimer(OTHER_PROCESS_LOOK_MS, () => void this.#look());
+    if (isRunning) this.#timer = clock.setTimer(DUPLICATE_PROCESS_POLL_INTERVAL_MS, () => void this.#poll());
   }
 }

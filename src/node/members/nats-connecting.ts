@@ -1,4 +1,4 @@
-/** Lets other folders connect to the same NATS servers as this node. */
+/** Lets other modules connect to the same NATS servers as this node. */
 
 export type { NatsAccess } from '../../transport/nats-access.ts';
 export type { SubscriptionSpec } from '../../transport/reconnecting-connection.ts';

@@ -7,59 +7,59 @@ import type { EntryContent } from '../../tasks/entry.ts';
 import type { TaskEvent } from '../../tasks/event.ts';
 import { maxPayloadWarning } from '../../transport/counts.ts';
 import type { PeerBatch, Transport } from '../../transport/transport.ts';
-import { NODE_LOST_MS, NOTES_WAITING_BYTES_MAX, NOTES_WAITING_MAX, SIGHTING_KNOWN_MS } from '../limits.ts';
-import { batchesOf, type MeasuredNote, type PeerNote, readNote } from '../log/peer-notes.ts';
-import type { ClusterTime } from '../time/cluster-time.ts';
+import { NODE_LOST_TIMEOUT_MS, PEER_STATUS_TTL_MS, RPC_OUTBOX_BYTES_MAX, RPC_OUTBOX_MESSAGES_MAX } from '../limits.ts';
+import { parseRpcMessage, type RpcMessage, type SizedRpcMessage, splitIntoBatches } from '../log/peer-notes.ts';
+import type { ClusterClock } from '../time/cluster-time.ts';
 
 /**
- * Sends and receives through the transport. Everything that one turn has for another node goes into as few batches as
+ * Exchanges messages with peers through the transport. One turn's output for a peer is sent in as few batches as
  * possible.
  */
 interface PeersOptions {
   readonly transport: Transport;
-  readonly clock: ClusterTime;
+  readonly clock: ClusterClock;
   readonly take: (input: Input) => void;
-  readonly noted: (from: MemberId, note: PeerNote) => void;
-  readonly hailed: (said: unknown) => void;
-  readonly outrun: (incarnation: number) => void;
-  /** Called for what cannot be understood. It is dropped and counted. */
+  readonly onMessage: (from: MemberId, rpcMessage: RpcMessage) => void;
+  readonly onDiscovery: (message: unknown) => void;
+  readonly onFenced: (incarnation: number) => void;
+  /** Called for a malformed message, which is dropped and counted. */
   readonly dropped: (from: MemberId, cause: string) => void;
 }
 
 export class Peers {
   readonly #options: PeersOptions;
-  readonly #notes = new Map<MemberId, { readonly waiting: MeasuredNote[]; bytes: number }>();
-  /** For each node that gets no other message: the news of how far entries are committed. */
-  readonly #news = new Map<MemberId, CommitNews>();
-  #flushing = false;
-  #tellingNews = false;
-  readonly hearing: Hearing;
+  readonly #outbox = new Map<MemberId, { readonly waiting: SizedRpcMessage[]; bytes: number }>();
+  /** The pending commit index notification for each peer that has no other message to carry it. */
+  readonly #commitNotifications = new Map<MemberId, CommitNotification>();
+  #isFlushScheduled = false;
+  #isCommitFlushScheduled = false;
+  readonly failureDetector: FailureDetector;
 
   constructor(options: PeersOptions) {
     this.#options = options;
     const { transport, take } = options;
-    this.hearing = new Hearing(options);
+    this.failureDetector = new FailureDetector(options);
     transport.listen({
-      received: (from, batch, incarnation) => this.#received(from, batch, incarnation),
+      received: (from, batch, incarnation) => this.#handleBatch(from, batch, incarnation),
       unreachable: (peer) => take({ type: 'unreachable', peer }),
       absent: (peer) => {
-        this.hearing.gone(peer);
+        this.failureDetector.forget(peer);
         take({ type: 'absent', peer });
       },
-      onDiscovery: (said) => options.hailed(said),
-      onFenced: (incarnation) => options.outrun(incarnation),
+      onDiscovery: (message) => options.onDiscovery(message),
+      onFenced: (incarnation) => options.onFenced(incarnation),
     });
   }
 
   /**
-   * Sends messages at once, before the disk is written. Only the news of how far entries are committed waits for the
-   * next message, which is a heartbeat at the latest. Sent by itself, it was a third of the messages of a creation.
+   * Sends Raft messages immediately, before the disk write. Only commit index notifications are piggybacked on the next
+   * message, a heartbeat at the latest. Sent separately, they made up a third of the messages of a task creation.
    */
   sendRaft(messages: readonly Message[]): void {
     const byPeer = new Map<MemberId, Message[]>();
     for (const message of messages) {
-      if (isNews(message)) {
-        this.#news.set(message.to, message);
+      if (isCommitNotification(message)) {
+        this.#commitNotifications.set(message.to, message);
         continue;
       }
       const own = byPeer.get(message.to);
@@ -70,23 +70,24 @@ export class Peers {
   }
 
   /**
-   * Sends a note with the next batch, at the latest after this turn. If `alone` is false, it waits for a batch that is
-   * sent anyway.
+   * Sends an RPC message with the next batch, after this turn at the latest. If `isUrgent` is false, the message waits
+   * for a batch that is sent anyway.
    */
-  sendNote(to: MemberId, note: MeasuredNote, alone = true): void {
-    // To a node that cannot be reached, there may be no batch for hours. So only one such note waits.
-    if (!alone && this.#notes.has(to)) return;
-    const notes = this.#notes.get(to) ?? { waiting: [], bytes: 0 };
-    // A question that is dropped here will be asked again (I2).
-    if (notes.waiting.length >= NOTES_WAITING_MAX || notes.bytes + note.bytes > NOTES_WAITING_BYTES_MAX) return;
-    notes.waiting.push(note);
-    notes.bytes += note.bytes;
-    this.#notes.set(to, notes);
-    if (this.#flushing || !alone) return;
-    this.#flushing = true;
+  sendRpc(to: MemberId, rpcMessage: SizedRpcMessage, isUrgent = true): void {
+    // An unreachable peer may get no batch for hours, so only one non-urgent message is buffered.
+    if (!isUrgent && this.#outbox.has(to)) return;
+    const queue = this.#outbox.get(to) ?? { waiting: [], bytes: 0 };
+    // A request that is dropped here will be retried (I2).
+    if (queue.waiting.length >= RPC_OUTBOX_MESSAGES_MAX || queue.bytes + rpcMessage.bytes > RPC_OUTBOX_BYTES_MAX)
+      return;
+    queue.waiting.push(rpcMessage);
+    queue.bytes += rpcMessage.bytes;
+    this.#outbox.set(to, queue);
+    if (this.#isFlushScheduled || !isUrgent) return;
+    this.#isFlushScheduled = true;
     this.#options.clock.nextTurn(() => {
-      this.#flushing = false;
-      for (const peer of [...this.#notes.keys()]) this.#send(peer, []);
+      this.#isFlushScheduled = false;
+      for (const peer of [...this.#outbox.keys()]) this.#send(peer, []);
     });
   }
 
@@ -95,158 +96,163 @@ export class Peers {
     transport.probe(peer, { raft: [], notes: [], clockMs: clock.ownMs(), clusterMs: clock.nowMs() });
   }
 
-  /** Others have to act on what was committed, so they are told soon. */
-  tellNews(): void {
-    if (this.#tellingNews) return;
-    this.#tellingNews = true;
+  /** Sends the pending commit notifications soon, because peers must act on the committed entries. */
+  flushCommitNotifications(): void {
+    if (this.#isCommitFlushScheduled) return;
+    this.#isCommitFlushScheduled = true;
     const { clock } = this.#options;
-    // The answers to clients go first. Most often the next turn has begun by then, and has taken the news along.
+    // Client responses go first. Usually the next turn has started by then and carried the notification.
     clock.nextTurn(() =>
       clock.nextTurn(() => {
-        this.#tellingNews = false;
-        for (const peer of [...this.#news.keys()]) this.#send(peer, []);
+        this.#isCommitFlushScheduled = false;
+        for (const peer of [...this.#commitNotifications.keys()]) this.#send(peer, []);
       }),
     );
   }
 
   #send(to: MemberId, others: readonly Message[]): void {
     const { transport, clock, dropped } = this.#options;
-    const news = this.#news.get(to);
-    this.#news.delete(to);
-    const raft = news === undefined || others.some((other) => carries(other, news)) ? others : [news, ...others];
-    const notes = this.#notes.get(to)?.waiting ?? [];
-    this.#notes.delete(to);
-    for (const batch of batchesOf(raft, notes, () => dropped(to, 'a note to it that fits no message'))) {
+    const notification = this.#commitNotifications.get(to);
+    this.#commitNotifications.delete(to);
+    const raft =
+      notification === undefined || others.some((other) => supersedes(other, notification))
+        ? others
+        : [notification, ...others];
+    const notes = this.#outbox.get(to)?.waiting ?? [];
+    this.#outbox.delete(to);
+    for (const batch of splitIntoBatches(raft, notes, () => dropped(to, 'a note to it that fits no message'))) {
       transport.send(to, { ...batch, clockMs: clock.ownMs(), clusterMs: clock.nowMs() });
     }
   }
 
-  #received(from: MemberId, { raft, notes, clockMs, clusterMs }: PeerBatch, incarnation?: number): void {
-    const { clock, take, noted, dropped } = this.#options;
-    this.hearing.heard(from, incarnation);
-    if (!clock.heard(from, clockMs, raft.some(isOfLeader) ? clusterMs : null))
+  #handleBatch(from: MemberId, { raft, notes, clockMs, clusterMs }: PeerBatch, incarnation?: number): void {
+    const { clock, take, onMessage, dropped } = this.#options;
+    this.failureDetector.recordContact(from, incarnation);
+    if (!clock.addSample(from, clockMs, raft.some(isLeaderMessage) ? clusterMs : null))
       dropped(from, 'a time that no clock shows');
     if (raft.length > 0) take({ type: 'receive', messages: raft });
-    for (const note of notes) {
-      const read = readNote(note);
-      if (read === null) dropped(from, 'a note that is none');
-      else noted(from, read);
+    for (const rpcMessage of notes) {
+      const parsed = parseRpcMessage(rpcMessage);
+      if (parsed === null) dropped(from, 'a note that is none');
+      else onMessage(from, parsed);
     }
   }
 }
 
-type CommitNews = Extract<Message, { readonly type: 'append' }>;
-const isNews = (message: Message): message is CommitNews => message.type === 'append' && message.quiet === true;
-const carries = (other: Message, { term, commitIndex }: CommitNews): boolean =>
+type CommitNotification = Extract<Message, { readonly type: 'append' }>;
+const isCommitNotification = (message: Message): message is CommitNotification =>
+  message.type === 'append' && message.quiet === true;
+const supersedes = (other: Message, { term, commitIndex }: CommitNotification): boolean =>
   other.type === 'append' && other.term >= term && other.commitIndex >= commitIndex;
 
 /**
- * A node that was restarted does not lead any more, but its followers may not know that yet. So only messages that a
- * leader sends count.
+ * Whether only a leader sends this message. A restarted node is no longer the leader even if its followers think so, so
+ * only these messages carry a trusted cluster time.
  */
-const isOfLeader = ({ type }: Message): boolean => type === 'append' || type === 'heartbeat';
+const isLeaderMessage = ({ type }: Message): boolean => type === 'append' || type === 'heartbeat';
 
-interface HearingOptions {
+interface FailureDetectorOptions {
   readonly transport: Transport;
   readonly clock: { monotonicMs(): number };
 }
 
 /**
- * Remembers which nodes were heard from. A node without a leader can then say what is wrong, because each cause needs
- * something else to be done.
+ * Tracks the last contact with each peer. A node without a leader uses this to diagnose the cause, because each cause
+ * has a different remedy.
  */
-export class Hearing {
-  readonly #options: HearingOptions;
-  readonly #heard = new Map<MemberId, { readonly atMs: number; readonly incarnation: number | undefined }>();
+export class FailureDetector {
+  readonly #options: FailureDetectorOptions;
+  readonly #lastContact = new Map<MemberId, { readonly atMs: number; readonly incarnation: number | undefined }>();
   /**
-   * How many messages had been dropped when the last one was accepted. If more were dropped since, that is why none
-   * arrive.
+   * The counts of dropped messages when the last message was accepted. An increase since then explains why none arrive.
    */
   #forged: number;
   #foreign: number;
-  /** Before this time, nobody can have been heard, so silence means nothing. */
-  readonly #listensFromMs: number;
+  /** The end of the startup grace period, during which silence from peers means nothing. */
+  readonly #graceUntilMs: number;
 
-  constructor(options: HearingOptions) {
+  constructor(options: FailureDetectorOptions) {
     this.#options = options;
-    // Messages that were dropped while this node had no cluster say nothing about the one that it has now.
+    // Ignore messages dropped before this node had a cluster: they indicate nothing about its current one.
     ({ forged: this.#forged, foreign: this.#foreign } = options.transport.counts().dropped);
-    this.#listensFromMs = options.clock.monotonicMs() + SIGHTING_KNOWN_MS;
+    this.#graceUntilMs = options.clock.monotonicMs() + PEER_STATUS_TTL_MS;
   }
 
-  heard(from: MemberId, incarnation?: number): void {
+  recordContact(from: MemberId, incarnation?: number): void {
     const { clock, transport } = this.#options;
     const nowMs = clock.monotonicMs();
-    // Keeps those first that were silent for longest, so that they can be forgotten (I10).
-    this.#heard.delete(from);
-    this.#heard.set(from, { atMs: nowMs, incarnation });
-    const [first] = this.#heard;
-    if (first !== undefined && nowMs - first[1].atMs >= SIGHTING_KNOWN_MS) this.#heard.delete(first[0]);
+    // Reinsert to keep the map ordered by last contact, so that the oldest entries can be evicted (I10).
+    this.#lastContact.delete(from);
+    this.#lastContact.set(from, { atMs: nowMs, incarnation });
+    const [first] = this.#lastContact;
+    if (first !== undefined && nowMs - first[1].atMs >= PEER_STATUS_TTL_MS) this.#lastContact.delete(first[0]);
     ({ forged: this.#forged, foreign: this.#foreign } = transport.counts().dropped);
   }
 
-  /** The process of that node has ended, or its connection is broken. */
-  gone(peer: MemberId): void {
-    this.#heard.delete(peer);
+  /** Called when the peer's process has exited or its connection is broken. */
+  forget(peer: MemberId): void {
+    this.#lastContact.delete(peer);
   }
 
-  /** Which start of a node was heard last. Undefined if it was silent for long. */
-  startOf(peer: MemberId): number | undefined {
-    return this.#heard.get(peer)?.incarnation;
+  /** Returns the incarnation in the peer's last message, or undefined if the peer has been silent for long. */
+  incarnationOf(peer: MemberId): number | undefined {
+    return this.#lastContact.get(peer)?.incarnation;
   }
 
-  /** How many nodes are remembered, no matter when they were heard. */
-  get remembered(): number {
-    return this.#heard.size;
+  /** The number of tracked peers, regardless of their last contact. */
+  get trackedCount(): number {
+    return this.#lastContact.size;
   }
 
-  /** Problems of the connection to the others, even if there is a leader. */
+  /** Returns the problems of the connection to the peers, even if there is a leader. */
   warnings({ self, voters }: Pick<RaftCore, 'self' | 'voters'>): readonly string[] {
     const { transport } = this.#options;
     if (isSoleVoter(voters, self)) return [];
-    return [transport.connectionProblem(), maxPayloadWarning(transport.counts())].filter((words) => words !== null);
+    return [transport.connectionProblem(), maxPayloadWarning(transport.counts())].filter((warning) => warning !== null);
   }
 
   /** Returns the probable reason why this node has no leader, or null. */
-  whyNoLeader({ self, voters }: Pick<RaftCore, 'self' | 'voters'>): string | null {
+  diagnoseNoLeader({ self, voters }: Pick<RaftCore, 'self' | 'voters'>): string | null {
     const { transport } = this.#options;
     const trouble = transport.connectionProblem();
     if (trouble !== null) return trouble;
     const { forged, foreign } = transport.counts().dropped;
-    if (forged > this.#forged) return WRONG_SECRET;
-    if (foreign > this.#foreign) return OTHER_CLUSTER;
+    if (forged > this.#forged) return WRONG_SECRET_MESSAGE;
+    if (foreign > this.#foreign) return OTHER_CLUSTER_MESSAGE;
     const all = allVoters(voters);
     if (all.length === 0) return null;
     const others = all.filter((voter) => voter !== self);
-    const heard = others.filter((voter) => this.isHeard(voter));
-    // Nobody is missing, so they are about to elect one.
-    if (heard.length > 0 && heard.length === others.length) return null;
+    const alive = others.filter((voter) => this.isAlive(voter));
+    // All voters are reachable, so an election is imminent.
+    if (alive.length > 0 && alive.length === others.length) return null;
     const needed = `${Math.floor(all.length / 2) + 1} of the voters ${all.map(nodeIdOf).join(', ')} are needed`;
-    if (heard.length > 0) return `${needed}; only these answer: ${heard.map(nodeIdOf).join(', ')}`;
-    return this.#options.clock.monotonicMs() < this.#listensFromMs ? needed : `${needed}, and ${NOBODY}`;
+    if (alive.length > 0) return `${needed}; only these answer: ${alive.map(nodeIdOf).join(', ')}`;
+    return this.#options.clock.monotonicMs() < this.#graceUntilMs
+      ? needed
+      : `${needed}, and ${NO_PEER_RESPONDS_MESSAGE}`;
   }
 
-  /** Whether a message of this node has arrived lately. */
-  isHeard(member: MemberId): boolean {
-    const atMs = this.#heard.get(member)?.atMs;
-    return atMs !== undefined && this.#options.clock.monotonicMs() - atMs < SIGHTING_KNOWN_MS;
+  /** Whether a message from this member has arrived recently. */
+  isAlive(member: MemberId): boolean {
+    const atMs = this.#lastContact.get(member)?.atMs;
+    return atMs !== undefined && this.#options.clock.monotonicMs() - atMs < PEER_STATUS_TTL_MS;
   }
 }
 
-const WRONG_SECRET =
+const WRONG_SECRET_MESSAGE =
   'messages from other nodes are refused, because they are signed with a different secret: XCRON_CLUSTER_SECRET must be the same on all nodes';
-const OTHER_CLUSTER =
+const OTHER_CLUSTER_MESSAGE =
   'other nodes use the same cluster name, but belong to a different cluster. If they continued without this node (force-new-cluster), start it with an empty data directory and --join';
-const NOBODY =
+const NO_PEER_RESPONDS_MESSAGE =
   'none of the others answers: they may be down, unreachable, or connected to another NATS server. If they continued without this node (force-new-cluster), start it with an empty data directory and --join';
 
 export const nodeIdOf = (member: MemberId): string => member.split('/')[0] ?? '';
 
 /**
- * Whether other nodes have to act on an entry at once: they send what is due, or are waited for until they do not send
- * any more. They hear of all else with the next message.
+ * Whether peers must learn of an entry immediately, because they have to send due callbacks or to stop sending
+ * withdrawn ones. They learn of other entries with the next message.
  */
-export const isAwaited = ({ pairs, atMs }: EntryContent): boolean =>
+export const isUrgentEntry = ({ pairs, atMs }: EntryContent): boolean =>
   pairs.some(({ events }) => events.some((event) => !mayWait(event, atMs)));
 
 function mayWait(event: TaskEvent, atMs: number): boolean {
@@ -259,8 +265,8 @@ function mayWait(event: TaskEvent, atMs: number): boolean {
     case 'IdempotencyKeysExpired':
       return true;
     case 'ExecutionClaimed':
-      // Every node hears its leader several times until then.
-      return event.scheduledAtMs - atMs > NODE_LOST_MS;
+      // Every node gets several messages from the leader before such a run is due.
+      return event.scheduledAtMs - atMs > NODE_LOST_TIMEOUT_MS;
     default:
       return false;
   }

@@ -5,96 +5,102 @@ import { memberIdOf } from '../../raft/quorum.ts';
 import type { Incarnation, LogIndex, Member, MemberId, NodeId } from '../../raft/types.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import {
+  DRAIN_ACK_TIMEOUT_MS,
+  DRAIN_ANNOUNCE_INTERVAL_MS,
+  DRAIN_PROPAGATION_MS,
   ELECTION_TIMEOUT_MIN_MS,
-  HANDOVER_AGAIN_MS,
-  HANDOVER_MAX_MS,
-  RETIRING_HEARD_MAX_MS,
-  RETIRING_HEARD_MS,
-  RETIRING_SAID_EVERY_MS,
+  LEADERSHIP_TRANSFER_RETRY_MS,
+  LEADERSHIP_TRANSFER_TIMEOUT_MS,
 } from '../limits.ts';
-import { type MeasuredNote, measured } from '../log/peer-notes.ts';
+import { type SizedRpcMessage, withSize } from '../log/peer-notes.ts';
 import type { Replica } from '../log/replica.ts';
 
 /**
- * A node that is about to end, that was drained by an operator, or that has no whole state does not lead and gets no
- * more claims. A node that is about to end says so again and again, because nobody writes that down. That a node is
- * drained is in the state.
+ * Drains a node: a node that is shutting down, was drained by an operator, or lacks an intact state gives up leadership
+ * and gets no more claims. A shutdown is announced repeatedly, because it is not persisted. An operator's drain is
+ * recorded in the state.
  */
-interface RetiringOptions {
+interface DrainerOptions {
   readonly replica: Replica;
   readonly clock: Clock;
   readonly incarnation: Incarnation;
   readonly meta: () => StateMeta;
-  /** Whether the state of this node is damaged and has to come from another member. */
+  /** Whether this node's state is corrupt and must be fetched from another member. */
   readonly lacksState: () => boolean;
-  readonly send: (to: MemberId, note: MeasuredNote) => void;
+  readonly send: (to: MemberId, message: SizedRpcMessage) => void;
 }
 
-export class Retiring {
-  readonly #options: RetiringOptions;
-  readonly #handingOver: HandingOver;
-  /** Other nodes that are about to end, with the start that said so. Later starts of them are not meant. */
-  readonly #others = new Map<MemberId, number>();
-  #isEnding = false;
-  /** Nodes that have heard it. If one of them leads, the log has no claim for this node after that entry. */
+export class Drainer {
+  readonly #options: DrainerOptions;
+  readonly #leadershipTransfer: LeadershipTransfer;
+  /** Peers that are shutting down, with the incarnation that announced it. Later incarnations are not affected. */
+  readonly #drainingPeers = new Map<MemberId, number>();
+  #isShuttingDown = false;
+  /**
+   * The last log index in each peer's acknowledgement. If that peer is the leader, this node has no claim after that
+   * index.
+   */
   readonly #claimsThrough = new Map<MemberId, LogIndex>();
   #timer: Timer | null = null;
 
-  constructor(options: RetiringOptions) {
+  constructor(options: DrainerOptions) {
     this.#options = options;
     const { replica, clock, lacksState } = options;
     const { self } = replica.core;
-    this.#handingOver = new HandingOver({
+    this.#leadershipTransfer = new LeadershipTransfer({
       replica,
       clock,
-      isWanted: () => this.#isEnding || lacksState() || this.#isDrained(self.split('/')[0] ?? ''),
-      mayLead: (member) => !this.isRetired(member) && !this.#isDrained(member.nodeId),
+      shouldTransfer: () => this.#isShuttingDown || lacksState() || this.#isDrained(self.split('/')[0] ?? ''),
+      mayLead: (member) => !this.isDraining(member) && !this.#isDrained(member.nodeId),
     });
   }
 
   /** Whether this member must not get any more claims. */
-  isRetired(member: Member): boolean {
+  isDraining(member: Member): boolean {
     const id = memberIdOf(member);
     const { replica, meta } = this.#options;
-    if (id === replica.core.self) return this.#isEnding;
-    const said = this.#others.get(id);
-    return said !== undefined && said === meta().nodes[member.nodeId]?.incarnation;
+    if (id === replica.core.self) return this.#isShuttingDown;
+    const announcedIncarnation = this.#drainingPeers.get(id);
+    return announcedIncarnation !== undefined && announcedIncarnation === meta().nodes[member.nodeId]?.incarnation;
   }
 
-  heard(from: MemberId, incarnation: number): void {
+  handleAnnouncement(from: MemberId, incarnation: number): void {
     const members = allMemberIds(this.#options.replica.core.configuration);
-    for (const known of this.#others.keys()) if (!members.includes(known)) this.#others.delete(known);
+    for (const known of this.#drainingPeers.keys()) if (!members.includes(known)) this.#drainingPeers.delete(known);
     if (!members.includes(from)) return;
-    this.#others.set(from, incarnation);
+    this.#drainingPeers.set(from, incarnation);
     const { replica, send } = this.#options;
-    send(from, measured({ kind: 'retired', lastIndex: replica.core.log.lastIndex }));
+    send(from, withSize({ kind: 'retired', lastIndex: replica.core.log.lastIndex }));
   }
 
-  /** Another node has heard that this one is about to end. */
-  answered(from: MemberId, lastIndex: LogIndex): void {
+  /** Records a peer's acknowledgement that this node is shutting down. */
+  handleAck(from: MemberId, lastIndex: LogIndex): void {
     if (!this.#claimsThrough.has(from)) this.#claimsThrough.set(from, lastIndex);
   }
 
   /** Called after each turn. */
-  look(): void {
-    this.#handingOver.look();
+  poll(): void {
+    this.#leadershipTransfer.poll();
   }
 
-  /** This process is about to end. Resolves when this node does not lead any more, or when no other node could. */
-  async begin(): Promise<void> {
+  /**
+   * Starts draining for a shutdown. Resolves when this node is no longer the leader, or when no other node can take
+   * over.
+   */
+  async start(): Promise<void> {
     const { replica, clock } = this.#options;
     const wait = (ms: number): Promise<void> => new Promise((resolve) => clock.setTimer(ms, resolve));
-    this.#isEnding = true;
-    replica.take({ type: 'retire' });
-    this.#say();
-    // Other nodes may be ending too. After this time they have said so. To hand leadership to one of them would take
-    // longer than to end.
-    await wait(RETIRING_HEARD_MS);
-    await this.#handingOver.now();
-    // Claims that were made for this node before its leader heard of this should still be sent here. Giving them back
-    // would make them late.
-    const untilMs = clock.monotonicMs() + RETIRING_HEARD_MAX_MS;
-    while (this.#isAwaitingClaims && clock.monotonicMs() < untilMs) await wait(RETIRING_HEARD_MS);
+    this.#isShuttingDown = true;
+    replica.enqueue({ type: 'retire' });
+    this.#announce();
+    // Wait for announcements from peers that are shutting down too. Transferring leadership to one of them would take
+    // longer than just stopping.
+    await wait(DRAIN_PROPAGATION_MS);
+    await this.#leadershipTransfer.transferNow();
+    // Claims assigned before the leader saw the announcement should still be sent from here. Releasing them would make
+    // them late.
+    const untilMs = clock.monotonicMs() + DRAIN_ACK_TIMEOUT_MS;
+    while (this.#isAwaitingClaims && clock.monotonicMs() < untilMs) await wait(DRAIN_PROPAGATION_MS);
   }
 
   get #isAwaitingClaims(): boolean {
@@ -109,12 +115,12 @@ export class Retiring {
     this.#timer?.cancel();
   }
 
-  #say(): void {
+  #announce(): void {
     const { replica, clock, incarnation, send } = this.#options;
     const { configuration, self } = replica.core;
-    const note = measured({ kind: 'retiring', incarnation });
-    for (const member of allMemberIds(configuration)) if (member !== self) send(member, note);
-    this.#timer = clock.setTimer(RETIRING_SAID_EVERY_MS, () => this.#say());
+    const message = withSize({ kind: 'retiring', incarnation });
+    for (const member of allMemberIds(configuration)) if (member !== self) send(member, message);
+    this.#timer = clock.setTimer(DRAIN_ANNOUNCE_INTERVAL_MS, () => this.#announce());
   }
 
   #isDrained(nodeId: string): boolean {
@@ -122,62 +128,64 @@ export class Retiring {
   }
 }
 
-interface HandingOverOptions {
+interface LeadershipTransferOptions {
   readonly replica: Replica;
   readonly clock: Clock;
-  /** Whether this node must not lead any more. */
-  readonly isWanted: () => boolean;
-  /** Whether that member may lead. Some would hand leadership on at once. */
+  /** Whether this node must give up leadership. */
+  readonly shouldTransfer: () => boolean;
+  /** Whether a member is eligible to lead. A draining member would transfer leadership again immediately. */
   readonly mayLead: (member: Member) => boolean;
 }
 
 /**
- * Hands leadership to another node, if this one must not lead any more. It tries the voter with the most complete log
- * first (thesis §3.10), until another node leads.
+ * Transfers leadership away from a node that must not lead. Tries the voters, most up-to-date log first (thesis §3.10),
+ * until one takes over.
  */
-class HandingOver {
-  readonly #options: HandingOverOptions;
+class LeadershipTransfer {
+  readonly #options: LeadershipTransferOptions;
   #running = false;
 
-  constructor(options: HandingOverOptions) {
+  constructor(options: LeadershipTransferOptions) {
     this.#options = options;
   }
 
-  /** May be called at any time. It tries in the background for as long as this is wanted. */
-  look(): void {
-    if (this.#running || !this.#leadsUnwanted) return;
+  /** Starts a transfer in the background if one is needed, and retries while it is. Safe to call at any time. */
+  poll(): void {
+    if (this.#running || !this.#needsTransfer) return;
     this.#running = true;
-    void this.#try(() => this.#leadsUnwanted).then(() => {
+    void this.#transferWhile(() => this.#needsTransfer).then(() => {
       this.#running = false;
     });
   }
 
-  /** Resolves when another node leads, when no other node could, or after HANDOVER_MAX_MS. */
-  async now(): Promise<void> {
+  /** Resolves when another node is the leader, when no node is eligible, or after LEADERSHIP_TRANSFER_TIMEOUT_MS. */
+  async transferNow(): Promise<void> {
     const { clock } = this.#options;
-    const untilMs = clock.monotonicMs() + HANDOVER_MAX_MS;
-    await this.#try(() => this.#leadsUnwanted && this.#candidates().length > 0 && clock.monotonicMs() < untilMs);
+    const untilMs = clock.monotonicMs() + LEADERSHIP_TRANSFER_TIMEOUT_MS;
+    await this.#transferWhile(
+      () => this.#needsTransfer && this.#candidates().length > 0 && clock.monotonicMs() < untilMs,
+    );
   }
 
-  get #leadsUnwanted(): boolean {
-    return this.#options.replica.isLeading && this.#options.isWanted();
+  get #needsTransfer(): boolean {
+    return this.#options.replica.isLeading && this.#options.shouldTransfer();
   }
 
-  async #try(goesOn: () => boolean): Promise<void> {
+  async #transferWhile(shouldContinue: () => boolean): Promise<void> {
     const { replica, clock } = this.#options;
-    for (let tries = 0; goesOn(); tries += 1) {
+    for (let attempts = 0; shouldContinue(); attempts += 1) {
       const candidates = this.#candidates();
-      // If one does not take over, the next one is tried.
-      const nodeId = candidates[tries % candidates.length];
+      // If a candidate does not take over, try the next.
+      const nodeId = candidates[attempts % candidates.length];
       if (nodeId !== undefined && (await replica.transferTo(nodeId)).kind === 'done') return;
-      await new Promise<void>((resolve) => clock.setTimer(HANDOVER_AGAIN_MS, resolve));
+      await new Promise<void>((resolve) => clock.setTimer(LEADERSHIP_TRANSFER_RETRY_MS, resolve));
     }
   }
 
   #candidates(): readonly NodeId[] {
     const { replica, mayLead } = this.#options;
     const { configuration, leading, self, monotonicMs } = replica.core;
-    const there = configuration.members.flatMap((member) => {
+    const reachable = configuration.members.flatMap((member) => {
       const progress = leading?.peers.get(memberIdOf(member));
       if (member.kind !== 'voter' || memberIdOf(member) === self || progress === undefined || !mayLead(member))
         return [];
@@ -185,6 +193,6 @@ class HandingOver {
         ? [{ nodeId: member.nodeId, progress }]
         : [];
     });
-    return there.sort((a, b) => b.progress.matchIndex - a.progress.matchIndex).map(({ nodeId }) => nodeId);
+    return reachable.sort((a, b) => b.progress.matchIndex - a.progress.matchIndex).map(({ nodeId }) => nodeId);
   }
 }

@@ -7,64 +7,68 @@ import type { IndexedConfiguration, NodeId } from '../../raft/types.ts';
 import type { CommandId } from '../../tasks/command.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import type { Transport } from '../../transport/transport.ts';
-import { ASK_AGAIN_MS, GREETINGS_KEPT, HAIL_EVERY_MS, NODE_LOST_MS } from '../limits.ts';
-import type { AskingLeader } from '../log/asking.ts';
+import { DISCOVERY_INTERVAL_MS, JOIN_CHALLENGES_MAX, NODE_LOST_TIMEOUT_MS, RPC_RETRY_MS } from '../limits.ts';
+import type { LeaderClient } from '../log/asking.ts';
 import type { Leadership } from '../log/leadership.ts';
 import type { Replica } from '../log/replica.ts';
-import type { NodeEvents, NodeParts } from '../node-parts.ts';
+import type { NodeDeps, NodeEvents } from '../node-parts.ts';
 
 /**
- * Answers nodes with an empty data directory that call for their cluster. The leader takes them in, as learners or
- * workers. A node that has found its cluster also calls until it is a member.
+ * Handles the join protocol. Members respond to discovery requests from nodes with an empty data directory, and the
+ * leader admits those nodes as learners or workers. A node that has discovered its cluster keeps requesting to join
+ * until it is a member.
  */
-interface TakingInOptions {
-  readonly identity: NodeParts['identity'];
+interface JoinHandlerOptions {
+  readonly identity: NodeDeps['identity'];
   readonly transport: Transport;
   readonly replica: Replica;
   readonly leadership: Leadership;
   readonly clock: Clock;
   readonly wants: JoinIntent;
-  readonly events: Pick<NodeEvents, 'takenIn' | 'notTakenIn'>;
+  readonly events: Pick<NodeEvents, 'memberAdmitted' | 'joinRejected'>;
 }
 
-export class TakingIn {
-  readonly #options: TakingInOptions;
-  /** The greeting of this node for those who call, and the greetings that it got when it called itself. */
-  readonly #greeting: string;
-  readonly #heard = new Map<NodeId, string>();
-  /** Since its start. Somebody has removed it if it is none any more, and then it does not call for its cluster. */
+export class JoinHandler {
+  readonly #options: JoinHandlerOptions;
+  /** The challenge that this node sends to joining nodes, and the challenges that it received while joining. */
+  readonly #challenge: string;
+  readonly #challenges = new Map<NodeId, string>();
+  /**
+   * Whether this node has been a member since it started. If it no longer is, it was removed and must not rejoin by
+   * itself.
+   */
   #wasMember = false;
-  #seen: IndexedConfiguration | null = null;
-  #changing = false;
+  #lastConfiguration: IndexedConfiguration | null = null;
+  #isChangingMembers = false;
   #timer: Timer | null = null;
 
-  constructor(options: TakingInOptions) {
+  constructor(options: JoinHandlerOptions) {
     this.#options = options;
-    this.#greeting = greetingOf(options.identity.instance, options.identity.incarnation);
+    this.#challenge = greetingOf(options.identity.instance, options.identity.incarnation);
   }
 
-  /** Called after each turn. */
-  turned(): void {
+  afterTurn(): void {
     const { configurations, commitIndex } = this.#options.replica.core;
     const newest = configurations.at(-1);
-    // An entry that is not committed may be lost with its leader. Then nobody has taken this node in.
-    if (this.#wasMember || newest === undefined || newest === this.#seen || newest.index > commitIndex) return;
-    this.#seen = newest;
-    this.#wasMember = this.#belongs();
+    // An uncommitted entry may be lost with its leader, in which case this node was never admitted.
+    if (this.#wasMember || newest === undefined || newest === this.#lastConfiguration || newest.index > commitIndex)
+      return;
+    this.#lastConfiguration = newest;
+    this.#wasMember = this.#isMember();
   }
 
-  begin(): void {
+  start(): void {
     if (this.#wasMember) return;
-    if (!this.#belongs()) this.#call();
-    this.#timer = this.#options.clock.setTimer(HAIL_EVERY_MS, () => this.begin());
+    if (!this.#isMember()) this.#requestJoin();
+    this.#timer = this.#options.clock.setTimer(DISCOVERY_INTERVAL_MS, () => this.start());
   }
 
-  #belongs(): boolean {
+  #isMember(): boolean {
     const { core } = this.#options.replica;
     return allMemberIds(core.configuration).includes(core.self);
   }
 
-  #call(): void {
+  #requestJoin(): void {
     const { identity, transport, wants } = this.#options;
     const { nodeId, instance } = identity;
     transport.broadcast({
@@ -73,97 +77,98 @@ export class TakingIn {
       instance,
       sees: {},
       wants,
-      answers: Object.fromEntries(this.#heard),
+      answers: Object.fromEntries(this.#challenges),
     });
   }
 
-  /** A member has answered. This node calls again at once, and repeats the greeting of that member. */
-  #greeted(nodeId: NodeId, greeting: string | undefined): void {
-    if (greeting === undefined || this.#heard.get(nodeId) === greeting) return;
-    if (this.#wasMember || this.#belongs()) return;
-    this.#heard.delete(nodeId);
-    for (const oldest of this.#heard.keys()) if (this.#heard.size >= GREETINGS_KEPT) this.#heard.delete(oldest);
-    this.#heard.set(nodeId, greeting);
-    this.#call();
+  /** Handles a member's response by repeating the join request immediately, with that member's challenge. */
+  #handleChallenge(nodeId: NodeId, challenge: string | undefined): void {
+    if (challenge === undefined || this.#challenges.get(nodeId) === challenge) return;
+    if (this.#wasMember || this.#isMember()) return;
+    this.#challenges.delete(nodeId);
+    for (const oldest of this.#challenges.keys())
+      if (this.#challenges.size >= JOIN_CHALLENGES_MAX) this.#challenges.delete(oldest);
+    this.#challenges.set(nodeId, challenge);
+    this.#requestJoin();
   }
 
   stop(): void {
     this.#timer?.cancel();
   }
 
-  #isHeard(nodeId: NodeId): boolean {
+  #isAlive(nodeId: NodeId): boolean {
     const { core } = this.#options.replica;
     return core.configuration.members.some((member) => {
       const progress = member.nodeId === nodeId ? core.leading?.peers.get(memberIdOf(member)) : undefined;
-      return progress !== undefined && isRecentlyActive(progress, core.monotonicMs, NODE_LOST_MS);
+      return progress !== undefined && isRecentlyActive(progress, core.monotonicMs, NODE_LOST_TIMEOUT_MS);
     });
   }
 
-  hailed(said: unknown): void {
+  handleDiscovery(message: unknown): void {
     const { identity, transport, replica, leadership, events } = this.#options;
-    const hail = parseDiscoveryMessage(said);
-    if (hail === null || hail.nodeId === identity.nodeId) return;
+    const request = parseDiscoveryMessage(message);
+    if (request === null || request.nodeId === identity.nodeId) return;
     const { nodeId, instance, clusterId } = identity;
-    if (hail.state === 'member') {
-      if (hail.clusterId === clusterId) this.#greeted(hail.nodeId, hail.greeting);
+    if (request.state === 'member') {
+      if (request.clusterId === clusterId) this.#handleChallenge(request.nodeId, request.greeting);
       return;
     }
-    // A node that belongs to no cluster cannot speak for one.
-    if (!this.#belongs()) return;
-    transport.broadcast({ state: 'member', nodeId, instance, clusterId, greeting: this.#greeting });
-    const member = memberToAdmit(replica.core.configuration, hail);
-    // One node is taken in at a time. The others will call again.
-    if (member === null || !leadership.mayDecide || this.#changing) return;
-    if (hail.answers === undefined) {
-      events.notTakenIn(
-        hail.nodeId,
+    // A node that is not a member cannot respond for the cluster.
+    if (!this.#isMember()) return;
+    transport.broadcast({ state: 'member', nodeId, instance, clusterId, greeting: this.#challenge });
+    const member = memberToAdmit(replica.core.configuration, request);
+    // Nodes are admitted one at a time. The rest will retry.
+    if (member === null || !leadership.mayDecide || this.#isChangingMembers) return;
+    if (request.answers === undefined) {
+      events.joinRejected(
+        request.nodeId,
         'its request is not a reply to any member: the node runs an older version, or somebody repeats an old request',
       );
       return;
     }
-    // The next call will have the greeting, when the caller has heard this answer.
-    if (hail.answers[nodeId] !== this.#greeting) return;
-    // A call may be late because a NATS server hung (I2), and another node may have the same name now. A living member
-    // is not replaced.
-    if (this.#isHeard(hail.nodeId)) {
-      events.notTakenIn(hail.nodeId, 'a member with the same name is still running');
+    // The joining node's next request will contain the challenge from this response.
+    if (request.answers[nodeId] !== this.#challenge) return;
+    // A request may be delayed by a stalled NATS server (I2), and another node may have taken the name since. A live
+    // member is never replaced.
+    if (this.#isAlive(request.nodeId)) {
+      events.joinRejected(request.nodeId, 'a member with the same name is still running');
       return;
     }
-    this.#changing = true;
+    this.#isChangingMembers = true;
     void replica.changeMembers({ type: 'add', member }).then((outcome) => {
-      this.#changing = false;
-      if (outcome.kind === 'done') events.takenIn(member);
-      else if (outcome.kind === 'refused') events.notTakenIn(hail.nodeId, outcome.reason);
+      this.#isChangingMembers = false;
+      if (outcome.kind === 'done') events.memberAdmitted(member);
+      else if (outcome.kind === 'refused') events.joinRejected(request.nodeId, outcome.reason);
     });
   }
 }
 
-interface AnnouncingOptions {
-  readonly identity: NodeParts['identity'];
+interface IncarnationAnnouncerOptions {
+  readonly identity: NodeDeps['identity'];
   readonly meta: () => StateMeta;
-  readonly asking: AskingLeader;
-  readonly nextAskId: () => CommandId;
+  readonly leaderClient: LeaderClient;
+  readonly nextRpcId: () => CommandId;
 }
 
-/** Asks the leader to make this start of the node known, so that it can get claims (I6). */
-export class Announcing {
-  readonly #options: AnnouncingOptions;
-  #asking = false;
+/** Registers this node's incarnation with the leader, so that the node can be assigned claims (I6). */
+export class IncarnationAnnouncer {
+  readonly #options: IncarnationAnnouncerOptions;
+  #isInFlight = false;
 
-  constructor(options: AnnouncingOptions) {
+  constructor(options: IncarnationAnnouncerOptions) {
     this.#options = options;
   }
 
-  /** May be called at any time. It asks until the state knows of this start. */
-  look(): void {
-    const { identity, meta, asking, nextAskId } = this.#options;
+  /** Sends the registration unless it is in flight or already in the state. Safe to call at any time. */
+  poll(): void {
+    const { identity, meta, leaderClient, nextRpcId } = this.#options;
     const { nodeId, instance, incarnation } = identity;
     const known = meta().nodes[nodeId];
-    if (this.#asking || (known?.instance === instance && known.incarnation === incarnation)) return;
-    this.#asking = true;
-    const over = (): void => {
-      this.#asking = false;
+    if (this.#isInFlight || (known?.instance === instance && known.incarnation === incarnation)) return;
+    this.#isInFlight = true;
+    const finish = (): void => {
+      this.#isInFlight = false;
     };
-    asking.ask(nextAskId(), { type: 'start', nodeId, instance, incarnation }, ASK_AGAIN_MS).then(over, over);
+    leaderClient.call(nextRpcId(), { type: 'start', nodeId, instance, incarnation }, RPC_RETRY_MS).then(finish, finish);
   }
 }

@@ -13,51 +13,53 @@ import {
   type OperationRecord,
 } from '../../tasks/operation.ts';
 import type { OperationOutcome, UnavailableReason } from '../api.ts';
-import { ADDED_HEARD_LOOK_MS, ADDED_HEARD_MAX_MS } from '../limits.ts';
-import type { ThroughLeader } from '../log/asking.ts';
-import type { Ask } from '../log/peer-notes.ts';
-import { proposed } from '../log/proposal-queue.ts';
+import { NEW_MEMBER_CONTACT_TIMEOUT_MS, NEW_MEMBER_POLL_INTERVAL_MS } from '../limits.ts';
+import type { LeaderForwarder } from '../log/asking.ts';
+import type { RpcRequest } from '../log/peer-notes.ts';
+import { proposeAsync } from '../log/proposal-queue.ts';
 import type { Replica } from '../log/replica.ts';
 
-/** Carries out an operation after it was written to the audit, if the entry alone does not do it. */
-export interface CarryingOutOptions {
+/**
+ * Executes an admin operation after it has been recorded in the audit log, if applying that entry is not sufficient.
+ */
+export interface AdminExecutorOptions {
   readonly replica: Replica;
   readonly clock: Clock;
   /**
-   * Resolves to true when no node can send claims from before `index` any more. Resolves to false if this node cannot
-   * tell (I6).
+   * Resolves to true when no node can still send a claim from before `index`, or to false if this node cannot determine
+   * that (I6).
    */
-  readonly untilSilent: (index: LogIndex) => Promise<boolean>;
+  readonly waitForSenders: (index: LogIndex) => Promise<boolean>;
 }
 
-export const DONE: OperationOutcome = { outcome: 'done', changed: true };
-export const UNKNOWN: OperationOutcome = { outcome: 'unknown' };
+export const OPERATION_DONE: OperationOutcome = { outcome: 'done', changed: true };
+export const OPERATION_UNKNOWN: OperationOutcome = { outcome: 'unknown' };
 const refused = (message: string): OperationOutcome => ({ outcome: 'refused', code: 'operation_refused', message });
 
-export class CarryingOut {
-  readonly #options: CarryingOutOptions;
+export class AdminExecutor {
+  readonly #options: AdminExecutorOptions;
 
-  constructor(options: CarryingOutOptions) {
+  constructor(options: AdminExecutorOptions) {
     this.#options = options;
   }
 
-  async carryOut(operation: ClusterOperation, index: LogIndex): Promise<OperationOutcome> {
+  async execute(operation: ClusterOperation, index: LogIndex): Promise<OperationOutcome> {
     const { replica } = this.#options;
     switch (operation.type) {
       case 'add-member': {
         const { nodeId, instance, kind } = operation;
         const member = { nodeId: nodeId as NodeId, instance: instance as InstanceId, kind };
-        return this.holds(operation, await this.#change({ type: 'add', member }), index);
+        return this.waitForEffect(operation, await this.#changeMembers({ type: 'add', member }), index);
       }
       case 'promote-member':
-        return this.#change({ type: 'promote', nodeId: operation.nodeId as NodeId });
+        return this.#changeMembers({ type: 'promote', nodeId: operation.nodeId as NodeId });
       case 'remove-member':
-        return this.#change({ type: 'remove', nodeId: operation.nodeId as NodeId });
+        return this.#changeMembers({ type: 'remove', nodeId: operation.nodeId as NodeId });
       case 'transfer-leadership':
-        return ofTransfer(operation.to, await replica.transferTo(operation.to as NodeId));
+        return fromTransferOutcome(operation.to, await replica.transferTo(operation.to as NodeId));
       case 'pause-scheduling':
       case 'revoke-token':
-        return this.holds(operation, DONE, index);
+        return this.waitForEffect(operation, OPERATION_DONE, index);
       case 'drain-node':
       case 'undrain-node':
       case 'resume-scheduling':
@@ -71,150 +73,151 @@ export class CarryingOut {
       case 'back-up':
       case 'set-log-level':
       case 'set-trace':
-        return DONE;
+        return OPERATION_DONE;
       default:
         return unreachable(operation);
     }
   }
 
   /**
-   * Waits until the operation has its full effect, even if nothing had to be changed. The first caller may still be
-   * waiting, or may have asked a leader that is gone (I6).
+   * Waits until the operation has taken full effect, even if it was a no-op: the first caller may still be waiting, or
+   * its leader may be gone (I6).
    */
-  async holds(
+  async waitForEffect(
     operation: ClusterOperation,
     outcome: OperationOutcome,
     index: LogIndex = this.#options.replica.appliedIndex,
   ): Promise<OperationOutcome> {
-    // A node takes tokens only as long as it may send callbacks, so the same wait covers both.
+    // A node accepts tokens only while it holds the send lease, so the same wait covers both operations.
     if (operation.type === 'pause-scheduling' || operation.type === 'revoke-token')
-      return (await this.#options.untilSilent(index)) ? outcome : UNKNOWN;
+      return (await this.#options.waitForSenders(index)) ? outcome : OPERATION_UNKNOWN;
     if (operation.type === 'add-member' && outcome.outcome === 'done') {
       const { nodeId, instance } = operation;
-      if (await this.#isHeard(memberId(nodeId as NodeId, instance as InstanceId))) return outcome;
-      return { ...outcome, warning: notHeardInWords(nodeId) };
+      if (await this.#waitForContact(memberId(nodeId as NodeId, instance as InstanceId))) return outcome;
+      return { ...outcome, warning: formatNoContactWarning(nodeId) };
     }
     return outcome;
   }
 
-  async #change(change: MembershipChange): Promise<OperationOutcome> {
-    const outcome = await this.#options.replica.changeMembers(change);
+  async #changeMembers(changeMembers: MembershipChange): Promise<OperationOutcome> {
+    const outcome = await this.#options.replica.changeMembers(changeMembers);
     switch (outcome.kind) {
       case 'done':
-        return DONE;
+        return OPERATION_DONE;
       case 'refused':
         return refused(outcome.reason);
       case 'unknown':
-        return UNKNOWN;
+        return OPERATION_UNKNOWN;
     }
   }
 
   /**
-   * A member may be added before it is started, so it does not have to answer first. If this node stops leading, it
-   * cannot tell, and gives no warning.
+   * Waits briefly for a new member to respond. A member may be added before it starts, so silence only causes a
+   * warning. If this node loses leadership, it cannot check and gives no warning.
    */
-  async #isHeard(member: MemberId): Promise<boolean> {
+  async #waitForContact(member: MemberId): Promise<boolean> {
     const { replica, clock } = this.#options;
-    for (const untilMs = clock.monotonicMs() + ADDED_HEARD_MAX_MS; ; ) {
+    for (const untilMs = clock.monotonicMs() + NEW_MEMBER_CONTACT_TIMEOUT_MS; ; ) {
       const progress = replica.isLeading ? replica.core.leading?.peers.get(member) : undefined;
       if (progress === undefined || progress.hasResponded) return true;
       if (clock.monotonicMs() >= untilMs) return false;
-      await new Promise<void>((resolve) => clock.setTimer(ADDED_HEARD_LOOK_MS, resolve));
+      await new Promise<void>((resolve) => clock.setTimer(NEW_MEMBER_POLL_INTERVAL_MS, resolve));
     }
   }
 }
 
-function ofTransfer(to: string | null, outcome: TransferOutcome): OperationOutcome {
+function fromTransferOutcome(to: string | null, outcome: TransferOutcome): OperationOutcome {
   switch (outcome.kind) {
     case 'done':
-      return DONE;
+      return OPERATION_DONE;
     case 'refused':
       return refused(outcome.reason);
     case 'timed-out':
       return refused(`${to} did not take over in time, so this node is still the leader`);
     case 'unknown':
-      return UNKNOWN;
+      return OPERATION_UNKNOWN;
   }
 }
 
-const notHeardInWords = (nodeId: string): string =>
-  `${nodeId} is now a member, but did not answer within ${ADDED_HEARD_MAX_MS / 1_000} s. If it is already running, check its name and its instance, and that it runs with --join in this cluster and with the same NATS servers. If the name is wrong, undo this with "remove"`;
+const formatNoContactWarning = (nodeId: string): string =>
+  `${nodeId} is now a member, but did not answer within ${NEW_MEMBER_CONTACT_TIMEOUT_MS / 1_000} s. If it is already running, check its name and its instance, and that it runs with --join in this cluster and with the same NATS servers. If the name is wrong, undo this with "remove"`;
 
-export interface OperationEndsOptions {
+export interface OperationResultRecorderOptions {
   readonly replica: Replica;
-  readonly throughLeader: ThroughLeader;
+  readonly leaderForwarder: LeaderForwarder;
   readonly meta: () => StateMeta;
   readonly nodeId: string;
-  readonly nextAskId: () => CommandId;
+  readonly nextRpcId: () => CommandId;
 }
 
-type Recorded =
+type RecordOutcome =
   | { readonly outcome: 'recorded' | 'unknown' }
   | { readonly outcome: 'unavailable'; readonly reason: UnavailableReason };
 
-const ENDED_WELL: AdminOperationOutcome = { kind: 'done' };
+const DONE_RESULT: AdminOperationOutcome = { kind: 'done' };
 
 /**
- * Writes the result of an operation to the audit. Only the node that carried it out knows the result, and the present
- * leader writes it. If it gets lost, the operation stays open in the audit, which means that nobody knows.
+ * Records the result of an admin operation in the audit log. Only the executing node knows the result, and the current
+ * leader writes it. If the result is lost, the operation stays open in the audit log, which means that its outcome is
+ * unknown.
  */
-export class OperationEnds {
-  readonly #options: OperationEndsOptions;
+export class OperationResultRecorder {
+  readonly #options: OperationResultRecorderOptions;
 
-  constructor(options: OperationEndsOptions) {
+  constructor(options: OperationResultRecorderOptions) {
     this.#options = options;
   }
 
   /**
-   * If this node leads, it resolves when the result is written. Otherwise the leader is told, and nobody waits for
-   * that.
+   * On the leader, resolves when the result is written. On other nodes, sends the result to the leader in the
+   * background.
    */
   async report(requestId: CommandId, end: AdminOperationOutcome): Promise<void> {
     const { replica, nodeId } = this.#options;
-    const said: AdminOperationOutcome =
+    const truncated: AdminOperationOutcome =
       end.kind === 'refused' ? { ...end, reason: end.reason.slice(0, OPERATION_REASON_CHARS_MAX) } : end;
-    if (replica.isLeading && (await this.#record(requestId, said, nodeId)).outcome === 'recorded') return;
-    void this.#tellLeader(requestId, said);
+    if (replica.isLeading && (await this.#record(requestId, truncated, nodeId)).outcome === 'recorded') return;
+    void this.#sendToLeader(requestId, truncated);
   }
 
-  #tellLeader(requestId: CommandId, end: AdminOperationOutcome): Promise<Recorded> {
-    const { throughLeader, nextAskId, nodeId } = this.#options;
-    return throughLeader.untilKnown<Recorded>({
-      askId: nextAskId(),
-      ask: { type: 'operation-ended', requestId, end, nodeId },
-      here: () => this.#record(requestId, end, nodeId),
-      read: ({ type }) => (type === 'taken' ? { outcome: 'recorded' } : null),
+  #sendToLeader(requestId: CommandId, end: AdminOperationOutcome): Promise<RecordOutcome> {
+    const { leaderForwarder, nextRpcId, nodeId } = this.#options;
+    return leaderForwarder.execute<RecordOutcome>({
+      rpcId: nextRpcId(),
+      body: { type: 'operation-ended', requestId, end, nodeId },
+      runLocally: () => this.#record(requestId, end, nodeId),
+      parseResponse: ({ type }) => (type === 'taken' ? { outcome: 'recorded' } : null),
       unavailable: (reason) => ({ outcome: 'unavailable', reason }),
       unknown: () => ({ outcome: 'unknown' }),
     });
   }
 
-  /** Writes the result that another node has told. Returns false if it could not be committed here. */
-  async decide({ requestId, end, nodeId }: Extract<Ask, { type: 'operation-ended' }>): Promise<boolean> {
+  /** Records a result reported by another node. Returns false if this node could not commit it. */
+  async decide({ requestId, end, nodeId }: Extract<RpcRequest, { type: 'operation-ended' }>): Promise<boolean> {
     if (!isOperationEnd(end)) throw new TypeError('the end of an operation that is none');
     return (await this.#record(requestId, end, nodeId)).outcome === 'recorded';
   }
 
   /**
-   * A leader that removes itself stops leading when that is committed, and cannot write the result. The next leader
-   * sees that the node is no member any more. It does this only if a single request can have removed the node, and when
-   * the vote of that node does not count any more.
+   * Completes open removals. A leader that removes itself steps down at the commit and cannot record the result, so the
+   * next leader does. It does so only if exactly one request can have removed the node, and the node's vote no longer
+   * counts.
    */
-  termBegun(): void {
+  onTermStarted(): void {
     const { members, outgoing } = this.#options.replica.core.configuration;
     const known = new Set([...members, ...(outgoing ?? [])].map((member) => member.nodeId as string));
-    for (const { requestId, nodeId } of openRemovals(this.#options.meta()))
-      if (!known.has(nodeId)) void this.#record(requestId, ENDED_WELL, nodeId);
+    for (const { requestId, nodeId } of findOpenRemovals(this.#options.meta()))
+      if (!known.has(nodeId)) void this.#record(requestId, DONE_RESULT, nodeId);
   }
 
-  async #record(requestId: CommandId, end: AdminOperationOutcome, nodeId: string): Promise<Recorded> {
+  async #record(requestId: CommandId, end: AdminOperationOutcome, nodeId: string): Promise<RecordOutcome> {
     const { replica, meta } = this.#options;
     const open = findOpenOperation(meta(), requestId);
-    // The result was written before. Or the same request was sent to all nodes: then the audit has it for one of them
-    // only, and that one writes the result.
+    // Either the result is already recorded, or the same request was sent to all nodes. The audit log then lists it for
+    // only one of them, and that node records the result.
     if (open === undefined || (isNodeLocalOperation(open.operation) && open.operation.nodeId !== nodeId))
       return { outcome: 'recorded' };
-    const outcome = await proposed(replica, {
+    const outcome = await proposeAsync(replica, {
       requires: [{ type: 'operation-open', requestId }],
       events: [{ type: 'OperationEnded', requestId, operation: open.operation, end }],
       by: `node:${nodeId}`,
@@ -231,8 +234,8 @@ export class OperationEnds {
   }
 }
 
-/** For each node, the last request to remove it, if that is the only open one. */
-function openRemovals(meta: StateMeta): readonly { readonly requestId: CommandId; readonly nodeId: string }[] {
+/** Returns the last removal request for each node, if it is the only open one for that node. */
+function findOpenRemovals(meta: StateMeta): readonly { readonly requestId: CommandId; readonly nodeId: string }[] {
   const last = new Map<string, OperationRecord>();
   const open = new Map<string, number>();
   for (const record of meta.operations ?? []) {
@@ -246,7 +249,7 @@ function openRemovals(meta: StateMeta): readonly { readonly requestId: CommandId
   );
 }
 
-/** Checks what another node has sent. */
+/** Validates an operation result received from another node. */
 function isOperationEnd(value: unknown): value is AdminOperationOutcome {
   if (typeof value !== 'object' || value === null) return false;
   const { kind, reason } = value as Readonly<Record<string, unknown>>;

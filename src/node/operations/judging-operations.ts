@@ -9,47 +9,47 @@ import type { ClusterOperation } from '../../tasks/operation.ts';
 import { TOKENS_MAX, tokenOf } from '../../tasks/tokens.ts';
 import type { OperationRefusalCode } from '../api.ts';
 
-/** Decides whether the leader carries out an operation. It depends only on what is passed in. */
-export interface OperationView {
+/** The input for validating an admin operation on the leader. Validation is a pure function of it. */
+export interface OperationContext {
   readonly self: string;
   readonly members: readonly Member[];
   readonly meta: StateMeta;
   readonly nowMs: number;
-  /** Whether this node was heard from lately. */
+  /** Whether the given node has responded recently. */
   readonly isAlive: (nodeId: string) => boolean;
 }
 
-export type Judgement =
-  /** Nothing has to be changed. */
+export type OperationVerdict =
+  /** The operation is a no-op. */
   | { readonly kind: 'already' }
   | { readonly kind: 'refused'; readonly code: OperationRefusalCode; readonly message: string }
-  /** `events` are written in the same entry as the audit, and take effect with it. */
+  /** `events` are written in the same entry as the audit record, and take effect with it. */
   | { readonly kind: 'go'; readonly events: readonly TaskEvent[] };
 
-const ALREADY: Judgement = { kind: 'already' };
-const go = (...events: readonly TaskEvent[]): Judgement => ({ kind: 'go', events });
-const refuse = (code: OperationRefusalCode, message: string): Judgement => ({ kind: 'refused', code, message });
+const NO_CHANGE: OperationVerdict = { kind: 'already' };
+const approve = (...events: readonly TaskEvent[]): OperationVerdict => ({ kind: 'go', events });
+const refuse = (code: OperationRefusalCode, message: string): OperationVerdict => ({ kind: 'refused', code, message });
 
 /**
- * Chooses the next leader if the operator named none: a voter that answers and is not drained. Of several, it takes the
- * one with the longest log.
+ * Chooses the next leader if the operator named none: the voter with the longest log among those that are alive and not
+ * drained.
  */
-export function successor(
-  { self, members, meta, isAlive }: OperationView,
+export function chooseSuccessor(
+  { self, members, meta, isAlive }: OperationContext,
   matchIndexOf: (nodeId: string) => LogIndex,
 ): string | null {
-  const fit = members.filter(
+  const eligible = members.filter(
     ({ nodeId, kind }) =>
       kind === 'voter' && nodeId !== self && isAlive(nodeId) && meta.drained?.includes(nodeId) !== true,
   );
-  const best = fit.toSorted((a, b) => matchIndexOf(b.nodeId) - matchIndexOf(a.nodeId))[0];
+  const best = eligible.toSorted((a, b) => matchIndexOf(b.nodeId) - matchIndexOf(a.nodeId))[0];
   return best?.nodeId ?? null;
 }
 
-export function judge(operation: ClusterOperation, view: OperationView): Judgement {
+export function validateOperation(operation: ClusterOperation, view: OperationContext): OperationVerdict {
   const { members, meta, self, isAlive } = view;
   const named = 'nodeId' in operation ? members.filter(({ nodeId }) => nodeId === operation.nodeId) : [];
-  const notThere = (nodeId: string): Judgement =>
+  const memberNotFound = (nodeId: string): OperationVerdict =>
     refuse(
       'member_not_found',
       `${nodeId} is not a member; the members are ${members.map((member) => member.nodeId).join(', ')}`,
@@ -59,114 +59,115 @@ export function judge(operation: ClusterOperation, view: OperationView): Judgeme
       const same = named.find(({ instance }) => instance === operation.instance);
       if (same === undefined && named.some(({ kind }) => kind !== 'learner') && isAlive(operation.nodeId))
         return refuse('operation_refused', `${operation.nodeId} is already a running member: remove it first`);
-      if (same === undefined) return go();
-      // A learner that was added may have become a voter since.
-      const asAsked = same.kind === operation.kind || (operation.kind === 'learner' && same.kind === 'voter');
-      return asAsked
-        ? ALREADY
+      if (same === undefined) return approve();
+      // A member that was added as a learner may have been promoted since.
+      const matchesRequest = same.kind === operation.kind || (operation.kind === 'learner' && same.kind === 'voter');
+      return matchesRequest
+        ? NO_CHANGE
         : refuse('operation_refused', `${operation.nodeId} is already a member, as a ${same.kind}: remove it first`);
     }
     case 'promote-member':
-      if (named.length === 0) return notThere(operation.nodeId);
-      if (named.every(({ kind }) => kind === 'voter')) return ALREADY;
+      if (named.length === 0) return memberNotFound(operation.nodeId);
+      if (named.every(({ kind }) => kind === 'voter')) return NO_CHANGE;
       return named.some(({ kind }) => kind === 'learner')
-        ? go()
+        ? approve()
         : refuse('operation_refused', `${operation.nodeId} is a worker, and workers cannot be promoted`);
     case 'remove-member': {
-      if (named.length === 0) return meta.nodes[operation.nodeId] === undefined ? notThere(operation.nodeId) : ALREADY;
+      if (named.length === 0)
+        return meta.nodes[operation.nodeId] === undefined ? memberNotFound(operation.nodeId) : NO_CHANGE;
       const { nodeId, acceptLostMajority } = operation;
-      const problem = acceptLostMajority
-        ? null
-        : (wouldLoseMajority(nodeId, view) ?? wouldRemoveLastSender(nodeId, view));
+      const problem = acceptLostMajority ? null : (checkMajority(nodeId, view) ?? checkLastSenderRemoval(nodeId, view));
       const drained = meta.drained?.includes(operation.nodeId) === true;
-      return problem ?? (drained ? go({ type: 'NodeUndrained', nodeId: operation.nodeId }) : go());
+      return problem ?? (drained ? approve({ type: 'NodeUndrained', nodeId: operation.nodeId }) : approve());
     }
     case 'transfer-leadership':
       if (operation.to === null)
         return refuse('operation_refused', 'there is no other voter that answers and is not drained');
-      if (operation.to === self) return ALREADY;
-      if (!members.some(({ nodeId }) => nodeId === operation.to)) return notThere(operation.to);
+      if (operation.to === self) return NO_CHANGE;
+      if (!members.some(({ nodeId }) => nodeId === operation.to)) return memberNotFound(operation.to);
       return meta.drained?.includes(operation.to) === true
         ? refuse('operation_refused', `${operation.to} is drained, so it cannot be the leader: undrain it first`)
-        : go();
+        : approve();
     case 'drain-node': {
-      if (named.length === 0) return notThere(operation.nodeId);
-      if (meta.drained?.includes(operation.nodeId) === true) return ALREADY;
-      const problem = operation.acceptNoSender ? null : wouldLeaveNoSender(operation.nodeId, view);
-      return problem ?? go({ type: 'NodeDrained', nodeId: operation.nodeId });
+      if (named.length === 0) return memberNotFound(operation.nodeId);
+      if (meta.drained?.includes(operation.nodeId) === true) return NO_CHANGE;
+      const problem = operation.acceptNoSender ? null : checkLastSenderDrain(operation.nodeId, view);
+      return problem ?? approve({ type: 'NodeDrained', nodeId: operation.nodeId });
     }
     case 'undrain-node':
       if (meta.drained?.includes(operation.nodeId) === true)
-        return go({ type: 'NodeUndrained', nodeId: operation.nodeId });
-      return named.length === 0 ? notThere(operation.nodeId) : ALREADY;
+        return approve({ type: 'NodeUndrained', nodeId: operation.nodeId });
+      return named.length === 0 ? memberNotFound(operation.nodeId) : NO_CHANGE;
     case 'pause-scheduling':
-      return meta.schedulingPaused === true ? ALREADY : go({ type: 'SchedulingPaused' });
+      return meta.schedulingPaused === true ? NO_CHANGE : approve({ type: 'SchedulingPaused' });
     case 'resume-scheduling':
-      return meta.schedulingPaused === true ? go({ type: 'SchedulingResumed' }) : ALREADY;
+      return meta.schedulingPaused === true ? approve({ type: 'SchedulingResumed' }) : NO_CHANGE;
     case 'set-limit': {
-      const { name, limit: asked } = operation;
-      if (asked.concurrency === undefined && asked.rate === undefined)
+      const { name, limit: requested } = operation;
+      if (requested.concurrency === undefined && requested.rate === undefined)
         return refuse('operation_refused', 'a limit needs a concurrency, a rate, or both');
       const limits = meta.limits ?? {};
-      // A value that is not given stays as it is.
-      const { concurrency, rate } = { ...(Object.hasOwn(limits, name) ? limits[name] : {}), ...asked };
+      // An omitted value keeps its current setting.
+      const { concurrency, rate } = { ...(Object.hasOwn(limits, name) ? limits[name] : {}), ...requested };
       const limit = { ...(concurrency === undefined ? {} : { concurrency }), ...(rate === undefined ? {} : { rate }) };
-      if (JSON.stringify(limits[name]) === JSON.stringify(limit)) return ALREADY;
+      if (JSON.stringify(limits[name]) === JSON.stringify(limit)) return NO_CHANGE;
       if (!Object.hasOwn(limits, name) && Object.keys(limits).length >= LIMITS_MAX)
         return refuse('operation_refused', `there are already ${LIMITS_MAX} limits, which is the maximum`);
-      return go({ type: 'LimitSet', name, limit });
+      return approve({ type: 'LimitSet', name, limit });
     }
     case 'remove-limit':
       return Object.hasOwn(meta.limits ?? {}, operation.name)
-        ? go({ type: 'LimitRemoved', name: operation.name })
-        : ALREADY;
+        ? approve({ type: 'LimitRemoved', name: operation.name })
+        : NO_CHANGE;
     case 'set-target':
-      return judgeTarget(operation, meta);
+      return validateSetTarget(operation, meta);
     case 'set-calendar':
-      return judgeCalendar(operation, meta);
+      return validateSetCalendar(operation, meta);
     case 'remove-calendar':
       return Object.hasOwn(meta.calendars ?? {}, operation.name)
-        ? go({ type: 'CalendarRemoved', name: operation.name })
-        : ALREADY;
+        ? approve({ type: 'CalendarRemoved', name: operation.name })
+        : NO_CHANGE;
     case 'create-token':
-      return judgeToken(operation, view);
+      return validateCreateToken(operation, view);
     case 'revoke-token':
-      return tokenOf(meta, operation.name) === undefined ? ALREADY : go({ type: 'TokenRevoked', name: operation.name });
+      return tokenOf(meta, operation.name) === undefined
+        ? NO_CHANGE
+        : approve({ type: 'TokenRevoked', name: operation.name });
     case 'compact-log':
     case 'back-up':
     case 'set-log-level':
     case 'set-trace':
-      return go();
+      return approve();
     default:
       return unreachable(operation);
   }
 }
 
-function judgeTarget(
+function validateSetTarget(
   operation: Extract<ClusterOperation, { type: 'set-target' }>,
   { targets = {}, healthChecks = {} }: StateMeta,
-): Judgement {
+): OperationVerdict {
   const { target, healthCheck } = operation;
   const known = targets[target]?.concurrency ?? null;
   const { concurrency = known } = operation;
   if (known === null && concurrency !== null && Object.keys(targets).length >= LIMITS_MAX)
     return refuse('operation_refused', `${LIMITS_MAX} targets already have their own, which is the maximum`);
   if (healthCheck === undefined || healthCheck.url === (healthChecks[healthCheck.prefix] ?? null))
-    return concurrency === known ? ALREADY : go({ type: 'TargetSet', target, concurrency });
+    return concurrency === known ? NO_CHANGE : approve({ type: 'TargetSet', target, concurrency });
   if (!Object.hasOwn(healthChecks, healthCheck.prefix) && Object.keys(healthChecks).length >= HEALTH_CHECKS_MAX)
     return refuse(
       'operation_refused',
       `there are already ${HEALTH_CHECKS_MAX} health checks, which is the maximum: remove one, or use a shorter prefix for several`,
     );
-  return go({ type: 'TargetSet', target, concurrency, healthCheck });
+  return approve({ type: 'TargetSet', target, concurrency, healthCheck });
 }
 
-function judgeCalendar(
+function validateSetCalendar(
   { name, days = '' }: Extract<ClusterOperation, { type: 'set-calendar' }>,
   { calendars = {} }: StateMeta,
-): Judgement {
+): OperationVerdict {
   const others = Object.entries(calendars).filter(([other]) => other !== name);
-  if (calendars[name] === days) return ALREADY;
+  if (calendars[name] === days) return NO_CHANGE;
   if (others.length >= CALENDARS_MAX)
     return refuse('operation_refused', `there are already ${CALENDARS_MAX} calendars, which is the maximum`);
   if (others.reduce((sum, [, text]) => sum + text.length, days.length) > CALENDARS_CHARS_MAX)
@@ -174,44 +175,44 @@ function judgeCalendar(
       'operation_refused',
       'all calendars together have too many days: remove some, or join neighbouring days',
     );
-  return go({ type: 'CalendarSet', name, days });
+  return approve({ type: 'CalendarSet', name, days });
 }
 
-function judgeToken(
+function validateCreateToken(
   operation: Extract<ClusterOperation, { type: 'create-token' }>,
-  { meta, nowMs }: OperationView,
-): Judgement {
+  { meta, nowMs }: OperationContext,
+): OperationVerdict {
   const { type: _, hash = '', ...granted } = operation;
   const known = tokenOf(meta, granted.name);
-  if (known?.hash === hash) return ALREADY;
+  if (known?.hash === hash) return NO_CHANGE;
   if (known !== undefined && !isExpired(known, nowMs))
     return refuse('token_exists', `there is already a token ${granted.name}: revoke it first, or choose another name`);
   if (Object.values(meta.tokens ?? {}).filter((one) => !isExpired(one, nowMs)).length >= TOKENS_MAX)
     return refuse('operation_refused', `there are already ${TOKENS_MAX} tokens, which is the maximum: revoke some`);
-  return go({ type: 'TokenCreated', hash, ...granted });
+  return approve({ type: 'TokenCreated', hash, ...granted });
 }
 
-function wouldLoseMajority(removed: string, { members, isAlive }: OperationView): Judgement | null {
-  const left = members.filter(({ nodeId, kind }) => kind === 'voter' && nodeId !== removed);
-  // Consensus itself refuses to remove the last voter.
-  const alive = left.filter(({ nodeId }) => isAlive(nodeId)).length;
-  const needed = Math.floor(left.length / 2) + 1;
-  if (left.length === 0 || alive >= needed) return null;
+function checkMajority(removed: string, { members, isAlive }: OperationContext): OperationVerdict | null {
+  const remaining = members.filter(({ nodeId, kind }) => kind === 'voter' && nodeId !== removed);
+  // Raft itself refuses to remove the last voter.
+  const alive = remaining.filter(({ nodeId }) => isAlive(nodeId)).length;
+  const needed = Math.floor(remaining.length / 2) + 1;
+  if (remaining.length === 0 || alive >= needed) return null;
   return refuse(
     'would_lose_majority',
-    `${left.length} voters would be left, and ${alive} of them answer, but ${needed} are needed for a majority; use accept_lost_majority (--accept-lost-majority) to do it anyway`,
+    `${remaining.length} voters would be left, and ${alive} of them answer, but ${needed} are needed for a majority; use accept_lost_majority (--accept-lost-majority) to do it anyway`,
   );
 }
 
-/** The nodes that can get claims. */
-const senders = ({ members, meta, isAlive }: OperationView): readonly string[] =>
+/** Lists the nodes that can be assigned claims. */
+const listSenders = ({ members, meta, isAlive }: OperationContext): readonly string[] =>
   members
     .filter(({ nodeId, kind }) => kind !== 'learner' && isAlive(nodeId) && meta.drained?.includes(nodeId) !== true)
     .map(({ nodeId }) => nodeId);
 
-function wouldRemoveLastSender(removed: string, view: OperationView): Judgement | null {
+function checkLastSenderRemoval(removed: string, view: OperationContext): OperationVerdict | null {
   const { drained = [] } = view.meta;
-  const [last, ...others] = senders(view);
+  const [last, ...others] = listSenders(view);
   if (drained.length === 0 || last !== removed || others.length > 0) return null;
   return refuse(
     'would_leave_no_sender',
@@ -219,8 +220,8 @@ function wouldRemoveLastSender(removed: string, view: OperationView): Judgement 
   );
 }
 
-function wouldLeaveNoSender(drained: string, view: OperationView): Judgement | null {
-  if (senders(view).some((nodeId) => nodeId !== drained)) return null;
+function checkLastSenderDrain(drained: string, view: OperationContext): OperationVerdict | null {
+  if (listSenders(view).some((nodeId) => nodeId !== drained)) return null;
   return refuse(
     'would_leave_no_sender',
     'no other node answers and is not drained, so nobody could send callbacks; use accept_no_sender (--accept-no-sender) to do it anyway',

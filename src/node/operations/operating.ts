@@ -22,38 +22,38 @@ import {
   type OperationRecord,
   redactForAudit,
 } from '../../tasks/operation.ts';
-import type { DoneHere, OperatedHere, OperationOutcome, UnavailableReason } from '../api.ts';
+import type { LocalOperationOutcome, LocalOperationResult, OperationOutcome, UnavailableReason } from '../api.ts';
 import {
-  LEVEL_KNOWN_LOOK_MS,
-  LEVEL_KNOWN_MAX_MS,
-  NODE_LOST_MS,
+  FEATURE_LEVEL_POLL_INTERVAL_MS,
+  FEATURE_LEVEL_TIMEOUT_MS,
+  NODE_LOST_TIMEOUT_MS,
   RETRY_AFTER_MS,
   SUBMIT_DEADLINE_MS,
 } from '../limits.ts';
 import type { ProposeOutcome } from '../log/proposal-queue.ts';
 import type { NodeEvents } from '../node-parts.ts';
 import {
-  CarryingOut,
-  type CarryingOutOptions,
-  DONE,
-  OperationEnds,
-  type OperationEndsOptions,
-  UNKNOWN,
+  AdminExecutor,
+  type AdminExecutorOptions,
+  OPERATION_DONE,
+  OPERATION_UNKNOWN,
+  OperationResultRecorder,
+  type OperationResultRecorderOptions,
 } from './carrying-out.ts';
-import { judge, type OperationView, successor } from './judging-operations.ts';
+import { chooseSuccessor, type OperationContext, validateOperation } from './judging-operations.ts';
 
 /**
- * Operations of the cluster. Any node can be asked. The leader decides, writes the request to the audit in the log, and
- * carries it out. A request that is repeated with the same id is not carried out twice.
+ * The service for admin operations, available on any node. The leader validates an operation, records it in the audit
+ * log, and executes it. A request that is repeated with the same id is not executed twice.
  */
-export interface OperatingOptions extends CarryingOutOptions, OperationEndsOptions {
-  readonly events: Pick<NodeEvents, 'operating' | 'operated'>;
+export interface AdminServiceOptions extends AdminExecutorOptions, OperationResultRecorderOptions {
+  readonly events: Pick<NodeEvents, 'operationStarted' | 'operationFinished'>;
 }
 
-/** The level of a cluster until its leader has heard from all members. */
+/** The feature level of a cluster until its leader has heard from all members. */
 const NEW_CLUSTER_LEVEL = 1;
 
-const tooLow = (level: number): OperationOutcome => ({
+const featureLevelTooLow = (level: number): OperationOutcome => ({
   outcome: 'refused',
   code: 'feature_level_too_low',
   message: `a member still runs a version that cannot read this operation (feature level ${level}): finish the upgrade first`,
@@ -69,37 +69,37 @@ const TOO_LARGE: OperationOutcome = {
   code: 'operation_refused',
   message: 'it is too large for the log',
 };
-interface ToCommit {
+interface ApprovedOperation {
   readonly operation: ClusterOperation;
   readonly events: readonly TaskEvent[];
 }
-interface Answered {
-  readonly answer: () => Promise<OperationOutcome>;
+interface ImmediateResult {
+  readonly respond: () => Promise<OperationOutcome>;
 }
 
 const nodeIdOf = (id: MemberId): string => id.split('/')[0] ?? '';
 
-export class Operating {
-  readonly #options: OperatingOptions;
-  /** Resolves when the last operation that was decided here is committed, or never will be. */
-  #settled: Promise<void> = Promise.resolve();
-  readonly #carryingOut: CarryingOut;
-  readonly ends: OperationEnds;
+export class AdminService {
+  readonly #options: AdminServiceOptions;
+  /** Resolves when the last operation decided on this node has been committed or has definitely failed. */
+  #previousCommit: Promise<void> = Promise.resolve();
+  readonly #executor: AdminExecutor;
+  readonly results: OperationResultRecorder;
 
-  constructor(options: OperatingOptions) {
+  constructor(options: AdminServiceOptions) {
     this.#options = options;
-    this.#carryingOut = new CarryingOut(options);
-    this.ends = new OperationEnds(options);
+    this.#executor = new AdminExecutor(options);
+    this.results = new OperationResultRecorder(options);
   }
 
   operate(operation: ClusterOperation, by: string, requestId: CommandId): Promise<OperationOutcome> {
     const { core } = this.#options.replica;
     const level = featureLevelOf(core.configuration);
-    // An older leader would not answer. In a new cluster, the leader may not have heard yet what the members can read.
-    if (core.leading === null && level !== NEW_CLUSTER_LEVEL && level < neededFor(operation))
-      return Promise.resolve(tooLow(level));
-    if (level < HEALTH_CHECKS_LEVEL && neededFor(operation) >= HEALTH_CHECKS_LEVEL)
-      return this.#awaitLevel(neededFor(operation)).then(
+    // An older leader would not respond. In a new cluster, the leader may not know the members' feature levels yet.
+    if (core.leading === null && level !== NEW_CLUSTER_LEVEL && level < requiredFeatureLevel(operation))
+      return Promise.resolve(featureLevelTooLow(level));
+    if (level < HEALTH_CHECKS_LEVEL && requiredFeatureLevel(operation) >= HEALTH_CHECKS_LEVEL)
+      return this.#waitForFeatureLevel(requiredFeatureLevel(operation)).then(
         (refusal) => refusal ?? this.#submit(operation, by, requestId),
       );
     return this.#submit(operation, by, requestId);
@@ -109,111 +109,113 @@ export class Operating {
    * Resolves to null once this node sees the feature level, or to a refusal. A leader of version 9 would accept
    * `set-target` and ignore its health check, so the operation must not be forwarded while the level is unknown.
    */
-  async #awaitLevel(needed: number): Promise<OperationOutcome | null> {
+  async #waitForFeatureLevel(needed: number): Promise<OperationOutcome | null> {
     const { replica, clock } = this.#options;
-    for (const untilMs = clock.monotonicMs() + LEVEL_KNOWN_MAX_MS; ; ) {
-      if (replica.core.leading !== null) return this.#notWritten(needed);
+    for (const untilMs = clock.monotonicMs() + FEATURE_LEVEL_TIMEOUT_MS; ; ) {
+      if (replica.core.leading !== null) return this.#checkFeatureLevel(needed);
       const level = featureLevelOf(replica.core.configuration);
       if (level >= needed) return null;
       if (clock.monotonicMs() >= untilMs)
-        return replica.core.leaderContact === null ? unavailable('no_leader') : tooLow(level);
-      await new Promise<void>((resolve) => clock.setTimer(LEVEL_KNOWN_LOOK_MS, resolve));
+        return replica.core.leaderContact === null ? unavailable('no_leader') : featureLevelTooLow(level);
+      await new Promise<void>((resolve) => clock.setTimer(FEATURE_LEVEL_POLL_INTERVAL_MS, resolve));
     }
   }
 
   #submit(operation: ClusterOperation, by: string, requestId: CommandId): Promise<OperationOutcome> {
-    return this.#options.throughLeader.untilKnown<OperationOutcome>({
-      askId: requestId,
-      ask: { type: 'operate', operation, by },
-      here: () => this.decide(operation, by, requestId),
-      read: (answer) => (answer.type === 'operated' ? answer.outcome : null),
+    return this.#options.leaderForwarder.execute<OperationOutcome>({
+      rpcId: requestId,
+      body: { type: 'operate', operation, by },
+      runLocally: () => this.decide(operation, by, requestId),
+      parseResponse: (response) => (response.type === 'operated' ? response.outcome : null),
       unavailable,
-      unknown: () => UNKNOWN,
+      unknown: () => OPERATION_UNKNOWN,
     });
   }
 
   /**
-   * Does something that concerns only this node, and has it written to the audit. It is done even if there is no leader
-   * that could write it. The result is reported to the leader, but nobody waits for that.
+   * Executes a node-local operation and records it in the audit log. The operation runs even if there is no leader to
+   * record it. The result is reported to the leader in the background.
    */
-  async operateHere<T>(
+  async operateLocally<T>(
     operation: ClusterOperation,
     by: string,
     requestId: CommandId,
-    work: () => Promise<DoneHere<T>>,
-  ): Promise<OperatedHere<T>> {
+    work: () => Promise<LocalOperationResult<T>>,
+  ): Promise<LocalOperationOutcome<T>> {
     const audit = await this.operate(operation, by, requestId);
     const { result, end } = await work();
     const { outcome } = audit;
-    this.#options.events.operated({ operation, by, end });
-    // If it is not in the audit, there is nothing to report.
-    if (outcome === 'done' || outcome === 'unknown') void this.ends.report(requestId, end);
+    this.#options.events.operationFinished({ operation, by, end });
+    // An operation that is not in the audit log has no result to report.
+    if (outcome === 'done' || outcome === 'unknown') void this.results.report(requestId, end);
     return { audited: outcome === 'done', result };
   }
 
   /**
-   * Decides as the leader, one operation after the other. If two drains were decided at the same time, each could be
-   * fine and both together would leave nobody to send callbacks.
+   * Decides an operation on the leader. Operations are serialized: two concurrent drains could each be valid and
+   * together leave no node to send callbacks.
    */
-  async decide(asked: ClusterOperation, by: string, requestId: CommandId): Promise<OperationOutcome> {
-    const before = this.#settled;
+  async decide(requested: ClusterOperation, by: string, requestId: CommandId): Promise<OperationOutcome> {
+    const previous = this.#previousCommit;
     const { promise, resolve: settled } = Promise.withResolvers<void>();
-    this.#settled = promise;
-    await before;
-    const judged = await this.#judge(asked, requestId).catch((error: unknown) => {
+    this.#previousCommit = promise;
+    await previous;
+    const verdict = await this.#validate(requested, requestId).catch((error: unknown) => {
       settled();
       throw error;
     });
-    if (!('operation' in judged)) {
+    if (!('operation' in verdict)) {
       settled();
-      return judged.answer();
+      return verdict.respond();
     }
-    const { events } = judged;
-    const operation = redactForAudit(judged.operation);
+    const { events } = verdict;
+    const operation = redactForAudit(verdict.operation);
     const audited = await this.#commit({ type: 'OperationRequested', requestId, operation }, events, by, settled);
     switch (audited.kind) {
       case 'applied':
-        return this.#carryOut(operation, by, requestId, audited.index);
+        return this.#execute(operation, by, requestId, audited.index);
       case 'not-applied':
-        // The same request was made before. The answer depends on what the state shows of it.
-        return isOfCore(operation) ? UNKNOWN : this.#carryingOut.holds(operation, DONE);
+        // This is a duplicate request. The outcome depends on what the state shows of the first one.
+        return isRaftOperation(operation) ? OPERATION_UNKNOWN : this.#executor.waitForEffect(operation, OPERATION_DONE);
       case 'refused':
         return audited.why === 'too_large' ? TOO_LARGE : unavailable(audited.why);
       case 'unknown':
-        return UNKNOWN;
+        return OPERATION_UNKNOWN;
     }
   }
 
-  async #carryOut(
+  async #execute(
     operation: ClusterOperation,
     by: string,
     requestId: CommandId,
     index: LogIndex,
   ): Promise<OperationOutcome> {
     const { events } = this.#options;
-    events.operating({ operation, by });
-    const outcome = await this.#carryingOut.carryOut(operation, index);
+    events.operationStarted({ operation, by });
+    const outcome = await this.#executor.execute(operation, index);
     if (isNodeLocalOperation(operation)) return outcome;
-    const end = endOf(outcome);
-    events.operated({ operation, by, end });
-    if (!isDoneByItsEntry(operation)) await this.ends.report(requestId, end);
+    const end = toOperationEnd(outcome);
+    events.operationFinished({ operation, by, end });
+    if (!takesEffectOnApply(operation)) await this.results.report(requestId, end);
     return outcome;
   }
 
-  /** Returns what has to be written and carried out, or the answer if nothing has to be. */
-  async #judge(asked: ClusterOperation, requestId: CommandId): Promise<ToCommit | Answered> {
+  /** Returns the operation to commit and execute, or an immediate result if there is nothing to do. */
+  async #validate(requested: ClusterOperation, requestId: CommandId): Promise<ApprovedOperation | ImmediateResult> {
     const { replica, meta } = this.#options;
-    const closed = await this.#notWritten(neededFor(asked));
-    if (closed !== null) return { answer: async () => closed };
-    // After this, everything that was acknowledged before is known. A follower could know that as well, but not which
-    // nodes are there.
+    const refusal = await this.#checkFeatureLevel(requiredFeatureLevel(requested));
+    if (refusal !== null) return { respond: async () => refusal };
+    // After the barrier, all previously acknowledged writes are applied. A follower could get that far too, but does
+    // not know which nodes are alive.
     const isFresh = await replica.readBarrier();
-    if (!isFresh || replica.core.leading === null) return { answer: async () => unavailable('no_leader') };
-    const before = operationOf(meta(), requestId);
-    const isRepeated = isOfCore(asked) && before !== undefined && isRemembered(before, meta());
-    const ended = isRepeated ? (asItEnded(before) ?? (this.#tookOverBy(before) ? DONE : null)) : null;
-    if (ended !== null) return { answer: () => this.#carryingOut.holds(asked, ended) };
-    const view: OperationView = {
+    if (!isFresh || replica.core.leading === null) return { respond: async () => unavailable('no_leader') };
+    const earlier = operationOf(meta(), requestId);
+    const isRepeated = isRaftOperation(requested) && earlier !== undefined && isWithinDedupWindow(earlier, meta());
+    const ended = isRepeated
+      ? (recordedOutcomeOf(earlier) ?? (this.#isTransferToSelf(earlier) ? OPERATION_DONE : null))
+      : null;
+    if (ended !== null) return { respond: () => this.#executor.waitForEffect(requested, ended) };
+    const view: OperationContext = {
       self: nodeIdOf(replica.core.self),
       members: replica.core.configuration.members,
       meta: meta(),
@@ -221,50 +223,55 @@ export class Operating {
       isAlive: (nodeId) => this.#isAlive(nodeId),
     };
     const operation =
-      asked.type === 'transfer-leadership' && asked.to === null
-        ? { ...asked, to: successor(view, (nodeId) => this.#matchIndexOf(nodeId)) }
-        : asked;
-    const judged = judge(operation, view);
-    // A request that is repeated gets the same answer as the first time.
-    if (judged.kind === 'already')
-      return { answer: () => this.#carryingOut.holds(operation, { outcome: 'done', changed: before !== undefined }) };
-    // Nobody knows yet whether the first request has changed anything, and an operator may have changed it back. So it
-    // is not done again. The result may still be reported later.
-    if (isRepeated) return { answer: async () => UNKNOWN };
-    if (judged.kind === 'go') {
-      if (!isDoneByItsEntry(operation)) return { operation, events: judged.events };
+      requested.type === 'transfer-leadership' && requested.to === null
+        ? { ...requested, to: chooseSuccessor(view, (nodeId) => this.#matchIndexOf(nodeId)) }
+        : requested;
+    const verdict = validateOperation(operation, view);
+    // A repeated request gets the same response as the first.
+    if (verdict.kind === 'already')
+      return {
+        respond: () => this.#executor.waitForEffect(operation, { outcome: 'done', changed: earlier !== undefined }),
+      };
+    // The first request's outcome is not known yet, and an operator may have reverted its effect, so it is not executed
+    // again. Its result may still be reported later.
+    if (isRepeated) return { respond: async () => OPERATION_UNKNOWN };
+    if (verdict.kind === 'go') {
+      if (!takesEffectOnApply(operation)) return { operation, events: verdict.events };
       const end: TaskEvent = { type: 'OperationEnded', requestId, operation, end: { kind: 'done' } };
-      return { operation, events: [...judged.events, end] };
+      return { operation, events: [...verdict.events, end] };
     }
-    const { code, message } = judged;
-    return { answer: async () => ({ outcome: 'refused', code, message }) };
+    const { code, message } = verdict;
+    return { respond: async () => ({ outcome: 'refused', code, message }) };
   }
 
   /**
-   * Returns an answer if the members cannot read operations. A new leader learns within a few heartbeats what they can
-   * read, so this waits a moment.
+   * Returns a refusal if some member cannot read the operation, otherwise null. Waits briefly, because a new leader
+   * needs a few heartbeats to learn the members' feature levels.
    */
-  async #notWritten(needed: number): Promise<OperationOutcome | null> {
+  async #checkFeatureLevel(needed: number): Promise<OperationOutcome | null> {
     const { replica, clock } = this.#options;
-    for (const untilMs = clock.monotonicMs() + LEVEL_KNOWN_MAX_MS; ; ) {
+    for (const untilMs = clock.monotonicMs() + FEATURE_LEVEL_TIMEOUT_MS; ; ) {
       const { configuration, leading } = replica.core;
       const level = Math.max(FIRST_RELEASED_ENTRY_VERSION, featureLevelOf(configuration));
       if (leading === null) return unavailable('no_leader');
       if (level >= needed) return null;
-      const readBy = (member: Member): number | null | undefined => leading.peers.get(memberIdOf(member))?.featureLevel;
-      const isOld = configuration.members.some((member) => (readBy(member) ?? needed) < needed);
+      const featureLevelOfMember = (member: Member): number | null | undefined =>
+        leading.peers.get(memberIdOf(member))?.featureLevel;
+      const isOld = configuration.members.some((member) => (featureLevelOfMember(member) ?? needed) < needed);
       if (isOld || clock.monotonicMs() >= untilMs) {
-        const unheard = configuration.members.filter((member) => readBy(member) === null).map(({ nodeId }) => nodeId);
-        if (isOld || unheard.length === 0) return tooLow(level);
-        const message = `the leader has not heard yet whether ${unheard.join(', ')} can read operations: start them if they are not running`;
+        const unknownMembers = configuration.members
+          .filter((member) => featureLevelOfMember(member) === null)
+          .map(({ nodeId }) => nodeId);
+        if (isOld || unknownMembers.length === 0) return featureLevelTooLow(level);
+        const message = `the leader has not heard yet whether ${unknownMembers.join(', ')} can read operations: start them if they are not running`;
         return { outcome: 'refused', code: 'feature_level_too_low', message };
       }
-      await new Promise<void>((resolve) => clock.setTimer(LEVEL_KNOWN_LOOK_MS, resolve));
+      await new Promise<void>((resolve) => clock.setTimer(FEATURE_LEVEL_POLL_INTERVAL_MS, resolve));
     }
   }
 
-  /** A transfer may have made this very node the leader. Then the question has come back to it. */
-  #tookOverBy({ operation }: OperationRecord): boolean {
+  /** A leadership transfer may have elected this node, in which case the retried request has come back to it. */
+  #isTransferToSelf({ operation }: OperationRecord): boolean {
     return operation.type === 'transfer-leadership' && operation.to === nodeIdOf(this.#options.replica.core.self);
   }
 
@@ -285,7 +292,7 @@ export class Operating {
         },
         (outcome) => {
           deadline.cancel();
-          // This can be later than the deadline, because the entry may still be committed.
+          // This can run after the deadline, because the entry may still be committed.
           settled();
           settle(outcome);
         },
@@ -306,13 +313,13 @@ export class Operating {
       const id = memberIdOf(member);
       if (member.nodeId !== nodeId) return false;
       const heardAtMs = core.leading?.peers.get(id)?.lastContactAtMs;
-      return id === core.self || (heardAtMs !== undefined && core.monotonicMs - heardAtMs < NODE_LOST_MS);
+      return id === core.self || (heardAtMs !== undefined && core.monotonicMs - heardAtMs < NODE_LOST_TIMEOUT_MS);
     });
   }
 }
 
-/** The version of entries that every member must be able to read. */
-const neededFor = (operation: ClusterOperation): number => {
+/** Returns the entry version that every member must be able to read for this operation. */
+const requiredFeatureLevel = (operation: ClusterOperation): number => {
   const { type } = operation;
   if (type === 'set-target') return operation.healthCheck === undefined ? TARGETS_LEVEL : HEALTH_CHECKS_LEVEL;
   if (type === 'set-calendar' || type === 'remove-calendar') return DAYS_OFF_LEVEL;
@@ -322,8 +329,8 @@ const neededFor = (operation: ClusterOperation): number => {
     : FIRST_RELEASED_ENTRY_VERSION;
 };
 
-/** Operations that take effect with their entry. */
-const isDoneByItsEntry = ({ type }: ClusterOperation): boolean =>
+/** Whether the operation is complete as soon as its entry is applied. */
+const takesEffectOnApply = ({ type }: ClusterOperation): boolean =>
   [
     'drain-node',
     'undrain-node',
@@ -336,7 +343,7 @@ const isDoneByItsEntry = ({ type }: ClusterOperation): boolean =>
     'create-token',
   ].includes(type);
 
-function endOf(outcome: OperationOutcome): AdminOperationOutcome {
+function toOperationEnd(outcome: OperationOutcome): AdminOperationOutcome {
   switch (outcome.outcome) {
     case 'done':
       return { kind: 'done' };
@@ -348,17 +355,17 @@ function endOf(outcome: OperationOutcome): AdminOperationOutcome {
   }
 }
 
-/** Returns null if the result is not known. */
-function asItEnded(record: OperationRecord | undefined): OperationOutcome | null {
+/** Returns the recorded outcome of an operation, or null if it is not known. */
+function recordedOutcomeOf(record: OperationRecord | undefined): OperationOutcome | null {
   const end = record?.ended?.end;
-  if (end?.kind === 'done') return DONE;
+  if (end?.kind === 'done') return OPERATION_DONE;
   return end?.kind === 'refused' ? { outcome: 'refused', code: 'operation_refused', message: end.reason } : null;
 }
 
-/** The audit is kept for longer than ids are. After that time, the same id is a new request. */
-const isRemembered = ({ atMs }: OperationRecord, { logTimeMs, leaps }: StateMeta): boolean =>
+/** Audit records outlive request ids. Once an id has expired, the same id counts as a new request. */
+const isWithinDedupWindow = ({ atMs }: OperationRecord, { logTimeMs, leaps }: StateMeta): boolean =>
   atMs > ageCutoffMs(logTimeMs, COMMAND_RESULT_RETENTION_MS, leaps);
 
-/** Operations that consensus carries out. */
-const isOfCore = ({ type }: ClusterOperation): boolean =>
+/** Whether Raft executes the operation: membership changes and leadership transfers. */
+const isRaftOperation = ({ type }: ClusterOperation): boolean =>
   type === 'add-member' || type === 'promote-member' || type === 'remove-member' || type === 'transfer-leadership';

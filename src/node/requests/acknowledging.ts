@@ -1,39 +1,40 @@
 import type { RaftCore } from '../../raft/core.ts';
 import { memberIdOf } from '../../raft/quorum.ts';
 import type { Configuration, LogIndex, MemberId } from '../../raft/types.ts';
-import { SEND_LEASE_OVER_MS } from '../limits.ts';
+import { SEND_LEASE_EXPIRY_WAIT_MS } from '../limits.ts';
 
 /**
- * A pause, an update or a cancel is acknowledged when no other node can send the old callback any more. Either the node
- * has applied the change, or its lease must have ended (I6). Only the leader does this.
+ * A barrier for task changes. A pause, update or cancellation is acknowledged only when no other node can still send
+ * the old callback: each node has either applied the change, or its send lease has expired (I6). Runs only on the
+ * leader.
  */
-interface Wait {
+interface PendingWait {
   readonly index: LogIndex;
   readonly holders: Holders;
   /**
-   * Reads that are confirmed later already include the change, so a lease that they renew does not matter. Otherwise a
-   * node that is far behind and is read from all the time would have to catch up first.
+   * When the wait started. Reads confirmed after this already include the change, so the leases that they renew are
+   * ignored. Otherwise a lagging node that serves constant reads would have to catch up first.
    */
   readonly sinceMs: number;
-  readonly settle: (silent: boolean) => void;
+  readonly settle: (hasStopped: boolean) => void;
 }
 
-/** Null means that any member may have claims, because a new leader has not counted them yet. */
+/** The nodes that hold claims. Null means any member, because a new leader has not counted the claims yet. */
 type Holders = readonly string[] | null;
 
-export class Acknowledging {
+export class ChangeBarrier {
   readonly #core: RaftCore;
-  /** Leases from the time of an earlier leader may have begun as late as this. */
+  /** When this node became the leader. Leases granted by an earlier leader may have started as late as this. */
   #leadingSinceMs = 0;
-  /** Members that were removed may still have a lease. */
+  /** The last configuration seen. Removed members may still hold a lease. */
   #configuration: Configuration;
   #membersSinceMs = 0;
   /**
-   * Members that were removed during the last lease, and when. They do not hear of a cancel. A node that started later
-   * does not know about them.
+   * Members removed within the last lease period, with the time of removal. They do not learn of cancellations. A node
+   * that started later does not know about them.
    */
-  readonly #left = new Map<MemberId, number>();
-  #waits: Wait[] = [];
+  readonly #removed = new Map<MemberId, number>();
+  #waits: PendingWait[] = [];
   #stopped = false;
 
   constructor(core: RaftCore) {
@@ -41,89 +42,89 @@ export class Acknowledging {
     this.#configuration = core.configuration;
   }
 
-  termBegun(): void {
+  onTermStarted(): void {
     this.#leadingSinceMs = this.#core.monotonicMs;
   }
 
   /**
-   * Resolves to true at once if no other node has claims. Resolves to false if this node stops leading and cannot tell
-   * any more.
+   * Waits until the holders can no longer send claims from before `index`. Resolves to true immediately if no other
+   * node has claims, and to false if this node loses leadership.
    */
-  untilSilent(index: LogIndex, holders: Holders): Promise<boolean> {
+  waitForSenders(index: LogIndex, holders: Holders): Promise<boolean> {
     const sinceMs = this.#core.monotonicMs;
-    if (this.#areSilent(holders, index, sinceMs)) return Promise.resolve(true);
+    if (this.#haveStoppedSending(holders, index, sinceMs)) return Promise.resolve(true);
     if (this.#stopped) return Promise.resolve(false);
     return new Promise((settle) => this.#waits.push({ index, holders, sinceMs, settle }));
   }
 
-  /** From now on nothing is heard, and nobody looks. */
+  /** Aborts all waits, because no more messages are received and `poll` is no longer called. */
   stop(): void {
     this.#stopped = true;
-    this.#giveUp();
+    this.#abortAll();
   }
 
-  #giveUp(): void {
+  #abortAll(): void {
     for (const { settle } of this.#waits.splice(0)) settle(false);
   }
 
   /** Called after each turn. */
-  look(): void {
+  poll(): void {
     const { configuration, monotonicMs } = this.#core;
     if (configuration !== this.#configuration) {
-      const stays = new Set(configuration.members.map(memberIdOf));
-      for (const member of this.#configuration.members.map(memberIdOf)) this.#left.set(member, monotonicMs);
-      for (const member of stays) this.#left.delete(member);
-      this.#forgetWhoLeft();
+      const remaining = new Set(configuration.members.map(memberIdOf));
+      for (const member of this.#configuration.members.map(memberIdOf)) this.#removed.set(member, monotonicMs);
+      for (const member of remaining) this.#removed.delete(member);
+      this.#pruneRemoved();
       this.#configuration = configuration;
       this.#membersSinceMs = monotonicMs;
     }
     if (this.#waits.length === 0) return;
     if (this.#core.leading === null) {
-      this.#giveUp();
+      this.#abortAll();
       return;
     }
     this.#waits = this.#waits.filter(({ index, holders, sinceMs, settle }) => {
-      if (!this.#areSilent(holders, index, sinceMs)) return true;
+      if (!this.#haveStoppedSending(holders, index, sinceMs)) return true;
       settle(true);
       return false;
     });
   }
 
-  #areSilent(holders: Holders, index: LogIndex, sinceMs: number): boolean {
+  #haveStoppedSending(holders: Holders, index: LogIndex, sinceMs: number): boolean {
     const { configuration, self } = this.#core;
-    this.#forgetWhoLeft();
-    // If the holders are not known, a member that was removed lately may be one of them, and may still have a lease.
-    if (holders === null && this.#left.size > 0) return false;
+    this.#pruneRemoved();
+    // If the holders are unknown, a recently removed member may be one of them and may still hold a lease.
+    if (holders === null && this.#removed.size > 0) return false;
     const all = holders ?? configuration.members.filter((one) => memberIdOf(one) !== self).map(({ nodeId }) => nodeId);
-    return all.every((nodeId) => this.#isSilent(nodeId, index, sinceMs));
+    return all.every((nodeId) => this.#hasNodeStopped(nodeId, index, sinceMs));
   }
 
-  #forgetWhoLeft(): void {
-    for (const [member, atMs] of this.#left)
-      if (this.#core.monotonicMs - atMs > SEND_LEASE_OVER_MS) this.#left.delete(member);
+  #pruneRemoved(): void {
+    for (const [member, atMs] of this.#removed)
+      if (this.#core.monotonicMs - atMs > SEND_LEASE_EXPIRY_WAIT_MS) this.#removed.delete(member);
   }
 
   /**
-   * Judges each instance by itself. If one has replaced another, that other one may still live, and what the new one
-   * has applied says nothing about it.
+   * Checks each instance of the node separately. A replaced instance may still be running, and the applied index of its
+   * successor says nothing about it.
    */
-  #isSilent(nodeId: string, index: LogIndex, sinceMs: number): boolean {
+  #hasNodeStopped(nodeId: string, index: LogIndex, sinceMs: number): boolean {
     const members = this.#core.configuration.members.filter((one) => one.nodeId === nodeId).map(memberIdOf);
-    if ([...this.#left.keys()].some((member) => member.startsWith(`${nodeId}/`))) return false;
-    if (members.length === 0) return this.#isLeaseOver(this.#membersSinceMs);
-    return members.every((member) => this.#isMemberSilent(member, index, sinceMs));
+    if ([...this.#removed.keys()].some((member) => member.startsWith(`${nodeId}/`))) return false;
+    if (members.length === 0) return this.#hasLeaseExpired(this.#membersSinceMs);
+    return members.every((member) => this.#hasMemberStopped(member, index, sinceMs));
   }
 
-  #isMemberSilent(member: MemberId, index: LogIndex, sinceMs: number): boolean {
+  #hasMemberStopped(member: MemberId, index: LogIndex, sinceMs: number): boolean {
     const progress = this.#core.leading?.peers.get(member);
     if (progress !== undefined && progress.appliedIndex >= index) return true;
-    return this.#isLeaseOver(
+    return this.#hasLeaseExpired(
       progress === undefined ? this.#membersSinceMs : Math.min(progress.readConfirmedAtMs ?? 0, sinceMs),
     );
   }
 
-  /** Whether a lease that was confirmed at this time at the latest has ended. */
-  #isLeaseOver(saidMs: number): boolean {
-    return this.#core.monotonicMs - Math.max(this.#leadingSinceMs, saidMs) > SEND_LEASE_OVER_MS;
+  /** Whether a lease that was confirmed no later than this time has expired. */
+  #hasLeaseExpired(confirmedAtMs: number): boolean {
+    return this.#core.monotonicMs - Math.max(this.#leadingSinceMs, confirmedAtMs) > SEND_LEASE_EXPIRY_WAIT_MS;
   }
 }

@@ -9,52 +9,52 @@ import type { TaskName } from '../../tasks/task-name.ts';
 import { toNamespacedKey } from '../../tasks/whole-key.ts';
 import type {
   Consistency,
-  MissedOfTask,
+  ExecutionWithTask,
+  MissedTimesWithTask,
   ProjectionPage,
   ReadOutcome,
-  RunOfTask,
-  SeenTask,
+  TaskView,
   UnavailableReason,
 } from '../api.ts';
-import { holderOf } from '../key-holder.ts';
+import { findKeyOwner } from '../key-holder.ts';
 import { READ_DEADLINE_MS, RETRY_AFTER_MS } from '../limits.ts';
 import type { Leadership } from '../log/leadership.ts';
 import type { Replica } from '../log/replica.ts';
 
 /**
- * Reads of clients, on any node. Unless the client accepts less, a read sees every write that was acknowledged before
- * it.
+ * Serves client reads on any node. Unless the client accepts a stale read, a read reflects every previously
+ * acknowledged write.
  */
-interface ReadsOptions {
+interface QueryServiceOptions {
   readonly projection: Projection;
   readonly replica: Replica;
   readonly clock: Clock;
-  readonly leadership: Pick<Leadership, 'whyLate'>;
-  readonly isAlone: () => boolean;
-  /** Returns why nothing can be read now, or null if it can. */
-  readonly closed: (consistency: Consistency) => UnavailableReason | null;
+  readonly leadership: Pick<Leadership, 'timeoutReason'>;
+  readonly isSingleNode: () => boolean;
+  /** Returns why reads are unavailable, or null if they are served. */
+  readonly onClosed: (consistency: Consistency) => UnavailableReason | null;
 }
 
-export class Reads {
-  readonly #options: ReadsOptions;
-  readonly #turns: ReadingTurns;
+export class QueryService {
+  readonly #options: QueryServiceOptions;
+  readonly #readQueue: ReadQueue;
 
-  constructor(options: ReadsOptions) {
+  constructor(options: QueryServiceOptions) {
     this.#options = options;
-    this.#turns = new ReadingTurns(options.clock);
+    this.#readQueue = new ReadQueue(options.clock);
   }
 
-  task(name: TaskName, consistency?: Consistency): Promise<ReadOutcome<Task | undefined>> {
+  readTask(name: TaskName, consistency?: Consistency): Promise<ReadOutcome<Task | undefined>> {
     return this.#read(
       async (projection) =>
         typeof name === 'string'
           ? projection.readTask(name)
-          : (await holderOf(projection, toNamespacedKey(name.namespace, name.key)))?.task,
+          : (await findKeyOwner(projection, toNamespacedKey(name.namespace, name.key)))?.task,
       consistency,
     );
   }
 
-  tasks(
+  listTasks(
     filter: TaskFilter,
     after: TaskId | null,
     limit: number,
@@ -63,7 +63,7 @@ export class Reads {
     return this.list((projection) => projection.listTasks(excludeNotifications(filter), after, limit), consistency);
   }
 
-  executions(
+  listExecutions(
     taskId: TaskId,
     beforeRun: number | null,
     limit: number,
@@ -75,17 +75,17 @@ export class Reads {
     }, consistency);
   }
 
-  seenExecutions(
+  listVisibleExecutions(
     taskId: TaskId,
     beforeRun: number | null,
     limit: number,
     consistency?: Consistency,
   ): Promise<ReadOutcome<readonly Execution[] | undefined>> {
     const nowMs = this.#options.clock.nowMs();
-    return this.list((projection) => seenExecutions(projection, taskId, beforeRun, limit, nowMs), consistency);
+    return this.list((projection) => listVisibleExecutions(projection, taskId, beforeRun, limit, nowMs), consistency);
   }
 
-  execution(taskId: TaskId, run: number, consistency?: Consistency): Promise<ReadOutcome<Execution | undefined>> {
+  readExecution(taskId: TaskId, run: number, consistency?: Consistency): Promise<ReadOutcome<Execution | undefined>> {
     return this.#read(async (projection) => {
       const execution = await projection.readExecution(taskId, run);
       return execution !== undefined && isVisibleToClients(execution, this.#options.clock.nowMs())
@@ -94,68 +94,71 @@ export class Reads {
     }, consistency);
   }
 
-  seenTasks(
+  readTaskViews(
     tasks: readonly Task[],
     runs: number,
     consistency?: Consistency,
-  ): Promise<ReadOutcome<readonly SeenTask[]>> {
-    return this.#read((projection) => seenTasks(projection, tasks, runs, this.#options.clock.nowMs()), consistency);
+  ): Promise<ReadOutcome<readonly TaskView[]>> {
+    return this.#read((projection) => readTaskViews(projection, tasks, runs, this.#options.clock.nowMs()), consistency);
   }
 
   deadLetters(
-    below: DeadLetter | null,
+    cursor: DeadLetter | null,
     limit: number,
     consistency?: Consistency,
-  ): Promise<ReadOutcome<ProjectionPage<RunOfTask, DeadLetter>>> {
+  ): Promise<ReadOutcome<ProjectionPage<ExecutionWithTask, DeadLetter>>> {
     return this.list(async (projection) => {
-      const found = await projection.newestDeadLetters(below, limit);
+      const found = await projection.newestDeadLetters(cursor, limit);
       const read = await Promise.all(
         found.map(async ({ taskId, run }) => ({
           task: await projection.readTask(taskId),
           execution: await projection.readExecution(taskId, run),
         })),
       );
-      // Tasks that were removed in the meantime are left out.
-      const rows = read.filter((one): one is RunOfTask => one.task !== undefined && one.execution !== undefined);
+      // Omit tasks that were removed in the meantime.
+      const rows = read.filter(
+        (one): one is ExecutionWithTask => one.task !== undefined && one.execution !== undefined,
+      );
       return { rows, through: found.length < limit ? null : (found.at(-1) ?? null) };
     }, consistency);
   }
 
-  missed(
-    below: MissedCursor | null,
+  listMissed(
+    cursor: MissedCursor | null,
     limit: number,
     consistency?: Consistency,
-  ): Promise<ReadOutcome<ProjectionPage<MissedOfTask, MissedCursor>>> {
+  ): Promise<ReadOutcome<ProjectionPage<MissedTimesWithTask, MissedCursor>>> {
     return this.list(async (projection) => {
-      const found = await projection.newestMissed(below, limit);
+      const found = await projection.newestMissed(cursor, limit);
       const read = await Promise.all(
         found.map(async (missed) => ({ task: await projection.readTask(missed.taskId), missed })),
       );
-      const rows = read.filter((one): one is MissedOfTask => one.task !== undefined);
+      const rows = read.filter((one): one is MissedTimesWithTask => one.task !== undefined);
       return { rows, through: found.length < limit ? null : (found.at(-1) ?? null) };
     }, consistency);
   }
 
-  /** Reads more than a single entity. */
+  /** Runs a read of several entities through the read queue. */
   list<T>(read: (projection: Projection) => Promise<T>, consistency?: Consistency): Promise<ReadOutcome<T>> {
-    return this.#read((projection) => this.#turns.read(() => read(projection)), consistency);
+    return this.#read((projection) => this.#readQueue.read(() => read(projection)), consistency);
   }
 
   async #read<T>(
     read: (projection: Projection) => Promise<T>,
     consistency: Consistency = 'linearizable',
   ): Promise<ReadOutcome<T>> {
-    const { closed, leadership } = this.#options;
-    const isReady = closed(consistency) === null && (consistency === 'stale' || (await this.#barrier()));
-    if (!isReady) return { ok: false, reason: closed(consistency) ?? leadership.whyLate, retryAfterMs: RETRY_AFTER_MS };
+    const { onClosed, leadership } = this.#options;
+    const isReady = onClosed(consistency) === null && (consistency === 'stale' || (await this.#waitForReadBarrier()));
+    if (!isReady)
+      return { ok: false, reason: onClosed(consistency) ?? leadership.timeoutReason, retryAfterMs: RETRY_AFTER_MS };
     return { ok: true, value: await read(this.#options.projection) };
   }
 
-  /** Waits until this node has applied what the leader has confirmed, but not for ever. */
-  #barrier(): Promise<boolean> {
-    const { replica, clock, isAlone } = this.#options;
+  /** Waits until this node has applied the index that the leader confirmed, for at most READ_DEADLINE_MS. */
+  #waitForReadBarrier(): Promise<boolean> {
+    const { replica, clock, isSingleNode } = this.#options;
     const ready = replica.readBarrier();
-    if (isAlone()) return ready;
+    if (isSingleNode()) return ready;
     return new Promise((resolve, reject) => {
       const timer = clock.setTimer(READ_DEADLINE_MS, () => resolve(false));
       ready.finally(() => timer.cancel()).then(resolve, reject);
@@ -164,101 +167,102 @@ export class Reads {
 }
 
 /**
- * Lists take turns. Each piece of a list keeps the event loop busy for some milliseconds. Sixty lists at once delayed
- * the heartbeats until another leader was elected. So only a few pieces are read at a time, and the event loop can do
- * everything else in between.
+ * The concurrency limit of list reads. Each chunk of a list blocks the event loop for some milliseconds: 60 concurrent
+ * lists delayed heartbeats enough to trigger an election. With few chunks at a time, other work runs in between.
  */
-const PIECES_AT_ONCE = 2;
+const CONCURRENT_READS_MAX = 2;
 
-export class ReadingTurns {
+export class ReadQueue {
   readonly #clock: Pick<Clock, 'nextTurn'>;
   readonly #waiting: (() => void)[] = [];
-  #reading = 0;
+  #active = 0;
 
   constructor(clock: Pick<Clock, 'nextTurn'>) {
     this.#clock = clock;
   }
 
-  async read<T>(piece: () => Promise<T>): Promise<T> {
-    if (this.#reading >= PIECES_AT_ONCE) await new Promise<void>((go) => this.#waiting.push(go));
-    else this.#reading += 1;
+  async read<T>(readChunk: () => Promise<T>): Promise<T> {
+    if (this.#active >= CONCURRENT_READS_MAX) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    else this.#active += 1;
     try {
-      return await piece();
+      return await readChunk();
     } finally {
-      // The caller works on the rows in this turn.
-      this.#clock.nextTurn(() => this.#handOn());
+      // Release in the next turn, because the caller processes the rows in this one.
+      this.#clock.nextTurn(() => this.#release());
     }
   }
 
-  #handOn(): void {
+  #release(): void {
     const next = this.#waiting.shift();
-    if (next === undefined) this.#reading -= 1;
+    if (next === undefined) this.#active -= 1;
     else next();
   }
 }
 
-/** Runs that were claimed ahead are among the newest open ones. Only runs by hand can be newer. */
-const OPEN_LOOKED_AT = 10;
+/** Preclaimed runs are among the newest open runs. Only manually triggered runs can be newer. */
+const OPEN_RUNS_SCAN_MAX = 10;
 
 /**
- * Returns the tasks with up to `count` of their newest runs each. The state has a run as soon as it is claimed, which
- * may be some seconds before its due time. Clients see it from its due time on.
+ * Returns each task with up to `count` of its newest runs. A run is in the state as soon as it is claimed, which may be
+ * seconds before its due time. Clients see it only from its due time on.
  */
-async function seenTasks(
+async function readTaskViews(
   projection: Projection,
   tasks: readonly Task[],
   count: number,
   nowMs: number,
-): Promise<readonly SeenTask[]> {
-  // All rows are read by their keys and at once. So nothing has to be stored for this when a task fires, and a list
-  // reads only what it shows.
+): Promise<readonly TaskView[]> {
+  // Load all rows by key in one request. This needs no extra write when a task fires, and a list reads only what it
+  // shows.
   const refs = tasks.flatMap((task): readonly EntityRef[] =>
-    [...new Set([...newestOf(task, count), ...openOf(task)])].map((run) => ({
+    [...new Set([...newestRunsOf(task, count), ...newestOpenRunsOf(task)])].map((run) => ({
       kind: 'execution',
       taskId: task.taskId,
       run,
     })),
   );
   if (refs.length > 0) await projection.load(refs, false);
-  return Promise.all(tasks.map((task) => seenTask(projection, task, count, nowMs)));
+  return Promise.all(tasks.map((task) => readTaskView(projection, task, count, nowMs)));
 }
 
-const newestOf = ({ runCount }: Task, count: number): readonly number[] =>
+const newestRunsOf = ({ runCount }: Task, count: number): readonly number[] =>
   Array.from({ length: Math.min(count, runCount) }, (_, at) => runCount - at);
-const openOf = ({ openRuns }: Task): readonly number[] => openRuns.slice(-OPEN_LOOKED_AT);
+const newestOpenRunsOf = ({ openRuns }: Task): readonly number[] => openRuns.slice(-OPEN_RUNS_SCAN_MAX);
 
-async function seenTask(projection: Projection, task: Task, count: number, nowMs: number): Promise<SeenTask> {
+async function readTaskView(projection: Projection, task: Task, count: number, nowMs: number): Promise<TaskView> {
   const { taskId, runCount } = task;
   const runs: Execution[] = [];
-  let unseen = 0;
+  let hidden = 0;
   let newest = 0;
-  for (let run = runCount; run > 0 && run > runCount - count - unseen; run -= 1) {
+  for (let run = runCount; run > 0 && run > runCount - count - hidden; run -= 1) {
     const execution = await projection.readExecution(taskId, run);
-    if (execution !== undefined && !isVisibleToClients(execution, nowMs)) unseen += 1;
+    if (execution !== undefined && !isVisibleToClients(execution, nowMs)) hidden += 1;
     else {
       newest = Math.max(newest, run);
       if (execution !== undefined) runs.push(execution);
     }
   }
-  const open = await Promise.all(openOf(task).map((run) => projection.readExecution(taskId, run)));
-  const coming = open.filter((execution) => execution !== undefined).filter((one) => !isVisibleToClients(one, nowMs));
-  if (unseen === 0 && coming.length === 0) return { task, runs };
-  const last = await projection.listExecutions(taskId, newest + 1, OPEN_LOOKED_AT);
+  const open = await Promise.all(newestOpenRunsOf(task).map((run) => projection.readExecution(taskId, run)));
+  const preclaimed = open
+    .filter((execution) => execution !== undefined)
+    .filter((one) => !isVisibleToClients(one, nowMs));
+  if (hidden === 0 && preclaimed.length === 0) return { task, runs };
+  const last = await projection.listExecutions(taskId, newest + 1, OPEN_RUNS_SCAN_MAX);
   const isLast = (execution: Execution): boolean =>
     execution.trigger === 'schedule' && isVisibleToClients(execution, nowMs);
-  const nextAtMs = Math.min(task.nextAtMs ?? Number.POSITIVE_INFINITY, ...coming.map((one) => one.scheduledAtMs));
-  const seen: Task = {
+  const nextAtMs = Math.min(task.nextAtMs ?? Number.POSITIVE_INFINITY, ...preclaimed.map((one) => one.scheduledAtMs));
+  const visible: Task = {
     ...task,
     runCount: newest,
-    openRuns: task.openRuns.filter((run) => !coming.some((one) => one.run === run)),
+    openRuns: task.openRuns.filter((run) => !preclaimed.some((one) => one.run === run)),
     nextAtMs: Number.isFinite(nextAtMs) ? nextAtMs : null,
     lastScheduledAtMs: last.find(isLast)?.scheduledAtMs ?? null,
   };
-  return { task: seen, runs };
+  return { task: visible, runs };
 }
 
-/** Returns undefined if there is no such task. The newest execution comes first. */
-async function seenExecutions(
+/** Lists the executions visible to clients, newest first. Returns undefined if the task does not exist. */
+async function listVisibleExecutions(
   projection: Projection,
   taskId: TaskId,
   beforeRun: number | null,
@@ -266,11 +270,11 @@ async function seenExecutions(
   nowMs: number,
 ): Promise<readonly Execution[] | undefined> {
   if ((await projection.readTask(taskId)) === undefined) return undefined;
-  const seen: Execution[] = [];
-  for (let below = beforeRun; ; ) {
-    const page = await projection.listExecutions(taskId, below, limit);
-    seen.push(...page.filter((execution) => isVisibleToClients(execution, nowMs)));
-    if (page.length < limit || seen.length >= limit) return seen.slice(0, limit);
-    below = page.at(-1)?.run ?? 0;
+  const visible: Execution[] = [];
+  for (let cursor = beforeRun; ; ) {
+    const page = await projection.listExecutions(taskId, cursor, limit);
+    visible.push(...page.filter((execution) => isVisibleToClients(execution, nowMs)));
+    if (page.length < limit || visible.length >= limit) return visible.slice(0, limit);
+    cursor = page.at(-1)?.run ?? 0;
   }
 }

@@ -4,32 +4,34 @@ import { type DecisionContext, decideCreate, decideUpdate } from '../../tasks/de
 import { planPut } from '../../tasks/put.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { namespacedKeyOf } from '../../tasks/whole-key.ts';
-import type { Rehearsed } from '../api.ts';
-import { type KeyHolder, keyTaken } from '../key-holder.ts';
+import type { DryRunResult } from '../api.ts';
+import { type KeyOwner, keyTakenRefusal } from '../key-holder.ts';
 
-/** Returns what a write would do to the task that has its key. The same code decides as for the write itself. */
-export function rehearse(
+/**
+ * Returns the effect that a write would have on the task with its key, using the same decision code as a real write.
+ */
+export function dryRunWrite(
   command: CreateTask | PutTask,
-  { task: holder, past }: Pick<KeyHolder, 'task' | 'past'>,
+  { task: owner, past }: Pick<KeyOwner, 'task' | 'past'>,
   context: DecisionContext,
-): Rehearsed {
+): DryRunResult {
   const key = namespacedKeyOf(command.draft);
   if (command.type === 'PutTask') {
-    const judged = planPut(command, holder, context, past);
-    if (!judged.ok) return judged;
-    if (judged.value.kind === 'change' && holder !== undefined) {
-      const { changes, changed } = judged.value;
-      const change = { type: 'UpdateTask', taskId: holder.taskId, version: null, changes } as const;
-      const decided = decideUpdate(change, holder, [], context);
+    const verdict = planPut(command, owner, context, past);
+    if (!verdict.ok) return verdict;
+    if (verdict.value.kind === 'change' && owner !== undefined) {
+      const { changes, changed } = verdict.value;
+      const change = { type: 'UpdateTask', taskId: owner.taskId, version: null, changes } as const;
+      const decided = decideUpdate(change, owner, [], context);
       return decided.ok ? ok({ result: 'changed', changed }) : decided;
     }
-    if (judged.value.kind === 'over') return ok({ result: 'unchanged', changed: [], isOver: true });
-    if (judged.value.kind === 'unchanged') return ok({ result: 'unchanged', changed: [] });
-  } else if (key !== null && holder !== undefined && holder.finishedAtMs === null) {
-    return refused(keyTaken(key, holder));
+    if (verdict.value.kind === 'over') return ok({ result: 'unchanged', changed: [], isOver: true });
+    if (verdict.value.kind === 'unchanged') return ok({ result: 'unchanged', changed: [] });
+  } else if (key !== null && owner !== undefined && owner.finishedAtMs === null) {
+    return refused(keyTakenRefusal(key, owner));
   }
   const creation: CreateTask = { type: 'CreateTask', draft: command.draft, idempotency: null };
-  // `H` and jitter depend on the id. To see whether the task is accepted, any id will do.
+  // `H` fields and jitter depend on the task id, but any id is sufficient for validation.
   const decided = decideCreate(creation, '1' as TaskId, context);
   return decided.ok ? ok({ result: 'created', changed: [] }) : decided;
 }

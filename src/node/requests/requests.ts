@@ -6,154 +6,167 @@ import type { DecisionContext } from '../../tasks/decide.ts';
 import { planPut } from '../../tasks/put.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { namespacedKeyOf } from '../../tasks/whole-key.ts';
-import type { Consistency, Overview, ReadOutcome, Rehearsed, UnavailableReason } from '../api.ts';
-import type { LeaderDuties } from '../due/leader-duties.ts';
+import type { Consistency, DryRunResult, Overview, ReadOutcome, UnavailableReason } from '../api.ts';
+import type { Leader } from '../due/leader-duties.ts';
 import type { Scheduler } from '../due/scheduler.ts';
-import { holderOf } from '../key-holder.ts';
-import { AnsweringAsks, type AskingLeader, ThroughLeader } from '../log/asking.ts';
-import type { Answer, Ask, MeasuredNote } from '../log/peer-notes.ts';
-import { Operating } from '../operations/operating.ts';
-import type { Reporting } from '../sending/reporting.ts';
-import type { SharedParts } from '../shared-parts.ts';
-import { Acknowledging } from './acknowledging.ts';
-import { JobReports } from './job-reports.ts';
+import { findKeyOwner } from '../key-holder.ts';
+import { type LeaderClient, LeaderForwarder, LeaderRpcServer } from '../log/asking.ts';
+import type { RpcRequest, RpcResponse, SizedRpcMessage } from '../log/peer-notes.ts';
+import { AdminService } from '../operations/operating.ts';
+import type { ResultHandler } from '../sending/reporting.ts';
+import type { SharedDeps } from '../shared-parts.ts';
+import { ChangeBarrier } from './acknowledging.ts';
+import { JobReportHandler } from './job-reports.ts';
 import { createOverview } from './overview.ts';
-import { Reads } from './reads.ts';
-import { rehearse } from './rehearsing.ts';
-import { Submitting, SubmittingMany, unchanged } from './submitting.ts';
-import { TargetRequests } from './target-requests.ts';
-import { creationWithoutAnswer, Writing, WritingMany } from './writing.ts';
+import { QueryService } from './reads.ts';
+import { dryRunWrite } from './rehearsing.ts';
+import { BulkCommandHandler, CommandHandler, unchangedOutcome } from './submitting.ts';
+import { TargetQueries } from './target-requests.ts';
+import { BulkCommandRouter, CommandRouter, findCreationOutcome } from './writing.ts';
 
-/** Everything that is asked of a node: writes, reads, operations of the cluster, and the questions of other nodes. */
-interface RequestsOptions extends SharedParts {
-  readonly asking: AskingLeader;
-  readonly send: (to: MemberId, note: MeasuredNote) => void;
+/** The services that handle a node's requests: writes, reads, admin operations, and RPCs from other nodes. */
+interface RequestServicesOptions extends SharedDeps {
+  readonly leaderClient: LeaderClient;
+  readonly send: (to: MemberId, message: SizedRpcMessage) => void;
   readonly scheduler: Scheduler;
-  readonly duties: LeaderDuties;
-  readonly reporting: Reporting;
-  /** Returns why writes are not accepted now, or null if they are. */
-  readonly closedToWrites: () => UnavailableReason | null;
-  /** Returns why reads are not answered now, or null if they are. */
-  readonly closedToReads: (consistency: Consistency) => UnavailableReason | null;
+  readonly leader: Leader;
+  readonly resultHandler: ResultHandler;
+  /** Returns why writes are unavailable, or null if they are accepted. */
+  readonly writeUnavailableReason: () => UnavailableReason | null;
+  /** Returns why reads are unavailable, or null if they are served. */
+  readonly readUnavailableReason: (consistency: Consistency) => UnavailableReason | null;
 }
 
-/** No task has this id. A read of it only asks whether the leader still leads. */
+/** No task has this id. Reading it acts as a read barrier. */
 const NO_TASK = '1' as TaskId;
 
-export class Requests {
-  readonly acknowledging: Acknowledging;
-  readonly writing: Writing;
-  readonly writingMany: WritingMany;
-  readonly operating: Operating;
-  readonly reads: Reads;
+export class RequestServices {
+  readonly changeBarrier: ChangeBarrier;
+  readonly commandRouter: CommandRouter;
+  readonly bulkCommandRouter: BulkCommandRouter;
+  readonly adminService: AdminService;
+  readonly queries: QueryService;
   readonly overview: Overview;
-  readonly answering: AnsweringAsks;
-  readonly jobReports: JobReports;
-  readonly targets: TargetRequests;
-  readonly #options: RequestsOptions;
-  readonly #submitting: Submitting;
-  readonly #submittingMany: SubmittingMany;
+  readonly rpcServer: LeaderRpcServer;
+  readonly jobReports: JobReportHandler;
+  readonly targets: TargetQueries;
+  readonly #options: RequestServicesOptions;
+  readonly #commandHandler: CommandHandler;
+  readonly #bulkCommandHandler: BulkCommandHandler;
   readonly #contextOf: (by: string) => DecisionContext;
 
-  constructor(options: RequestsOptions) {
-    const { core, identity, events, scheduler, isAlone, nextAskId, clock, planner, projection } = options;
+  constructor(options: RequestServicesOptions) {
+    const { core, identity, events, scheduler, isSingleNode, nextRpcId, clock, planner, projection } = options;
     this.#options = options;
     this.#contextOf = (by) => {
       const nowMs = clock.nowMs();
       const { limits } = projection.entities.meta();
       return { nowMs, logTimeMs: nowMs, planner, by, level: featureLevelOf(core.configuration), limits };
     };
-    const acknowledging = new Acknowledging(core);
+    const changeBarrier = new ChangeBarrier(core);
     const level = (): number => featureLevelOf(core.configuration);
-    const submitting = new Submitting({
+    const commandHandler = new CommandHandler({
       ...options,
       level,
-      untilSilent: (index, taskId) => acknowledging.untilSilent(index, scheduler.holdersOf(taskId)),
+      waitForSenders: (index, taskId) => changeBarrier.waitForSenders(index, scheduler.holdersOf(taskId)),
     });
-    const throughLeader = new ThroughLeader({ ...options, closed: options.closedToWrites });
-    this.acknowledging = acknowledging;
-    this.#submitting = submitting;
-    this.writing = new Writing({
+    const leaderForwarder = new LeaderForwarder({ ...options, onClosed: options.writeUnavailableReason });
+    this.changeBarrier = changeBarrier;
+    this.#commandHandler = commandHandler;
+    this.commandRouter = new CommandRouter({
       clock,
-      submitting,
+      commandHandler,
       level,
-      throughLeader,
-      nextCommandId: () => (isAlone() ? null : nextAskId()),
-      closed: options.closedToWrites,
-      unchangedBy: (command, by) => this.#unchangedBy(command, by),
-      withoutAnswer: (commandId, command, by) =>
-        creationWithoutAnswer(commandId, command, this.#contextOf(by), options),
+      leaderForwarder,
+      nextCommandId: () => (isSingleNode() ? null : nextRpcId()),
+      unavailableReason: options.writeUnavailableReason,
+      findUnchangedOutcome: (command, by) => this.#findUnchangedOutcome(command, by),
+      resolveUnknownCreation: (commandId, command, by) =>
+        findCreationOutcome(commandId, command, this.#contextOf(by), options),
     });
-    const submittingMany = new SubmittingMany({ ...options, submitting });
-    this.#submittingMany = submittingMany;
-    this.writingMany = new WritingMany({ ...options, throughLeader, submittingMany, level, writing: this.writing });
-    this.operating = new Operating({
+    const bulkCommandHandler = new BulkCommandHandler({ ...options, commandHandler });
+    this.#bulkCommandHandler = bulkCommandHandler;
+    this.bulkCommandRouter = new BulkCommandRouter({
       ...options,
-      throughLeader,
+      leaderForwarder,
+      bulkCommandHandler,
+      level,
+      commandRouter: this.commandRouter,
+    });
+    this.adminService = new AdminService({
+      ...options,
+      leaderForwarder,
       nodeId: identity.nodeId,
-      untilSilent: (index) => acknowledging.untilSilent(index, null),
+      waitForSenders: (index) => changeBarrier.waitForSenders(index, null),
     });
-    this.reads = new Reads({ ...options, closed: options.closedToReads });
-    this.overview = createOverview((...about) => this.reads.list(...about), projection, clock, planner);
-    this.jobReports = new JobReports({ ...options, reads: this.reads, closed: options.closedToWrites });
-    this.targets = new TargetRequests({ ...options, throughLeader });
-    this.answering = new AnsweringAsks({
+    this.queries = new QueryService({ ...options, onClosed: options.readUnavailableReason });
+    this.overview = createOverview((...args) => this.queries.list(...args), projection, clock, planner);
+    this.jobReports = new JobReportHandler({
       ...options,
-      answer: (askId, ask) => this.#answer(askId, ask),
-      failed: (from, error) => events.dropped(from, `an ask that failed: ${String(error)}`),
+      queries: this.queries,
+      onClosed: options.writeUnavailableReason,
+    });
+    this.targets = new TargetQueries({ ...options, leaderForwarder });
+    this.rpcServer = new LeaderRpcServer({
+      ...options,
+      handle: (rpcId, request) => this.#handleRpc(rpcId, request),
+      failed: (from, error) => events.messageDropped(from, `an ask that failed: ${String(error)}`),
     });
   }
 
-  termBegun(): void {
-    this.acknowledging.termBegun();
-    this.operating.ends.termBegun();
+  onTermStarted(): void {
+    this.changeBarrier.onTermStarted();
+    this.adminService.results.onTermStarted();
   }
 
-  async #unchangedBy(command: PutTask, by: string) {
-    const read = await this.reads.task(command.draft);
+  async #findUnchangedOutcome(command: PutTask, by: string) {
+    const read = await this.queries.readTask(command.draft);
     if (!read.ok || read.value === undefined) return null;
-    const judged = planPut(command, read.value, this.#contextOf(by));
-    return judged.ok && judged.value.kind === 'unchanged' ? unchanged(read.value) : null;
+    const verdict = planPut(command, read.value, this.#contextOf(by));
+    return verdict.ok && verdict.value.kind === 'unchanged' ? unchangedOutcome(read.value) : null;
   }
 
-  /** The leader confirms one read. The others see at least as much. */
-  async rehearse(commands: readonly (CreateTask | PutTask)[], by: string): Promise<ReadOutcome<readonly Rehearsed[]>> {
-    const confirmed = await this.reads.task(NO_TASK);
+  /** Dry-runs the commands. One read barrier suffices, because later local reads are at least as recent. */
+  async dryRun(commands: readonly (CreateTask | PutTask)[], by: string): Promise<ReadOutcome<readonly DryRunResult[]>> {
+    const confirmed = await this.queries.readTask(NO_TASK);
     if (!confirmed.ok) return confirmed;
-    const rehearsed: Rehearsed[] = [];
+    const results: DryRunResult[] = [];
     for (const command of commands) {
       const key = namespacedKeyOf(command.draft);
-      const holder = key === null ? null : await holderOf(this.#options.projection, key);
-      rehearsed.push(rehearse(command, holder ?? { task: undefined, past: null }, this.#contextOf(by)));
+      const owner = key === null ? null : await findKeyOwner(this.#options.projection, key);
+      results.push(dryRunWrite(command, owner ?? { task: undefined, past: null }, this.#contextOf(by)));
     }
-    return ok(rehearsed);
+    return ok(results);
   }
 
-  /** Does what another node has asked this one for, because this one leads. */
-  async #answer(askId: CommandId, ask: Ask): Promise<Answer> {
-    const { reporting, duties } = this.#options;
-    const { ends } = this.operating;
-    switch (ask.type) {
+  /** Executes an RPC from another node on the leader. */
+  async #handleRpc(rpcId: CommandId, request: RpcRequest): Promise<RpcResponse> {
+    const { resultHandler, leader } = this.#options;
+    const { results } = this.adminService;
+    switch (request.type) {
       case 'submit':
         return {
           type: 'submitted',
-          outcome: await this.#submitting.submit(ask.command, ask.by, askId),
+          outcome: await this.#commandHandler.submit(request.command, request.by, rpcId),
           takesMany: true,
         };
       case 'submit-many':
-        return { type: 'submitted-many', outcomes: await this.#submittingMany.submit(ask.commands, ask.by, askId) };
+        return {
+          type: 'submitted-many',
+          outcomes: await this.#bulkCommandHandler.submit(request.commands, request.by, rpcId),
+        };
       case 'operate':
-        return { type: 'operated', outcome: await this.operating.decide(ask.operation, ask.by, askId) };
+        return { type: 'operated', outcome: await this.adminService.decide(request.operation, request.by, rpcId) };
       case 'targets':
-        return { type: 'targets', seen: this.targets.here(ask.retry) };
+        return { type: 'targets', seen: this.targets.queryLocally(request.retry) };
       case 'report':
-        return takenIf(await reporting.decide(ask.report));
+        return toAckResponse(await resultHandler.decide(request.report));
       case 'operation-ended':
-        return takenIf(await ends.decide(ask));
+        return toAckResponse(await results.decide(request));
       case 'start':
-        return takenIf(await duties.makeKnown(ask.nodeId, ask.instance, ask.incarnation));
+        return toAckResponse(await leader.registerIncarnation(request.nodeId, request.instance, request.incarnation));
     }
   }
 }
 
-const takenIf = (isCommitted: boolean): Answer => ({ type: isCommitted ? 'taken' : 'not-leading' });
+const toAckResponse = (isCommitted: boolean): RpcResponse => ({ type: isCommitted ? 'taken' : 'not-leading' });

@@ -5,70 +5,75 @@ import type { StateMeta } from '../../tasks/entities.ts';
 import { OUTAGES_LEVEL } from '../../tasks/entry-version.ts';
 import { parseTargetKeys } from '../../tasks/outage.ts';
 import { urlOfReceiver } from '../../tasks/receiver.ts';
-import type { Backlog, ReadOutcome, SeenTarget, SeenTargets, UnavailableReason } from '../api.ts';
+import type { QueueBacklog, ReadOutcome, TargetStatus, TargetStatusList, UnavailableReason } from '../api.ts';
 import type { QueueStats } from '../due/queue-stats.ts';
 import type { Scheduler } from '../due/scheduler.ts';
 import type { TrackedTarget } from '../due/tracked-target.ts';
-import { RETRY_AFTER_MS, TARGETS_SEEN_BYTES_MAX, TARGETS_SEEN_MAX } from '../limits.ts';
-import type { ThroughLeader } from '../log/asking.ts';
-import { bytesOfJson } from '../log/peer-notes.ts';
-import type { SharedParts } from '../shared-parts.ts';
+import { RETRY_AFTER_MS, TARGET_LIST_BYTES_MAX, TARGET_LIST_MAX } from '../limits.ts';
+import type { LeaderForwarder } from '../log/asking.ts';
+import { estimateJsonBytes } from '../log/peer-notes.ts';
+import type { SharedDeps } from '../shared-parts.ts';
 
 /** The maximum number of queues that a response lists for one target, and for the overflow queues. */
 export const QUEUES_LISTED_MAX = 10;
 
-interface TargetRequestsOptions extends Pick<SharedParts, 'core' | 'meta' | 'nextAskId' | 'health'> {
-  readonly throughLeader: ThroughLeader;
-  readonly scheduler: Pick<Scheduler, 'programs' | 'queueStats' | 'retryTargets'>;
+interface TargetQueriesOptions extends Pick<SharedDeps, 'core' | 'meta' | 'nextRpcId' | 'health'> {
+  readonly leaderForwarder: LeaderForwarder;
+  readonly scheduler: Pick<Scheduler, 'connectedWorkers' | 'queueStats' | 'retryTargets'>;
 }
 
-/** Lists targets for an operator, and has them tried. Only the leader has the runs that wait. */
-export class TargetRequests {
-  readonly #options: TargetRequestsOptions;
+/** Lists and retries targets for an operator. Requests go to the leader, which alone has the queued runs. */
+export class TargetQueries {
+  readonly #options: TargetQueriesOptions;
 
-  constructor(options: TargetRequestsOptions) {
+  constructor(options: TargetQueriesOptions) {
     this.#options = options;
   }
 
-  /** With a URL, the targets that it stands for are tried now. */
-  async ask(retry: string | null): Promise<ReadOutcome<SeenTargets>> {
-    const { core, nextAskId, throughLeader } = this.#options;
-    // Until all members know of outages, no run waits for a target, and an older leader would not answer.
-    if (featureLevelOf(core.configuration) < OUTAGES_LEVEL) return ok(this.here(retry));
-    const told = await throughLeader.untilKnown<Told>({
-      askId: nextAskId(),
-      ask: { type: 'targets', retry },
-      here: async () => ({ outcome: 'told', seen: this.here(retry) }),
-      read: (answer) => (answer.type === 'targets' ? { outcome: 'told', seen: answer.seen } : null),
+  /** Lists the targets. If `retry` is a URL, retries the matching targets immediately instead. */
+  async query(retry: string | null): Promise<ReadOutcome<TargetStatusList>> {
+    const { core, nextRpcId, leaderForwarder } = this.#options;
+    // Until all members support outages, no run is queued for a target, and an older leader would not respond.
+    if (featureLevelOf(core.configuration) < OUTAGES_LEVEL) return ok(this.queryLocally(retry));
+    const result = await leaderForwarder.execute<TargetQueryOutcome>({
+      rpcId: nextRpcId(),
+      body: { type: 'targets', retry },
+      runLocally: async () => ({ outcome: 'told', seen: this.queryLocally(retry) }),
+      parseResponse: (response) => (response.type === 'targets' ? { outcome: 'told', seen: response.seen } : null),
       unavailable,
-      // It does no harm if a target is tried twice.
+      // Retrying a target twice is harmless.
       unknown: () => unavailable('no_leader'),
     });
-    return told.outcome === 'told' ? ok(told.seen) : { ...told, ok: false };
+    return result.outcome === 'told' ? ok(result.seen) : { ...result, ok: false };
   }
 
-  /** Answers as the leader. */
-  here(retry: string | null): SeenTargets {
+  /** Executes the query on the leader. */
+  queryLocally(retry: string | null): TargetStatusList {
     const { health, meta, scheduler } = this.#options;
-    if (retry === null) return seenTargets(health.outages, meta(), scheduler.programs, scheduler.queueStats());
+    if (retry === null)
+      return buildTargetList(health.outages, meta(), scheduler.connectedWorkers, scheduler.queueStats());
     return retryTargets(scheduler, retry);
   }
 }
 
-type Told = { readonly outcome: 'told'; readonly seen: SeenTargets } | ReturnType<typeof unavailable>;
+type TargetQueryOutcome =
+  | { readonly outcome: 'told'; readonly seen: TargetStatusList }
+  | ReturnType<typeof unavailable>;
 
 const unavailable = (reason: UnavailableReason) =>
   ({ outcome: 'unavailable', reason, retryAfterMs: RETRY_AFTER_MS }) as const;
 
-export function seenTargets(
+export function buildTargetList(
   tripped: readonly TrackedTarget[],
   { targets: settings = {} }: StateMeta,
-  programs: ConnectedWorkers = {},
+  connectedWorkers: ConnectedWorkers = {},
   queues: readonly QueueStats[] = [],
-): SeenTargets {
+): TargetStatusList {
   const trippedNames = new Set(tripped.map(({ name }) => name));
   const isUp = (target: string | null): target is string => target !== null && !trippedNames.has(target);
-  const connected = new Map(Object.entries(programs).map(([receiver, program]) => [urlOfReceiver(receiver), program]));
+  const connected = new Map(
+    Object.entries(connectedWorkers).map(([receiver, worker]) => [urlOfReceiver(receiver), worker]),
+  );
   const queuesByTarget = Map.groupBy(queues, ({ target }) => target);
   const getDepth = (target: string | null): number => sumDepths(queuesByTarget.get(target) ?? []);
   const byDepth = (one: string, other: string): number => getDepth(other) - getDepth(one);
@@ -80,16 +85,16 @@ export function seenTargets(
   const idleCount = configured.filter((target) => !queuesByTarget.has(target)).length;
   // Backlogs have a separate quota, so that a burst does not displace the connected workers from the list.
   const up = new Set([
-    ...configured.slice(0, Math.max(0, TARGETS_SEEN_MAX - tripped.length)),
-    ...backlogged.slice(0, TARGETS_SEEN_MAX).map(({ target }) => target),
+    ...configured.slice(0, Math.max(0, TARGET_LIST_MAX - tripped.length)),
+    ...backlogged.slice(0, TARGET_LIST_MAX).map(({ target }) => target),
   ]);
   const candidates = [...listTripped(tripped), ...[...up].sort(byDepth).map((target) => ({ ...UP, target }))].map(
     (one) => {
-      const program = connected.get(one.target);
+      const worker = connected.get(one.target);
       return {
         ...one,
         concurrency: settings[one.target]?.concurrency ?? null,
-        ...(program === undefined ? {} : { connected: program }),
+        ...(worker === undefined ? {} : { connected: worker }),
         backlog: { queued: getDepth(one.target), queues: [] },
       };
     },
@@ -98,7 +103,7 @@ export function seenTargets(
   // Targets take from the budget before queues do, so a full response loses details rather than targets.
   const fits = createByteBudget();
   const listed = candidates.filter(fits);
-  const describeBacklog = (target: string | null): Backlog => ({
+  const describeBacklog = (target: string | null): QueueBacklog => ({
     queued: getDepth(target),
     queues: (queuesByTarget.get(target) ?? [])
       .sort((one, other) => other.depth - one.depth)
@@ -116,41 +121,41 @@ export function seenTargets(
 const sumDepths = (queues: readonly QueueStats[]): number => queues.reduce((sum, { depth }) => sum + depth, 0);
 
 /** Probes the targets under a URL and wakes their retries. Returns those that are down or have waiting runs. */
-export function retryTargets(scheduler: Pick<Scheduler, 'retryTargets'>, url: string): SeenTargets {
-  const meant = scheduler.retryTargets((target) => isMeant(target, url));
-  const targets = listTripped(meant).filter(createByteBudget());
-  return { targets, isCut: targets.length < meant.length };
+export function retryTargets(scheduler: Pick<Scheduler, 'retryTargets'>, url: string): TargetStatusList {
+  const matching = scheduler.retryTargets((target) => matchesUrl(target, url));
+  const targets = listTripped(matching).filter(createByteBudget());
+  return { targets, isCut: targets.length < matching.length };
 }
 
 /**
- * Whether somebody means this target. The URL may be that of a task, a target as lists and notices show it, also
- * without `https://`, or the beginning of several targets.
+ * Whether the input selects this target. The input may be a task's URL, a target name as shown in lists and
+ * notifications (with or without `https://`), or a prefix of several targets.
  */
-function isMeant(tracked: TrackedTarget, given: string): boolean {
+function matchesUrl(tracked: TrackedTarget, input: string): boolean {
   const target = tracked.name;
-  const url = URL.parse(/^[a-z]+:\/\//i.test(given) ? given : `${new URL(target).protocol}//${given}`);
+  const url = URL.parse(/^[a-z]+:\/\//i.test(input) ? input : `${new URL(target).protocol}//${input}`);
   if (url === null) return false;
   const { path, location } = parseTargetKeys(url.href);
-  const beginning = path.replace(/\/$/, '');
+  const prefix = path.replace(/\/$/, '');
   // The origin's circuit breaker, or a health check, may cover the URL.
-  const isAbove = tracked.isPrefix && `${location}/`.startsWith(`${target}/`);
-  return isAbove || target === beginning || target.startsWith(`${beginning}/`);
+  const coversUrl = tracked.isPrefix && `${location}/`.startsWith(`${target}/`);
+  return coversUrl || target === prefix || target.startsWith(`${prefix}/`);
 }
 
-const listTripped = (tripped: readonly TrackedTarget[]): readonly SeenTarget[] =>
+const listTripped = (tripped: readonly TrackedTarget[]): readonly TargetStatus[] =>
   tripped
     .toSorted((one, other) => other.waiting - one.waiting || one.sinceMs - other.sinceMs)
-    .slice(0, TARGETS_SEEN_MAX)
-    .map(asSeen);
+    .slice(0, TARGET_LIST_MAX)
+    .map(toTargetStatus);
 
 /**
  * Returns a filter that accepts values while their total size stays within the limit. A URL can have any length, and the
  * response has to fit into one message.
  */
 function createByteBudget(): (value: object) => boolean {
-  let bytesLeft = TARGETS_SEEN_BYTES_MAX;
+  let bytesLeft = TARGET_LIST_BYTES_MAX;
   return (value) => {
-    const bytes = bytesOfJson(value);
+    const bytes = estimateJsonBytes(value);
     const fits = bytes <= bytesLeft;
     if (fits) bytesLeft -= bytes;
     return fits;
@@ -159,7 +164,14 @@ function createByteBudget(): (value: object) => boolean {
 
 const UP = { state: 'up', sinceMs: null, reason: null, waiting: 0, oldestDueAtMs: null, concurrency: null } as const;
 
-function asSeen({ name: target, state, sinceMs, reason, waiting, oldestScheduledAtMs }: TrackedTarget): SeenTarget {
+function toTargetStatus({
+  name: target,
+  state,
+  sinceMs,
+  reason,
+  waiting,
+  oldestScheduledAtMs,
+}: TrackedTarget): TargetStatus {
   return {
     ...UP,
     target,

@@ -9,108 +9,125 @@ import { RUNS_LEVEL } from '../../tasks/entry-version.ts';
 import { resultVersionOf } from '../../tasks/evolve.ts';
 import { applyFeatureGates } from '../../tasks/older-members.ts';
 import type { TaskId } from '../../tasks/task.ts';
-import type { Asked, OneOfMany, SubmitOutcome, UnavailableReason, WriteCommand } from '../api.ts';
-import { ASK_TASKS_BYTES_MAX, ASK_TASKS_MAX, LEVEL_KNOWN_LOOK_MS, LEVEL_KNOWN_MAX_MS } from '../limits.ts';
-import type { AskingLeader, ThroughLeader } from '../log/asking.ts';
-import { bytesOfJson } from '../log/peer-notes.ts';
+import type { BulkItemOutcome, RequestContext, SubmitOutcome, UnavailableReason, WriteCommand } from '../api.ts';
+import {
+  FEATURE_LEVEL_POLL_INTERVAL_MS,
+  FEATURE_LEVEL_TIMEOUT_MS,
+  RPC_BATCH_BYTES_MAX,
+  RPC_BATCH_TASKS_MAX,
+} from '../limits.ts';
+import type { LeaderClient, LeaderForwarder } from '../log/asking.ts';
+import { estimateJsonBytes } from '../log/peer-notes.ts';
 import type { Replica } from '../log/replica.ts';
-import { asOneOfMany, refusedFor, type Submitting, type SubmittingMany, unavailable } from './submitting.ts';
+import {
+  type BulkCommandHandler,
+  type CommandHandler,
+  refusedOutcome,
+  toBulkItemOutcome,
+  unavailableOutcome,
+} from './submitting.ts';
 
-/** Accepts the write of a client on any node, and has it decided by the leader. */
-interface WritingOptions {
+/** Accepts a client's write on any node and routes it to the leader. */
+interface CommandRouterOptions {
   readonly clock: Clock;
-  readonly submitting: Submitting;
-  readonly throughLeader: ThroughLeader;
-  /** Returns null if this node is alone. Then nobody repeats a write, and its result does not have to be kept. */
+  readonly commandHandler: CommandHandler;
+  readonly leaderForwarder: LeaderForwarder;
+  /**
+   * Returns null on a single-node cluster, where writes are never retried internally and results need not be stored.
+   */
   readonly nextCommandId: () => CommandId | null;
-  /** Returns why writes are not accepted now, or null if they are. */
-  readonly closed: () => UnavailableReason | null;
-  /** The version of entries that all members can read. */
+  /** Returns why writes are unavailable, or null if they are accepted. */
+  readonly unavailableReason: () => UnavailableReason | null;
+  /** The entry version that all members can read. */
   readonly level: () => number;
-  /** Returns the answer to a put that changes nothing, or null if it has to be decided. */
-  readonly unchangedBy: (command: PutTask, by: string) => Promise<SubmitOutcome | null>;
-  /** Returns what this node knows about a creation that nobody has answered, or null if that is nothing. */
-  readonly withoutAnswer: (commandId: CommandId, command: WriteCommand, by: string) => Promise<SubmitOutcome | null>;
+  /** Returns the outcome of a put that changes nothing, or null if the leader must decide the put. */
+  readonly findUnchangedOutcome: (command: PutTask, by: string) => Promise<SubmitOutcome | null>;
+  /** Returns what this node knows about a creation that got no response, or null if it knows nothing. */
+  readonly resolveUnknownCreation: (
+    commandId: CommandId,
+    command: WriteCommand,
+    by: string,
+  ) => Promise<SubmitOutcome | null>;
 }
 
-export class Writing {
-  readonly #options: WritingOptions;
+export class CommandRouter {
+  readonly #options: CommandRouterOptions;
 
-  constructor(options: WritingOptions) {
+  constructor(options: CommandRouterOptions) {
     this.#options = options;
   }
 
-  write(wanted: Command, asked: Asked): Promise<SubmitOutcome> {
-    const readable = applyFeatureGates(this.#options.level(), wanted);
-    return readable.ok ? this.#writeNow(readable.value, asked) : this.#onceLevelIsKnown(wanted, asked);
+  write(command: Command, context: RequestContext): Promise<SubmitOutcome> {
+    const readable = applyFeatureGates(this.#options.level(), command);
+    return readable.ok ? this.#writeNow(readable.value, context) : this.#writeWhenLevelKnown(command, context);
   }
 
   /**
-   * The first leader of a new cluster learns within a few heartbeats what its members can read. Until then, they seem
-   * to run older versions.
+   * Waits for the feature level. The first leader of a new cluster needs a few heartbeats to learn it, and until then
+   * the members appear to run older versions.
    */
-  async #onceLevelIsKnown(wanted: Command, asked: Asked): Promise<SubmitOutcome> {
+  async #writeWhenLevelKnown(command: Command, context: RequestContext): Promise<SubmitOutcome> {
     const { level, clock } = this.#options;
-    for (const untilMs = clock.monotonicMs() + LEVEL_KNOWN_MAX_MS; ; ) {
-      const readable = applyFeatureGates(level(), wanted);
-      if (readable.ok) return this.#writeNow(readable.value, asked);
-      if (clock.monotonicMs() >= untilMs) return refusedFor(readable.error);
-      await new Promise<void>((looked) => clock.setTimer(LEVEL_KNOWN_LOOK_MS, looked));
+    for (const untilMs = clock.monotonicMs() + FEATURE_LEVEL_TIMEOUT_MS; ; ) {
+      const readable = applyFeatureGates(level(), command);
+      if (readable.ok) return this.#writeNow(readable.value, context);
+      if (clock.monotonicMs() >= untilMs) return refusedOutcome(readable.error);
+      await new Promise<void>((resolve) => clock.setTimer(FEATURE_LEVEL_POLL_INTERVAL_MS, resolve));
     }
   }
 
-  #writeNow(command: Command, asked: Asked): Promise<SubmitOutcome> {
-    return command.type === 'PutTask' ? this.#put(command, asked) : this.#decide(command, asked);
+  #writeNow(command: Command, context: RequestContext): Promise<SubmitOutcome> {
+    return command.type === 'PutTask' ? this.#put(command, context) : this.#decide(command, context);
   }
 
-  async #put(command: PutTask, asked: Asked): Promise<SubmitOutcome> {
-    return (await this.unchangedBy(command, asked)) ?? this.#decide(command, asked);
+  async #put(command: PutTask, context: RequestContext): Promise<SubmitOutcome> {
+    return (await this.findUnchangedOutcome(command, context)) ?? this.#decide(command, context);
   }
 
   /**
-   * Applications put their tasks at each start, and usually nothing has changed. Then a read is enough. Resolves to
-   * null if the command has to be decided.
+   * Fast path for a put that changes nothing, which needs only a read. This is the usual case, because applications put
+   * their tasks at every start. Resolves to null if the leader must decide the command.
    */
-  unchangedBy(command: Command, { by }: Asked): Promise<SubmitOutcome | null> {
-    return command.type === 'PutTask' ? this.#options.unchangedBy(command, by) : Promise.resolve(null);
+  findUnchangedOutcome(command: Command, { by }: RequestContext): Promise<SubmitOutcome | null> {
+    return command.type === 'PutTask' ? this.#options.findUnchangedOutcome(command, by) : Promise.resolve(null);
   }
 
-  #decide(command: Command, { by, requestId }: Asked): Promise<SubmitOutcome> {
-    const { submitting, nextCommandId, closed } = this.#options;
-    const askId = requestId ?? nextCommandId();
-    if (askId !== null) return this.#throughLeader(command, by, askId, (requestId ?? null) === null);
-    const why = closed();
-    return why === null ? submitting.submit(command, by, null) : Promise.resolve(unavailable(why));
+  #decide(command: Command, { by, requestId }: RequestContext): Promise<SubmitOutcome> {
+    const { commandHandler, nextCommandId, unavailableReason } = this.#options;
+    const rpcId = requestId ?? nextCommandId();
+    if (rpcId !== null) return this.#forwardToLeader(command, by, rpcId, (requestId ?? null) === null);
+    const reason = unavailableReason();
+    return reason === null ? commandHandler.submit(command, by, null) : Promise.resolve(unavailableOutcome(reason));
   }
 
-  async #throughLeader(command: Command, by: string, askId: CommandId, isOwnId: boolean): Promise<SubmitOutcome> {
-    const { submitting, throughLeader, withoutAnswer } = this.#options;
-    const isFollowed = command.type === 'CreateTask' && isOwnId;
-    const outcome = await throughLeader.untilKnown<SubmitOutcome>({
-      askId,
-      ask: { type: 'submit', command, by },
-      here: () => submitting.submit(command, by, askId),
-      // Only other nodes need an id to ask again. A leader sees in its own log what became of its creations, and
-      // keeping a result for each of them would cost more than the rest of the creation. That does not work for
-      // changes, because nobody would know who may still send the old callback (I6).
-      ...(isFollowed ? { hereFirst: () => submitting.submit(command, by, null) } : {}),
-      read: (answer) => (answer.type === 'submitted' ? answer.outcome : null),
-      unavailable,
+  async #forwardToLeader(command: Command, by: string, rpcId: CommandId, isOwnId: boolean): Promise<SubmitOutcome> {
+    const { commandHandler, leaderForwarder, resolveUnknownCreation } = this.#options;
+    const canTrackInLog = command.type === 'CreateTask' && isOwnId;
+    const outcome = await leaderForwarder.execute<SubmitOutcome>({
+      rpcId,
+      body: { type: 'submit', command, by },
+      runLocally: () => commandHandler.submit(command, by, rpcId),
+      // Only followers need a command id for retries. A leader sees the outcome of its creations in its own log, and
+      // storing a result for each would cost more than the rest of the creation. This does not work for changes,
+      // because no node would know which senders may still send the old callback (I6).
+      ...(canTrackInLog ? { runLocallyFirst: () => commandHandler.submit(command, by, null) } : {}),
+      parseResponse: (response) => (response.type === 'submitted' ? response.outcome : null),
+      unavailable: unavailableOutcome,
       unknown: (last) => ({ outcome: 'unknown', taskId: last?.outcome === 'unknown' ? last.taskId : null }),
     });
-    // If the outcome is not known, the client needs the id of the task to look it up.
+    // If the outcome is unknown, the client needs the task id to look the task up.
     if (outcome.outcome !== 'unknown' || outcome.taskId !== null) return outcome;
     if ('taskId' in command) return { ...outcome, taskId: command.taskId };
-    return (await withoutAnswer(askId, command, by)) ?? outcome;
+    return (await resolveUnknownCreation(rpcId, command, by)) ?? outcome;
   }
 }
 
 /**
- * Finds out what became of a creation that another node decided and did not answer. The leader had chosen the id of the
- * task. The entry is sent to this node before it is committed, and names both ids. Returns null if nothing is known
- * here.
+ * Determines the outcome of a creation that the leader decided without responding. The leader chose the task id, but
+ * its entry, which contains both the command id and the task id, reaches this node before the commit. Returns null if
+ * this node knows nothing about the command.
  */
-export async function creationWithoutAnswer(
+export async function findCreationOutcome(
   commandId: CommandId,
   { draft }: WriteCommand,
   context: DecisionContext,
@@ -118,23 +135,26 @@ export async function creationWithoutAnswer(
 ): Promise<SubmitOutcome | null> {
   const record = await projection.readKey(commandResultKey(commandId));
   if (record === undefined) {
-    const taskId = namedInLog(commandId, replica);
+    const taskId = findTaskIdInLog(commandId, replica);
     return taskId === null ? null : { outcome: 'unknown', taskId };
   }
   const task = await projection.readTask(record.taskId);
-  // The change was committed. But only a leader knows whether a node may still send the task as it was before, so the
-  // outcome is reported as unknown.
+  // The change was committed, but only a leader knows whether a node may still send the old version of the task. The
+  // outcome is therefore reported as unknown.
   if (task === undefined || resultVersionOf(record) !== null) return { outcome: 'unknown', taskId: record.taskId };
-  // It was committed, and is applied here. Others may have changed the task since.
+  // The creation is committed and applied here. The task may have been changed since.
   const change = { type: 'UpdateTask', taskId: task.taskId, version: null, changes: draft } as const;
   return { outcome: 'committed', task: reconstructTaskAtVersion(task, 1, change, context), created: true };
 }
 
 /**
- * Searches the entries that are not applied yet. If they are not in memory any more, this node is far behind, and
- * nothing is found.
+ * Searches the unapplied entries for the command's task id. Returns null if they are no longer in memory, which means
+ * that this node is far behind.
  */
-function namedInLog(commandId: CommandId, { core, appliedIndex }: { core: Readonly<RaftCore>; appliedIndex: number }) {
+function findTaskIdInLog(
+  commandId: CommandId,
+  { core, appliedIndex }: { core: Readonly<RaftCore>; appliedIndex: number },
+) {
   for (let index = core.log.lastIndex; index > appliedIndex; index -= 1) {
     const entry = recentEntry(core.log, index);
     if (entry === undefined) return null;
@@ -147,50 +167,58 @@ function namedInLog(commandId: CommandId, { core, appliedIndex }: { core: Readon
   return null;
 }
 
-interface WritingManyOptions {
-  readonly asking: AskingLeader;
-  readonly throughLeader: ThroughLeader;
-  readonly writing: Writing;
-  readonly submittingMany: SubmittingMany;
-  readonly nextAskId: () => CommandId;
-  /** The version of entries that all members can read. */
+interface BulkCommandRouterOptions {
+  readonly leaderClient: LeaderClient;
+  readonly leaderForwarder: LeaderForwarder;
+  readonly commandRouter: CommandRouter;
+  readonly bulkCommandHandler: BulkCommandHandler;
+  readonly nextRpcId: () => CommandId;
+  /** The entry version that all members can read. */
   readonly level: () => number;
 }
 
-/** Accepts many tasks of one request. If another node leads, they go there together. */
-export class WritingMany {
-  readonly #options: WritingManyOptions;
+/** Accepts a bulk write. If another node is the leader, the tasks are forwarded to it in batches. */
+export class BulkCommandRouter {
+  readonly #options: BulkCommandRouterOptions;
 
-  constructor(options: WritingManyOptions) {
+  constructor(options: BulkCommandRouterOptions) {
     this.#options = options;
   }
 
-  async write(commands: readonly WriteCommand[], asked: Asked): Promise<readonly OneOfMany[]> {
-    const { asking, writing, level } = this.#options;
-    // A leader of an earlier version would not answer, and this node decides on its own if it leads.
-    if (!asking.takesMany || level() < RUNS_LEVEL)
-      return Promise.all(commands.map(async (command) => asOneOfMany(await writing.write(command, asked))));
-    const unchanged = await Promise.all(commands.map((command) => writing.unchangedBy(command, asked)));
+  async write(commands: readonly WriteCommand[], context: RequestContext): Promise<readonly BulkItemOutcome[]> {
+    const { leaderClient, commandRouter, level } = this.#options;
+    // Write individually if the leader is too old to respond to a batch, or if this node is the leader.
+    if (!leaderClient.supportsBulk || level() < RUNS_LEVEL)
+      return Promise.all(
+        commands.map(async (command) => toBulkItemOutcome(await commandRouter.write(command, context))),
+      );
+    const unchanged = await Promise.all(
+      commands.map((command) => commandRouter.findUnchangedOutcome(command, context)),
+    );
     const changing = commands.filter((_, at) => unchanged[at] === null);
-    const parts = await Promise.all(partsOf(changing).map((part) => this.#throughLeader(part, asked.by)));
-    const outcomes = parts.flat();
-    return unchanged.map((known) => (known === null ? (outcomes.shift() ?? UNKNOWN) : asOneOfMany(known)));
+    const batches = await Promise.all(splitBatch(changing).map((batch) => this.#forwardToLeader(batch, context.by)));
+    const outcomes = batches.flat();
+    return unchanged.map((known) => (known === null ? (outcomes.shift() ?? UNKNOWN) : toBulkItemOutcome(known)));
   }
 
-  async #throughLeader(commands: readonly WriteCommand[], by: string): Promise<readonly OneOfMany[]> {
-    const { throughLeader, submittingMany, nextAskId } = this.#options;
-    const askId = nextAskId();
-    const { outcomes } = await throughLeader.untilKnown<Together>({
-      askId,
-      ask: { type: 'submit-many', commands, by },
-      here: async () => together(await submittingMany.submit(commands, by, askId)),
-      read: (answer) => (answer.type === 'submitted-many' ? together(answer.outcomes) : null),
-      unavailable: (reason) => ({ outcome: 'unavailable', reason, outcomes: commands.map(() => unavailable(reason)) }),
-      // Tasks that were refused the last time may have been created since.
-      unknown: (doubt) => ({
+  async #forwardToLeader(commands: readonly WriteCommand[], by: string): Promise<readonly BulkItemOutcome[]> {
+    const { leaderForwarder, bulkCommandHandler, nextRpcId } = this.#options;
+    const rpcId = nextRpcId();
+    const { outcomes } = await leaderForwarder.execute<BatchOutcome>({
+      rpcId,
+      body: { type: 'submit-many', commands, by },
+      runLocally: async () => toBatchOutcome(await bulkCommandHandler.submit(commands, by, rpcId)),
+      parseResponse: (response) => (response.type === 'submitted-many' ? toBatchOutcome(response.outcomes) : null),
+      unavailable: (reason) => ({
+        outcome: 'unavailable',
+        reason,
+        outcomes: commands.map(() => unavailableOutcome(reason)),
+      }),
+      // Tasks that the last attempt refused may have been created since.
+      unknown: (lastUnknown) => ({
         outcome: 'unknown',
         outcomes: commands.map((_, at) => {
-          const last = doubt?.outcomes[at];
+          const last = lastUnknown?.outcomes[at];
           return last?.outcome === 'committed' ? last : UNKNOWN;
         }),
       }),
@@ -201,25 +229,28 @@ export class WritingMany {
 
 const UNKNOWN = { outcome: 'unknown', taskId: null } as const;
 
-interface Together {
+interface BatchOutcome {
   readonly outcome: 'known' | 'unavailable' | 'unknown';
   readonly reason?: UnavailableReason;
-  readonly outcomes: readonly OneOfMany[];
+  readonly outcomes: readonly BulkItemOutcome[];
 }
 
-/** Whether the next leader has to be asked again. It finds what was done. */
-function together(outcomes: readonly OneOfMany[]): Together {
-  const lacksLeader = (one: OneOfMany): boolean => one.outcome === 'unavailable' && one.reason === 'no_leader';
+/**
+ * Combines the outcomes of a batch. Unless all are known, the batch is retried with the next leader, which finds the
+ * tasks already created.
+ */
+function toBatchOutcome(outcomes: readonly BulkItemOutcome[]): BatchOutcome {
+  const lacksLeader = (one: BulkItemOutcome): boolean => one.outcome === 'unavailable' && one.reason === 'no_leader';
   if (outcomes.every(lacksLeader)) return { outcome: 'unavailable', reason: 'no_leader', outcomes };
   const isOpen = outcomes.some((one) => one.outcome === 'unknown' || lacksLeader(one));
   return { outcome: isOpen ? 'unknown' : 'known', outcomes };
 }
 
-/** Cuts them so that each part fits a message, and does not hold up what is urgent. */
-function partsOf(commands: readonly WriteCommand[]): readonly (readonly WriteCommand[])[] {
+/** Splits the commands into batches that fit in a message and do not delay urgent messages. */
+function splitBatch(commands: readonly WriteCommand[]): readonly (readonly WriteCommand[])[] {
   if (commands.length === 0) return [];
-  const isSmall = commands.length <= ASK_TASKS_MAX && bytesOfJson(commands) <= ASK_TASKS_BYTES_MAX;
+  const isSmall = commands.length <= RPC_BATCH_TASKS_MAX && estimateJsonBytes(commands) <= RPC_BATCH_BYTES_MAX;
   if (isSmall || commands.length === 1) return [commands];
   const middle = commands.length >> 1;
-  return [...partsOf(commands.slice(0, middle)), ...partsOf(commands.slice(middle))];
+  return [...splitBatch(commands.slice(0, middle)), ...splitBatch(commands.slice(middle))];
 }

@@ -6,45 +6,46 @@ import { finishReplacement, hasOtherVoters, rewriteLog, type StateEnd } from '..
 import { baseAfterSnapshot, EMPTY_LOG_BASE, type StoredLogBase } from '../../store/log/log-rows.ts';
 import { copyCorruptFiles } from '../../store/repair/store-truncate.ts';
 import { type GroupPaths, groupPaths } from '../../store/store-layout.ts';
-import { openRescuedLog } from './rescued-log.ts';
+import { openSalvagedLog } from './rescued-log.ts';
 
 /**
- * Writes the damaged log of a single node anew if nothing of it is lost: the state contains what was applied, and each
- * entry after that is undamaged somewhere in the files. SQLite gives up a whole WAL behind one damaged frame, but the
- * later frames are still there, and most pages were written several times.
+ * Rewrites a single node's corrupt log if nothing is lost: the state contains all applied entries, and every later
+ * entry is intact somewhere in the files. SQLite discards the whole WAL after one corrupt frame, but the later frames
+ * still exist, and most pages were written several times.
  *
- * The new log begins after the state. Returns the folder with copies of the damaged files. Returns null, and changes
- * nothing, if anything is missing: only a person may give that up.
+ * The new log starts after the state. Returns the directory with copies of the corrupt files. If anything is missing,
+ * returns null and changes nothing, because only an operator may accept data loss.
  */
-export function regainLog({ path, identity }: DataDirectory, state: StateEnd, nowMs: number): string | null {
+export function salvageLog({ path, identity }: DataDirectory, state: StateEnd, nowMs: number): string | null {
   const paths = groupPaths(path);
   const { instance } = identity;
   const guard = readGuard(paths.guard);
   const base = baseOf(state);
   const entries = base === null ? null : entriesAfter(paths, base.index);
-  // After a power cut, the guard may be a second old. Then only the log's own file tells whether more was written.
+  // After a power failure, the guard file may be a second old. Only the log file itself then shows whether more was
+  // written.
   if (guard.kind !== 'read' || base === null || entries === null || !existsSync(paths.log)) return null;
-  const { term: guardTerm, votedFor, lastIndex: written } = guard.record;
+  const { term: guardTerm, votedFor, lastIndex: writtenIndex } = guard.record;
   const end = entries.at(-1) ?? base;
   const isMember = hasOtherVoters(configurationAfter(base, entries), instance);
-  // A member may have voted in that later term, and nobody knows for whom.
-  if (end.index < written || (isMember && end.term > guardTerm)) return null;
+  // A cluster member may have voted in that later term, and its vote is unknown.
+  if (end.index < writtenIndex || (isMember && end.term > guardTerm)) return null;
   const hardState = end.term > guardTerm ? { term: end.term, votedFor: null } : { term: guardTerm, votedFor };
-  const damagedCopy = copyCorruptFiles(paths, nowMs);
+  const corruptFilesDir = copyCorruptFiles(paths, nowMs);
   rewriteLog(paths, { instance, hardState, base, throughIndex: end.index, entries, lostTail: () => isMember });
   finishReplacement(paths);
-  return damagedCopy;
+  return corruptFilesDir;
 }
 
-/** Null if the state does not say with which entry it ends. */
+/** Returns the base of the new log, or null if the state does not record its last entry. */
 function baseOf({ appliedIndex, lastIncluded }: StateEnd): StoredLogBase | null {
   if (appliedIndex === 0) return EMPTY_LOG_BASE;
   return lastIncluded?.index === appliedIndex ? baseAfterSnapshot(lastIncluded) : null;
 }
 
-/** Null if one of them is damaged or missing. */
+/** Returns the entries after `index`, or null if any of them is corrupt or missing. */
 function entriesAfter(paths: GroupPaths, index: number): readonly Entry[] | null {
-  const log = openRescuedLog(paths);
+  const log = openSalvagedLog(paths);
   try {
     const entries: Entry[] = [];
     for (const found of log.after(index)) {

@@ -12,61 +12,69 @@ import { DEFAULT_RETRY } from '../../tasks/limits.ts';
 import { continueSchedule } from '../../tasks/same-schedule.ts';
 import { CALLBACK_METHODS, type Callback, parseTaskId, type TaskDefinition, timeOfTaskId } from '../../tasks/task.ts';
 
-/** A new task as a damaged entry of the log tells it. Any text of it may be wrong, but it can be stored and shown. */
-interface DoubtfulCreation {
+/**
+ * A task creation salvaged from a corrupt log entry. Any of its strings may be wrong, but it can be stored and
+ * displayed.
+ */
+interface SalvagedCreation {
   readonly created: TaskCreated;
-  /** The fields that are certainly damaged, because xcron never writes such a value. They have their default value. */
+  /**
+   * The fields that are definitely corrupt, because xcron never writes such a value. They were reset to their defaults.
+   */
   readonly wrong: readonly string[];
 }
 
 /**
- * Each pair is read by itself, so that one wrong quotation mark does not cost the others. The text of a pair cannot
- * contain these beginnings elsewhere, because quotation marks inside a text are escaped.
+ * Extracts the task creations from a corrupt entry. Each decision is parsed separately, so that one bad quotation mark
+ * does not lose the others. The delimiters cannot occur inside a decision, because quotation marks in strings are
+ * escaped.
  */
-export function creationsIn(text: string): readonly DoubtfulCreation[] {
+export function salvageCreations(text: string): readonly SalvagedCreation[] {
   const written = Number(/^\{"v":(\d+),/.exec(text)?.[1] ?? ENTRY_VERSION);
   const v = Math.min(written, ENTRY_VERSION);
   const pairs = text.replace(/^.*?"pairs":\[/s, '').split(/,(?=\{"(?:created|claimed|succeeded|requires)":)/);
   return pairs.flatMap((pair, at) => {
-    // The last one ends with the entry.
-    const whole = at === pairs.length - 1 ? pair.replace(/\]\}$/, '') : pair;
+    // The last decision includes the entry's closing brackets.
+    const json = at === pairs.length - 1 ? pair.replace(/\]\}$/, '') : pair;
     try {
-      const decoded = decodeEntry(`{"v":${v},"atMs":0,"pairs":[${whole}]}`);
-      return decoded.ok ? decoded.value.pairs.flatMap(({ events }) => events.flatMap(creationOf)) : [];
+      const decoded = decodeEntry(`{"v":${v},"atMs":0,"pairs":[${json}]}`);
+      return decoded.ok ? decoded.value.pairs.flatMap(({ events }) => events.flatMap(salvageCreation)) : [];
     } catch {
       return [];
     }
   });
 }
 
-function creationOf(event: { readonly type: string }): readonly DoubtfulCreation[] {
+function salvageCreation(event: { readonly type: string }): readonly SalvagedCreation[] {
   if (event.type !== 'TaskCreated') return [];
   const { taskId, definition } = event as TaskCreated;
   if (typeof taskId !== 'string' || parseTaskId(taskId) === null) return [];
-  const mended = mendDefinition(definition, taskId);
-  if (mended === null) return [];
-  const { schedule } = mended.definition;
+  const repaired = repairDefinition(definition, taskId);
+  if (repaired === null) return [];
+  const { schedule } = repaired.definition;
   const nextAtMs = nextFireMs(schedule, timeOfTaskId(taskId)) ?? nextFireMs(schedule, 0);
   if (nextAtMs === null) return [];
-  return [{ created: { type: 'TaskCreated', taskId, definition: mended.definition, nextAtMs }, wrong: mended.wrong }];
+  return [
+    { created: { type: 'TaskCreated', taskId, definition: repaired.definition, nextAtMs }, wrong: repaired.wrong },
+  ];
 }
 
-type Check = (value: unknown) => boolean;
-const isText: Check = (value) => typeof value === 'string';
+type Validator = (value: unknown) => boolean;
+const isText: Validator = (value) => typeof value === 'string';
 const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
-const isUrl: Check = (value) => typeof value === 'string' && /^https?:$/.test(URL.parse(value)?.protocol ?? '');
+const isUrl: Validator = (value) => typeof value === 'string' && /^https?:$/.test(URL.parse(value)?.protocol ?? '');
 const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null ? (value as Readonly<Record<string, unknown>>) : {};
 
-/** Fields that may be absent become absent if they are damaged. */
-const OPTIONAL: ReadonlyMap<string, Check> = new Map([
+/** Optional fields are dropped if they are corrupt. */
+const OPTIONAL_FIELDS: ReadonlyMap<string, Validator> = new Map([
   ['namespace', isText],
   ['key', isText],
   ...TASK_FIELD_ENTRIES.flatMap(([, { member, position, isValidStored }]) =>
     typeof position === 'number' ? [[member, isValidStored] as const] : [],
   ),
 ]);
-const REQUIRED: Readonly<Record<string, readonly [isRight: Check, usual: unknown]>> = {
+const REQUIRED_FIELDS: Readonly<Record<string, readonly [isRight: Validator, usual: unknown]>> = {
   name: [(value: unknown) => value === null || isText(value), null],
   tags: [(value: unknown) => Array.isArray(value) && value.every(isText), []],
   retry: [
@@ -80,30 +88,30 @@ const REQUIRED: Readonly<Record<string, readonly [isRight: Check, usual: unknown
   ),
 };
 
-/** Null if too little is left: without its URL or its schedule, it is no task. */
-function mendDefinition(
-  damaged: TaskDefinition,
+/** Resets the corrupt fields of a task definition. Returns null if the URL or the schedule is lost. */
+function repairDefinition(
+  corrupt: TaskDefinition,
   taskId: string,
 ): { readonly definition: TaskDefinition; readonly wrong: readonly string[] } | null {
   const wrong: string[] = [];
-  const mended: Record<string, unknown> = {};
-  for (const [field, value] of Object.entries(damaged)) {
-    if (field === 'schedule' || field === 'callback' || field in REQUIRED) continue;
-    if (OPTIONAL.get(field)?.(value) === true) mended[field] = value;
+  const repaired: Record<string, unknown> = {};
+  for (const [field, value] of Object.entries(corrupt)) {
+    if (field === 'schedule' || field === 'callback' || field in REQUIRED_FIELDS) continue;
+    if (OPTIONAL_FIELDS.get(field)?.(value) === true) repaired[field] = value;
     else wrong.push(field);
   }
-  for (const [field, [isRight, usual]] of Object.entries(REQUIRED)) {
-    const value = damaged[field as keyof TaskDefinition];
-    if (!isRight(value)) wrong.push(field);
-    mended[field] = isRight(value) ? value : usual;
+  for (const [field, [isValid, defaultValue]] of Object.entries(REQUIRED_FIELDS)) {
+    const value = corrupt[field as keyof TaskDefinition];
+    if (!isValid(value)) wrong.push(field);
+    repaired[field] = isValid(value) ? value : defaultValue;
   }
-  const callback = mendCallback(damaged.callback, wrong);
-  const schedule = mendSchedule(damaged, taskId, wrong);
+  const callback = repairCallback(corrupt.callback, wrong);
+  const schedule = repairSchedule(corrupt, taskId, wrong);
   if (callback === null || schedule === null) return null;
-  return { definition: { ...mended, schedule, callback } as unknown as TaskDefinition, wrong };
+  return { definition: { ...repaired, schedule, callback } as unknown as TaskDefinition, wrong };
 }
 
-function mendCallback({ url, method, headers, body, isText: isPlain }: Callback, wrong: string[]): Callback | null {
+function repairCallback({ url, method, headers, body, isText: isPlain }: Callback, wrong: string[]): Callback | null {
   if (!isUrl(url)) return null;
   const hasMethod = CALLBACK_METHODS.includes(method);
   const hasHeaders = typeof headers === 'object' && headers !== null && Object.values(headers).every(isText);
@@ -121,15 +129,16 @@ function mendCallback({ url, method, headers, body, isText: isPlain }: Callback,
 }
 
 /**
- * A schedule stands in the log as its owner wrote it, and as it was understood. Null if the text says nothing any more.
+ * The log holds a schedule both as source text and in parsed form. Returns the schedule, reparsed if the two disagree,
+ * or null if the text no longer parses.
  */
-function mendSchedule(definition: TaskDefinition, seed: string, wrong: string[]): Schedule | null {
+function repairSchedule(definition: TaskDefinition, seed: string, wrong: string[]): Schedule | null {
   const { schedule, timezone, dst } = draftOf(definition);
   const within = qualifyCalendarNames(restrictionsOfSchedule(definition.schedule) ?? {}, definition);
   const parsed = parseSchedule(schedule, { timezone, dst, nowMs: 0, seed, within });
   if (!parsed.ok) return null;
   const { schedule: written } = definition;
-  // An interval begins when its task is created.
+  // An interval schedule is anchored at the creation of its task.
   const read = continueSchedule(written, parsed.value);
   if (isDeepStrictEqual(JSON.parse(JSON.stringify(read)), written)) return written;
   wrong.push('schedule');

@@ -12,114 +12,114 @@ import { hasOpenAttempt } from '../../tasks/execution.ts';
 import { isLaterTaskId, type Task, type TaskId } from '../../tasks/task.ts';
 import { assignTaskKey } from '../../tasks/task-key.ts';
 import { namespacedKeyOf } from '../../tasks/whole-key.ts';
-import { holderOf } from '../key-holder.ts';
+import { findKeyOwner } from '../key-holder.ts';
 import { APPLY_SLICE_MS } from '../limits.ts';
-import { creationsIn } from './rescue-creation.ts';
-import type { RescuedEntry } from './rescued-log.ts';
-import type { BrokenTask, RescuedState, RescuedTask } from './rescued-state.ts';
+import { salvageCreations } from './rescue-creation.ts';
+import type { SalvagedEntry } from './rescued-log.ts';
+import type { IncompleteTask, SalvagedState, SalvagedTask } from './rescued-state.ts';
 
 export interface NamedTask {
   readonly taskId: TaskId;
   readonly name: string | null;
 }
 
-export interface DoubtfulTask extends NamedTask {
+export interface SuspectTask extends NamedTask {
   /**
-   * `change`: something that is lost may have changed or deleted it. `creation`: the entry that created it is damaged,
-   * so any of its text may be wrong, even its id.
+   * `change`: a lost entry may have changed or deleted the task. `creation`: the entry that created the task is
+   * corrupt, so any of its strings may be wrong, even its id.
    */
   readonly doubt: 'change' | 'creation';
-  /** The fields that are certainly damaged. They have their default value now. */
+  /** The fields that are definitely corrupt. They were reset to their defaults. */
   readonly wrong: readonly string[];
 }
 
 export interface EntryRange {
   readonly from: LogIndex;
-  /** Null if nobody can tell whether any entries followed. */
+  /** The last index of the range. Null if it is unknown whether any entries followed. */
   readonly through: LogIndex | null;
 }
 
-export interface Folded {
-  /** The last entry of the log that was found. */
+export interface SalvageResult {
+  /** The index of the last log entry that was found. */
   readonly index: LogIndex;
   readonly term: Term;
   readonly configuration: Configuration | null;
-  /** Entries that are lost, and whose changes are in no copy of the state either. Nobody knows what they were about. */
+  /** Lost entries whose changes are not in any copy of the state either. Their content is unknown. */
   readonly lostEntries: readonly EntryRange[];
-  /** Tasks that existed, but of which too little is left. */
+  /** Tasks that are known to have existed but could not be salvaged. */
   readonly missing: readonly NamedTask[];
-  /** How many tasks are missing at most, with those of which nothing is left. Null if nobody knows. */
+  /** An upper bound on the number of missing tasks, including those that left no trace. Null if unknown. */
   readonly missingAtMost: number | null;
-  /** Tasks that were saved but paused. */
-  readonly doubtful: readonly DoubtfulTask[];
-  /** Whether limits, tokens, and a pause of all scheduling are certainly as they were. */
+  /** Tasks that were salvaged but paused, because they may be wrong. */
+  readonly doubtful: readonly SuspectTask[];
+  /** Whether the limits, the tokens and the global scheduling pause are known to be intact. */
   readonly hasSettings: boolean;
 }
 
 /**
- * Rebuilds the state from what is left: a whole copy, the entries after it, and, where entries are missing, later
- * copies, even if they are damaged themselves. At first everything counts as lost. Only a whole copy, or a log that
- * begins with the first entry, shows that nothing is missing.
+ * Rebuilds the state from what remains: an intact copy, the entries after it and, where entries are missing, later
+ * copies, even corrupt ones. Everything counts as lost initially. Only an intact copy, or a log that starts at the
+ * first entry, proves that nothing is missing.
  */
-interface RescueFold {
-  begin(copy: RescuedState): Promise<void>;
-  /** Adds a later copy that is only partly intact. It is needed only if an entry before it is missing. */
-  layOver(copy: RescuedState): Promise<void>;
-  take(found: RescuedEntry): Promise<void>;
-  finish(): Promise<Folded>;
+interface SalvageReplay {
+  start(copy: SalvagedState): Promise<void>;
+  /** Merges a later, partly intact copy. This has an effect only if an earlier entry is missing. */
+  overlay(copy: SalvagedState): Promise<void>;
+  applyFinding(found: SalvagedEntry): Promise<void>;
+  finish(): Promise<SalvageResult>;
 }
 
-type Doubt = Pick<DoubtfulTask, 'doubt' | 'wrong'>;
+type Suspicion = Pick<SuspectTask, 'doubt' | 'wrong'>;
 
 const TASKS_PER_PAGE = 250;
-const RESCUE = 'xcron store rescue';
-/** More than any task keeps. */
+const RESCUE_ACTOR = 'xcron store rescue';
+/** Exceeds the number of runs that any task retains. */
 const RUNS_MAX = 100_000;
 
-export function createRescueFold(projection: Projection): RescueFold {
+export function createSalvageReplay(projection: Projection): SalvageReplay {
   const { entities } = projection;
-  const othersTurn = givingTurns(APPLY_SLICE_MS);
-  let end: Pick<Folded, 'index' | 'term' | 'configuration'> = { index: 0, term: 0, configuration: null };
-  let isBegun = false;
-  /** True as long as nothing is missing. A task that is not found then did not exist. */
+  const yieldIfNeeded = givingTurns(APPLY_SLICE_MS);
+  let end: Pick<SalvageResult, 'index' | 'term' | 'configuration'> = { index: 0, term: 0, configuration: null };
+  let isStarted = false;
+  /** True while nothing is missing. A task that is not found then never existed. */
   let isExact = false;
   let lostEntries: EntryRange[] = [{ from: 1, through: null }];
-  /** The tasks that are not whole in the last copy that was laid over: how many, and those that it still names. */
-  let broken: ReadonlyMap<TaskId, BrokenTask> = new Map();
+  /** The incomplete tasks in the last overlaid copy: the identifiable ones, and their total number. */
+  let broken: ReadonlyMap<TaskId, IncompleteTask> = new Map();
   let brokenCount: number | null = 0;
   let hasSettings = false;
   const removed = new Set<TaskId>();
-  const met = new Map<TaskId, NamedTask>();
-  const doubtful = new Map<TaskId, Doubt>();
-  const meet = (task: NamedTask): void => {
-    if (task.name !== null || !met.has(task.taskId)) met.set(task.taskId, task);
+  const mentioned = new Map<TaskId, NamedTask>();
+  const doubtful = new Map<TaskId, Suspicion>();
+  const recordMention = (task: NamedTask): void => {
+    if (task.name !== null || !mentioned.has(task.taskId)) mentioned.set(task.taskId, task);
   };
-  const doubtChange = (taskId: TaskId): void => {
+  const markSuspect = (taskId: TaskId): void => {
     if (!doubtful.has(taskId)) doubtful.set(taskId, { doubt: 'change', wrong: [] });
   };
 
-  /** Everything up to here is known. */
-  function beginExactly(): void {
+  /** Marks everything up to the current position as known. */
+  function markExact(): void {
     isExact = true;
     hasSettings = true;
     lostEntries = [];
   }
 
-  /** Entries are counted from the beginning, because the rescued state starts a new log. */
-  async function step(): Promise<void> {
+  /** Advances the applied index. Entries are renumbered from the start, because the salvaged state begins a new log. */
+  async function advance(): Promise<void> {
     projection.markApplied(projection.appliedIndex + 1);
     await projection.waitForCapacity();
-    await othersTurn();
+    await yieldIfNeeded();
   }
 
-  async function putKeys({ keys }: RescuedState): Promise<void> {
+  async function putKeys({ keys }: SalvagedState): Promise<void> {
     for (const record of keys()) {
       entities.putKey(record);
-      await othersTurn();
+      await yieldIfNeeded();
     }
   }
 
-  function standAt({ index, lastIncluded }: RescuedState): void {
+  function advanceTo({ index, lastIncluded }: SalvagedState): void {
     if (index >= end.index) end = { ...end, ...lastIncluded, index };
   }
 
@@ -130,9 +130,9 @@ export function createRescueFold(projection: Projection): RescueFold {
     const decoded = decodeEntry(entry.data);
     if (!decoded.ok) throw new NewerDataError(`entry ${entry.index} is ${decoded.error}`);
     await load(decoded.value);
-    for (const pair of decoded.value.pairs) await applyPair(decoded.value, pair);
-    await step();
-    if (!isExact) for (const taskId of mentionedIn(entry.data)) meet({ taskId, name: null });
+    for (const pair of decoded.value.pairs) await applyDecision(decoded.value, pair);
+    await advance();
+    if (!isExact) for (const taskId of findTaskIds(entry.data)) recordMention({ taskId, name: null });
   }
 
   async function load(content: EntryContent): Promise<void> {
@@ -141,10 +141,10 @@ export function createRescueFold(projection: Projection): RescueFold {
   }
 
   /**
-   * Where something is missing, a precondition can fail that held, or the events need something that is lost. The entry
-   * is undamaged, so what it creates is saved, and the other tasks are in doubt.
+   * After a gap, a precondition that originally held can fail, or the events can depend on lost data. The entry itself
+   * is intact, so the tasks that it creates are salvaged, and the tasks that it changes are marked as suspect.
    */
-  async function applyPair(
+  async function applyDecision(
     { v, atMs }: { readonly v: number; readonly atMs: number },
     pair: LogDecision,
   ): Promise<void> {
@@ -152,7 +152,7 @@ export function createRescueFold(projection: Projection): RescueFold {
     try {
       const [result] = applyEntry(entities, { v, atMs, pairs: [pair] });
       if (isExact || result?.applied !== false) return;
-      // A repeated request with an Idempotency-Key is refused in this way, and rightly.
+      // This failure is legitimate: it rejects a repeated request with an Idempotency-Key.
       if (result.failed.type === 'key-is-free') {
         for (const event of pair.events) if (event.type === 'TaskCreated') removed.add(event.taskId);
         return;
@@ -162,35 +162,38 @@ export function createRescueFold(projection: Projection): RescueFold {
     }
     for (const event of pair.events) {
       if (event.type === 'TaskCreated') await create(event, { doubt: 'change', wrong: [] });
-      else if (COMMANDS.has(event.type) && 'taskId' in event) doubtChange(event.taskId);
+      else if (COMMAND_EVENT_TYPES.has(event.type) && 'taskId' in event) markSuspect(event.taskId);
     }
   }
 
-  async function create(created: TaskCreated, why: Doubt): Promise<void> {
+  async function create(created: TaskCreated, suspicion: Suspicion): Promise<void> {
     const { taskId } = created;
     await projection.load([{ kind: 'task', taskId }]);
     if (entities.task(taskId) !== undefined) return;
     const { lastTaskId: last, logTimeMs: atMs } = entities.meta();
-    applyEntry(entities, { v: ENTRY_VERSION, atMs, pairs: [{ requires: [], events: [created], by: RESCUE }] });
-    // A damaged id may be higher than all later ones.
-    const isLast = why.doubt !== 'creation' && isLaterTaskId(taskId, last);
+    applyEntry(entities, { v: ENTRY_VERSION, atMs, pairs: [{ requires: [], events: [created], by: RESCUE_ACTOR }] });
+    // A corrupt id may be higher than all later ids.
+    const isLast = suspicion.doubt !== 'creation' && isLaterTaskId(taskId, last);
     entities.putMeta({ ...entities.meta(), lastTaskId: isLast ? taskId : last });
-    doubtful.set(taskId, why);
+    doubtful.set(taskId, suspicion);
   }
 
-  /** Uses the creations in a damaged entry as far as they can be read. The rest only tells which tasks it was about. */
-  async function takeDamaged(text: string): Promise<void> {
-    for (const { created, wrong } of creationsIn(text)) await create(created, { doubt: 'creation', wrong });
-    await step();
-    const isCommand = COMMAND.test(text);
-    for (const taskId of mentionedIn(text)) {
-      meet({ taskId, name: null });
-      if (isCommand) doubtChange(taskId);
+  /** Salvages the readable creations of a corrupt entry. The rest of the entry only shows which tasks it affected. */
+  async function applyCorrupt(text: string): Promise<void> {
+    for (const { created, wrong } of salvageCreations(text)) await create(created, { doubt: 'creation', wrong });
+    await advance();
+    const isCommand = COMMAND_EVENT_PATTERN.test(text);
+    for (const taskId of findTaskIds(text)) {
+      recordMention({ taskId, name: null });
+      if (isCommand) markSuspect(taskId);
     }
   }
 
-  /** Only says which tasks there were. They may have been deleted long ago. */
-  async function takeLeftover(entry: Entry): Promise<void> {
+  /**
+   * Applies a compacted entry from a free page. It only shows that its tasks once existed; they may have been deleted
+   * long ago.
+   */
+  async function applyLeftover(entry: Entry): Promise<void> {
     const decoded = entry.kind === 'events' ? decodeEntry(entry.data) : undefined;
     if (decoded?.ok !== true) return;
     isExact = false;
@@ -198,18 +201,18 @@ export function createRescueFold(projection: Projection): RescueFold {
     for (const pair of decoded.value.pairs) {
       const [event] = pair.events;
       if (event?.type === 'TaskCreated') await create(event, { doubt: 'change', wrong: [] });
-      else if (event !== undefined && COMMANDS.has(event.type)) await applyPair(decoded.value, pair);
+      else if (event !== undefined && COMMAND_EVENT_TYPES.has(event.type)) await applyDecision(decoded.value, pair);
     }
-    await step();
+    await advance();
   }
 
-  async function put({ task, executions }: RescuedTask): Promise<void> {
+  async function put({ task, executions }: SalvagedTask): Promise<void> {
     const before = await projection.readTask(task.taskId);
     const isOpen = (run: number): boolean => executions.some((one) => one.run === run && one.endedAtMs === null);
     const openRuns = task.openRuns.filter(isOpen);
     for (const run of before?.openRuns ?? []) if (!openRuns.includes(run)) entities.removeExecution(task.taskId, run);
     for (const one of executions) if (one.endedAtMs !== null || openRuns.includes(one.run)) entities.putExecution(one);
-    // A task that runs once has lost its only due time together with its execution, so it is due again.
+    // A one-off task lost its only due time along with its execution, so it becomes due again.
     const isDueAgain = task.state === 'scheduled' && task.nextAtMs === null && openRuns.length === 0;
     entities.putTask({ ...task, openRuns, nextAtMs: isDueAgain ? task.lastScheduledAtMs : task.nextAtMs });
   }
@@ -222,7 +225,7 @@ export function createRescueFold(projection: Projection): RescueFold {
     removed.add(taskId);
   }
 
-  async function* heldTasks(): AsyncGenerator<Task> {
+  async function* iterateTasks(): AsyncGenerator<Task> {
     for (let after: TaskId | null = null; ; ) {
       const page: readonly Task[] = await projection.listTasks({}, after, TASKS_PER_PAGE);
       yield* page;
@@ -232,82 +235,82 @@ export function createRescueFold(projection: Projection): RescueFold {
   }
 
   /**
-   * The owner of a key may be lost, or it may be older than another task with that key. The newest task gets the key,
-   * and an older one that is not finished loses it.
+   * Rebuilds key ownership. A key's recorded owner may be lost, or older than another task with that key. The newest
+   * task gets the key, and an older unfinished task loses it.
    */
-  async function giveKeys(): Promise<void> {
-    for await (const task of heldTasks()) {
+  async function reassignKeys(): Promise<void> {
+    for await (const task of iterateTasks()) {
       const key = namespacedKeyOf(task.definition);
       if (key === null) continue;
-      const holder = (await holderOf(projection, key))?.task ?? task;
-      const [older, newer] = isLaterTaskId(holder.taskId, task.taskId) ? [task, holder] : [holder, task];
+      const owner = (await findKeyOwner(projection, key))?.task ?? task;
+      const [older, newer] = isLaterTaskId(owner.taskId, task.taskId) ? [task, owner] : [owner, task];
       if (older !== newer && older.finishedAtMs === null) {
         const { key: _, ...definition } = older.definition;
         entities.putTask({ ...older, definition });
       }
       assignTaskKey(entities, key, newer.taskId);
-      await step();
+      await advance();
     }
   }
 
   return {
-    async begin(copy) {
+    async start(copy) {
       for (const tasks of copy.tasks()) {
         for (const { task, executions } of tasks) {
           entities.putTask(task);
           for (const execution of executions) entities.putExecution(execution);
         }
-        await step();
+        await advance();
       }
       await putKeys(copy);
       entities.putMeta(copy.meta ?? EMPTY_META);
-      await step();
-      standAt(copy);
-      isBegun = true;
-      beginExactly();
+      await advance();
+      advanceTo(copy);
+      isStarted = true;
+      markExact();
     },
-    async layOver(copy) {
+    async overlay(copy) {
       if (isExact) return;
-      isBegun = true;
-      broken = new Map((await copy.broken()).map((task) => [task.taskId, task]));
-      for (const { taskId, name } of broken.values()) meet({ taskId, name });
-      for await (const { taskId, state } of heldTasks()) {
+      isStarted = true;
+      broken = new Map((await copy.findIncomplete()).map((task) => [task.taskId, task]));
+      for (const { taskId, name } of broken.values()) recordMention({ taskId, name });
+      for await (const { taskId, state } of iterateTasks()) {
         if (copy.has(taskId) || broken.get(taskId)?.state === state) continue;
-        // It was deleted, or its id was damaged and there never was such a task.
+        // Either the task was deleted, or its id was corrupt and it never existed.
         if (copy.isComplete && !broken.has(taskId)) await drop(taskId);
-        else doubtChange(taskId);
+        else markSuspect(taskId);
       }
-      let meta = mergedMeta(entities.meta(), copy.meta);
-      let whole = 0;
+      let meta = mergeMeta(entities.meta(), copy.meta);
+      let intactCount = 0;
       for (const tasks of copy.tasks()) {
         for (const rescued of tasks) {
           await put(rescued);
-          meta = withTask(meta, rescued);
+          meta = mergeTaskIntoMeta(meta, rescued);
         }
-        whole += tasks.length;
-        await step();
+        intactCount += tasks.length;
+        await advance();
       }
       await putKeys(copy);
       entities.putMeta(meta);
-      await step();
-      standAt(copy);
+      await advance();
+      advanceTo(copy);
       hasSettings = copy.isComplete;
       if (copy.isComplete) brokenCount = 0;
-      else brokenCount = copy.taskCount === null || copy.taskCount < whole ? null : copy.taskCount - whole;
-      // This copy contains what the lost entries did, unless nothing is left of it.
-      if (whole > 0 || brokenCount !== null) lostEntries = [];
+      else brokenCount = copy.taskCount === null || copy.taskCount < intactCount ? null : copy.taskCount - intactCount;
+      // This copy contains the effects of the lost entries, unless nothing of it was readable.
+      if (intactCount > 0 || brokenCount !== null) lostEntries = [];
     },
-    async take(found) {
-      if (found.kind === 'leftover') return takeLeftover(found.entry);
-      if (!isBegun) {
+    async applyFinding(found) {
+      if (found.kind === 'leftover') return applyLeftover(found.entry);
+      if (!isStarted) {
         lostEntries = [];
-        // Nothing was there before the first entry.
-        if (found.kind !== 'missing') beginExactly();
+        // The state before the first entry is empty, and therefore known.
+        if (found.kind !== 'missing') markExact();
       }
-      isBegun = true;
+      isStarted = true;
       if (found.kind === 'whole') return apply(found.entry);
       isExact = false;
-      if (found.kind === 'damaged') await takeDamaged(found.text);
+      if (found.kind === 'damaged') await applyCorrupt(found.text);
       const range = found.kind === 'damaged' ? { from: found.index, through: found.index } : found;
       const before = lostEntries.at(-1);
       const isNext = before?.through === range.from - 1;
@@ -318,24 +321,24 @@ export function createRescueFold(projection: Projection): RescueFold {
       end = { ...end, index: range.through };
     },
     async finish() {
-      if (!isExact) await giveKeys();
+      if (!isExact) await reassignKeys();
       const missing: NamedTask[] = [];
-      for (const task of met.values())
+      for (const task of mentioned.values())
         if (!removed.has(task.taskId) && (await projection.readTask(task.taskId)) === undefined) missing.push(task);
-      let mended = 0;
-      for (const taskId of broken.keys()) if ((await projection.readTask(taskId)) !== undefined) mended += 1;
-      const missingAtMost = brokenCount === null ? null : Math.max(missing.length, brokenCount - mended);
-      const paused: DoubtfulTask[] = [];
-      for (const [taskId, why] of doubtful) {
+      let recoveredCount = 0;
+      for (const taskId of broken.keys()) if ((await projection.readTask(taskId)) !== undefined) recoveredCount += 1;
+      const missingAtMost = brokenCount === null ? null : Math.max(missing.length, brokenCount - recoveredCount);
+      const paused: SuspectTask[] = [];
+      for (const [taskId, suspicion] of doubtful) {
         const task = await projection.readTask(taskId);
         if (task === undefined || task.finishedAtMs !== null) continue;
-        paused.push({ taskId, name: task.definition.name, ...why });
+        paused.push({ taskId, name: task.definition.name, ...suspicion });
         if (task.state !== 'scheduled') continue;
         const atMs = entities.meta().logTimeMs;
-        entities.putTask(applyTaskCommand(task, 'PAUSE', { type: 'TaskPaused', by: RESCUE, atMs }));
+        entities.putTask(applyTaskCommand(task, 'PAUSE', { type: 'TaskPaused', by: RESCUE_ACTOR, atMs }));
       }
-      // If the log went further than this, continue with its numbers, so that entry numbers which people have noted
-      // stay comparable.
+      // Continue from the log's last index if that is higher, so that entry numbers that operators have noted stay
+      // comparable.
       projection.markApplied(Math.max(projection.appliedIndex + 1, end.index));
       await projection.flush();
       return { ...end, lostEntries, missing, missingAtMost, doubtful: paused, hasSettings };
@@ -343,32 +346,32 @@ export function createRescueFold(projection: Projection): RescueFold {
   };
 }
 
-function mentionedIn(text: string): ReadonlySet<TaskId> {
+function findTaskIds(text: string): ReadonlySet<TaskId> {
   return new Set([...text.matchAll(/"taskId":"(\d{1,19})"/g)].map(([, id]) => id as TaskId));
 }
 
-/** The changes that an owner can make to a task. */
-const COMMANDS: ReadonlySet<string> = new Set(['TaskUpdated', 'TaskPaused', 'TaskResumed', 'TaskCancelled']);
-const COMMAND = new RegExp(`"(?:${[...COMMANDS].join('|')})"`);
+/** The events with which a client changes a task. */
+const COMMAND_EVENT_TYPES: ReadonlySet<string> = new Set(['TaskUpdated', 'TaskPaused', 'TaskResumed', 'TaskCancelled']);
+const COMMAND_EVENT_PATTERN = new RegExp(`"(?:${[...COMMAND_EVENT_TYPES].join('|')})"`);
 
 /**
- * The copy is later, but its text may be damaged. So values that only grow are taken from rows that are intact
- * (`withTask`).
+ * Merges the metadata of a later copy, which may be corrupt. Monotonic values are therefore taken from intact rows
+ * instead (`mergeTaskIntoMeta`).
  */
-const mergedMeta = (before: StateMeta, copy: StateMeta | null): StateMeta => ({
+const mergeMeta = (before: StateMeta, copy: StateMeta | null): StateMeta => ({
   ...(copy ?? before),
   nodes: { ...before.nodes, ...copy?.nodes },
   lastTaskId: before.lastTaskId,
   logTimeMs: before.logTimeMs,
 });
 
-function withTask(meta: StateMeta, { task, executions }: RescuedTask): StateMeta {
+function mergeTaskIntoMeta(meta: StateMeta, { task, executions }: SalvagedTask): StateMeta {
   const { taskId, updatedAtMs } = task;
   const nodes = { ...meta.nodes };
-  // A later start of the node must not take one of these claims for its own.
+  // A later incarnation of the node must not mistake one of these claims for its own.
   for (const execution of executions) {
-    const held = hasOpenAttempt(execution) ? execution.attempts.at(-1) : undefined;
-    const { nodeId, incarnation, instance } = held ?? {};
+    const claim = hasOpenAttempt(execution) ? execution.attempts.at(-1) : undefined;
+    const { nodeId, incarnation, instance } = claim ?? {};
     if (nodeId === undefined || incarnation === undefined) continue;
     const known = nodes[nodeId] ?? { instance: instance ?? '', incarnation: 0, startedAtMs: updatedAtMs };
     nodes[nodeId] = { ...known, incarnation: Math.max(known.incarnation, incarnation) };

@@ -17,26 +17,26 @@ import {
 import { openProjection, type SqliteProjection } from '../../store/state/sqlite-projection.ts';
 import { NewerDataError, STORE_FORMAT } from '../../store/store-format.ts';
 import { groupPaths } from '../../store/store-layout.ts';
-import { createRescueFold, type Folded } from './rescue-fold.ts';
-import { NO_LOG, openRescuedLog, type RescuedEntry, type RescuedLog } from './rescued-log.ts';
-import { openRescuedState, type RescuedState } from './rescued-state.ts';
+import { createSalvageReplay, type SalvageResult } from './rescue-fold.ts';
+import { EMPTY_SALVAGED_LOG, openSalvagedLog, type SalvagedEntry, type SalvagedLog } from './rescued-log.ts';
+import { openSalvagedState, type SalvagedState } from './rescued-state.ts';
 
-export interface Rescue extends Folded {
+export interface RescueReport extends SalvageResult {
   readonly record: BackupRecord;
   readonly tasks: number;
 }
 
 /**
- * `xcron store rescue`: makes a backup of all tasks that are left in a data directory or in another backup, however
- * damaged it is. It writes nothing there, and SQLite does not open any of its files. Throws StorageRefused if this user
- * may not read a file.
+ * `xcron store rescue`: writes a backup of all tasks that can be salvaged from a data directory or another backup,
+ * however corrupt. The source is never written to, and SQLite opens none of its files. Throws StorageRefused if a file
+ * is not readable by this user.
  */
 export async function rescueStore(
   from: string,
   file: string,
   nowMs: number,
   progress: (text: string) => void,
-): Promise<Result<Rescue, string>> {
+): Promise<Result<RescueReport, string>> {
   if (existsSync(file)) return refused(`${file} already exists, and a rescue does not overwrite files`);
   if (!existsSync(from)) return refused(`${from} does not exist`);
   const folder = dirname(resolve(file));
@@ -44,51 +44,55 @@ export async function rescueStore(
   if (isWithin(realpathSync(from), realpathSync(folder)))
     return refused(`${file} is inside the directory that is rescued: choose a place outside of it`);
   assertNotArchive(from);
-  const hold = isFile(from) ? null : lockDirectoryReadOnly(from);
+  const lock = isFile(from) ? null : lockDirectoryReadOnly(from);
   try {
-    return await withTempDir(`${resolve(file)}${UNFINISHED_BACKUP_SUFFIX}-`, async (work) => {
-      const rescue = await rescueInto(work, from, nowMs, progress);
+    return await withTempDir(`${resolve(file)}${UNFINISHED_BACKUP_SUFFIX}-`, async (workDir) => {
+      const rescue = await rescueInto(workDir, from, nowMs, progress);
       if (rescue === null) return refused(`no task is left in ${resolve(from)}`);
-      renameSync(join(work, BACKUP), file);
+      renameSync(join(workDir, BACKUP_FILE), file);
       syncDirectory(folder);
       return ok(rescue);
     });
   } finally {
-    hold?.release();
+    lock?.release();
   }
 }
 
-const BACKUP = 'backup';
+const BACKUP_FILE = 'backup';
 
 const isWithin = (directory: string, path: string): boolean => !relative(directory, path).startsWith('..');
 
 async function rescueInto(
-  work: string,
+  workDir: string,
   from: string,
   nowMs: number,
   progress: (text: string) => void,
-): Promise<Rescue | null> {
-  const origin = originOf(from);
-  const opened: RescuedState[] = [];
+): Promise<RescueReport | null> {
+  const origin = readOrigin(from);
+  const opened: SalvagedState[] = [];
   const paths = groupPaths(from);
-  const log = isFile(from) ? NO_LOG : await reading(paths.log, () => openRescuedLog(paths));
-  const projection = await openProjection({ directory: work, clock: systemClock });
+  const log = isFile(from) ? EMPTY_SALVAGED_LOG : await readOrRefuse(paths.log, () => openSalvagedLog(paths));
+  const projection = await openProjection({ directory: workDir, clock: systemClock });
   try {
-    for (const [number, path] of (isFile(from) ? [from] : stateFiles(from)).entries()) {
-      if (opened.some((copy) => copy.isWhole && reaches(log, copy.index))) break;
-      // Copies that are older than state.db only help if the log does not reach back to its first entry.
-      if (number > 0 && tellsAll(log)) break;
+    for (const [number, path] of (isFile(from) ? [from] : listStateFiles(from)).entries()) {
+      if (opened.some((copy) => copy.isIntact && logContinuesFrom(log, copy.index))) break;
+      // Copies older than state.db help only if the log does not go back to its first entry.
+      if (number > 0 && isLogComplete(log)) break;
       progress(`reading ${path}`);
-      const copy = await reading(path, () => openRescuedState(path, join(work, `rows-${number}`)));
+      const copy = await readOrRefuse(path, () => openSalvagedState(path, join(workDir, `rows-${number}`)));
       if (copy !== null) opened.push(copy);
     }
-    const folded = await fold(opened, log, projection, progress);
+    const result = await replayAll(opened, log, projection, progress);
     const tasks = Object.values(projection.counts.tasks).reduce((sum, count) => sum + count, 0);
-    if (tasks === 0 && folded.missing.length === 0 && folded.index === 0) return null;
-    const { index } = await projection.copyTo(join(work, BACKUP));
-    const { term, configuration } = folded;
-    const record = addBackupRecord(join(work, BACKUP), { ...origin, madeAtMs: nowMs }, { index, term, configuration });
-    return { ...folded, record, tasks };
+    if (tasks === 0 && result.missing.length === 0 && result.index === 0) return null;
+    const { index } = await projection.copyTo(join(workDir, BACKUP_FILE));
+    const { term, configuration } = result;
+    const record = addBackupRecord(
+      join(workDir, BACKUP_FILE),
+      { ...origin, madeAtMs: nowMs },
+      { index, term, configuration },
+    );
+    return { ...result, record, tasks };
   } finally {
     await projection.close({ flush: false });
     for (const copy of opened) copy.close();
@@ -96,59 +100,59 @@ async function rescueInto(
   }
 }
 
-async function fold(
-  copies: readonly RescuedState[],
-  log: RescuedLog,
+async function replayAll(
+  copies: readonly SalvagedState[],
+  log: SalvagedLog,
   projection: SqliteProjection,
   progress: (text: string) => void,
-): Promise<Folded> {
-  const byIndex = copies.flatMap((copy) => placed(copy, log)).toSorted((a, b) => a.index - b.index);
-  const start = byIndex.findLast(({ isWhole }) => isWhole);
-  const later = byIndex.filter(({ index, isWhole }) => !isWhole && index >= (start?.index ?? 0));
-  const rescue = createRescueFold(projection);
-  if (start !== undefined) await rescue.begin(start);
+): Promise<SalvageResult> {
+  const byIndex = copies.flatMap((copy) => locateCopy(copy, log)).toSorted((a, b) => a.index - b.index);
+  const start = byIndex.findLast(({ isIntact }) => isIntact);
+  const later = byIndex.filter(({ index, isIntact }) => !isIntact && index >= (start?.index ?? 0));
+  const replay = createSalvageReplay(projection);
+  if (start !== undefined) await replay.start(start);
   let last = start?.index ?? 0;
-  for (const found of partedAt(log.after(last), later)) {
+  for (const found of splitGapsAt(log.after(last), later)) {
     if (found.kind === 'leftover') {
-      await rescue.take(found);
+      await replay.applyFinding(found);
       continue;
     }
     const index = found.kind === 'whole' ? found.entry.index : found.kind === 'damaged' ? found.index : found.through;
-    while (later[0] !== undefined && later[0].index < index) await rescue.layOver(later.shift() as RescuedState);
-    await rescue.take(found);
+    while (later[0] !== undefined && later[0].index < index) await replay.overlay(later.shift() as SalvagedState);
+    await replay.applyFinding(found);
     last = index;
     if (index % PROGRESS_ENTRIES === 0) progress(`entry ${index} of the log`);
   }
   for (const copy of later) {
-    if (copy.index > last) await rescue.take({ kind: 'missing', from: last + 1, through: copy.index });
+    if (copy.index > last) await replay.applyFinding({ kind: 'missing', from: last + 1, through: copy.index });
     last = Math.max(last, copy.index);
-    await rescue.layOver(copy);
+    await replay.overlay(copy);
   }
-  const folded = await rescue.finish();
-  if (log.knowsEnd(last)) return folded;
-  return { ...folded, lostEntries: [...folded.lostEntries, { from: last + 1, through: null }] };
+  const result = await replay.finish();
+  if (log.isKnownEnd(last)) return result;
+  return { ...result, lostEntries: [...result.lostEntries, { from: last + 1, through: null }] };
 }
 const PROGRESS_ENTRIES = 1_000;
 
 /**
- * A copy that does not tell its entry is at least as new as the beginning of the log, because the log only deletes
- * entries that are in the state. Without a log, it counts as older than all that is lost.
+ * Estimates the index of a copy that does not record it. The copy is at least as new as the start of the log, because
+ * compaction only deletes applied entries. Without a log, it counts as older than everything lost.
  */
-function placed(copy: RescuedState, log: RescuedLog): readonly RescuedState[] {
+function locateCopy(copy: SalvagedState, log: SalvagedLog): readonly SalvagedState[] {
   if (copy.index > 0) return [copy];
-  let begin: LogIndex | null = null;
+  let startIndex: LogIndex | null = null;
   for (const found of log.after(0)) {
     if (found.kind === 'leftover') continue;
-    if (begin !== null) return [{ ...copy, index: begin }];
-    // A log that begins with the first entry tells more than a copy of which nobody knows how old it is.
+    if (startIndex !== null) return [{ ...copy, index: startIndex }];
+    // A log that starts at the first entry is more reliable than a copy of unknown age.
     if (found.kind !== 'missing') return [];
-    begin = found.through;
+    startIndex = found.through;
   }
   return [copy];
 }
 
-/** Splits a gap in the log at each copy that lies inside it, because such a copy has everything up to its own entry. */
-function* partedAt(entries: Iterable<RescuedEntry>, copies: readonly RescuedState[]): Generator<RescuedEntry> {
+/** Splits each gap in the log at the copies inside it, because a copy contains everything up to its own index. */
+function* splitGapsAt(entries: Iterable<SalvagedEntry>, copies: readonly SalvagedState[]): Generator<SalvagedEntry> {
   const indexes = copies.map(({ index }) => index);
   for (const found of entries) {
     if (found.kind !== 'missing') {
@@ -166,13 +170,13 @@ function* partedAt(entries: Iterable<RescuedEntry>, copies: readonly RescuedStat
 }
 
 /** Whether the log continues where the copy ends. */
-function reaches(log: RescuedLog, index: LogIndex): boolean {
+function logContinuesFrom(log: SalvagedLog, index: LogIndex): boolean {
   for (const { kind } of log.after(index)) return kind === 'whole' || kind === 'damaged';
-  return log.knowsEnd(index);
+  return log.isKnownEnd(index);
 }
 
-/** Whether the log has every entry since the first one. */
-function tellsAll(log: RescuedLog): boolean {
+/** Whether the log has every entry, intact, from the first one. */
+function isLogComplete(log: SalvagedLog): boolean {
   let entries = 0;
   for (const found of log.after(0)) {
     if (found.kind !== 'whole') return false;
@@ -184,10 +188,10 @@ function tellsAll(log: RescuedLog): boolean {
 const isFile = (path: string): boolean => statSync(path, { throwIfNoEntry: false })?.isFile() === true;
 
 /**
- * The most promising files come first: the state, the copies for other members and for a rebuild, files that were set
- * aside, and backups.
+ * Lists the candidate state files, most promising first: the state, the snapshots for other members and for a rebuild,
+ * files that were set aside, and backups.
  */
-function stateFiles(dataDirectory: string): readonly string[] {
+function listStateFiles(dataDirectory: string): readonly string[] {
   const { directory, state, snapshot, partial } = groupPaths(dataDirectory);
   const namesIn = (folder: string): readonly string[] => {
     try {
@@ -204,8 +208,11 @@ function stateFiles(dataDirectory: string): readonly string[] {
   return [state, partial, snapshot, ...others, ...backups].filter((path) => isFile(path) || isFile(`${path}-wal`));
 }
 
-/** A file that this user may not read is not damaged, so its content must not be given up. */
-async function reading<T>(path: string, read: () => T | Promise<T>): Promise<T> {
+/**
+ * Turns a permission error into StorageRefused. An unreadable file is not corrupt, so its content must not be treated
+ * as lost.
+ */
+async function readOrRefuse<T>(path: string, read: () => T | Promise<T>): Promise<T> {
   try {
     return await read();
   } catch (error) {
@@ -222,8 +229,11 @@ async function reading<T>(path: string, read: () => T | Promise<T>): Promise<T> 
 
 const UNKNOWN = 'unknown';
 
-/** Throws `NewerData`, because this version would drop what it does not know. */
-function originOf(dataDirectory: string): Pick<BackupRecord, 'format' | 'clusterId' | 'nodeId'> {
+/**
+ * Reads the directory's format and identity. Throws `NewerDataError` for a newer format, because this version would
+ * drop unknown data.
+ */
+function readOrigin(dataDirectory: string): Pick<BackupRecord, 'format' | 'clusterId' | 'nodeId'> {
   try {
     const identity = readIdentity(dataDirectory);
     if (identity !== undefined) {
@@ -233,6 +243,6 @@ function originOf(dataDirectory: string): Pick<BackupRecord, 'format' | 'cluster
   } catch (error) {
     if (error instanceof NewerDataError) throw error;
   }
-  // The tasks can be saved without that. They may have the newest content.
+  // The tasks can be salvaged without the identity. Assume the newest format, which they may use.
   return { format: STORE_FORMAT, clusterId: UNKNOWN as ClusterId, nodeId: UNKNOWN as NodeId };
 }

@@ -6,37 +6,32 @@ import { scanWal } from '../../store/log/wal-scan.ts';
 import { parseChecksum } from '../../store/sealed-json.ts';
 import type { GroupPaths } from '../../store/store-layout.ts';
 import { openSqlitePages, type SqlitePages } from './sqlite-pages.ts';
-import { rowsOf, type SqliteValue } from './sqlite-rows.ts';
+import { readPageRows, type SqliteValue } from './sqlite-rows.ts';
 
-/** The finding at one index of a log that may be damaged anywhere. */
-export type RescuedEntry =
+/** What was found at one index of a log that may be corrupt anywhere. */
+export type SalvagedEntry =
   | { readonly kind: 'whole'; readonly entry: Entry }
-  /**
-   * The entry is damaged, or nothing is left to check it by. The rest of its text may show which tasks it was about.
-   */
+  /** The entry is corrupt or cannot be verified. Its remaining text may show which tasks it affected. */
   | { readonly kind: 'damaged'; readonly index: LogIndex; readonly text: string }
   | { readonly kind: 'missing'; readonly from: LogIndex; readonly through: LogIndex }
   /**
-   * An undamaged entry that was compacted away, from a page that is free. Others are missing around it, and are told as
-   * such afterwards: what became of its tasks is lost, perhaps for a long time.
+   * An intact entry that was compacted away, found in a free page. The entries around it are missing and are reported
+   * as such afterwards, so its tasks' later history is lost, possibly for a long period.
    */
   | { readonly kind: 'leftover'; readonly entry: Entry };
 
-export interface RescuedLog {
-  /** Everything after `index`, in order. */
-  after(index: LogIndex): Generator<RescuedEntry>;
-  /**
-   * Whether the end of the log is known: after everything behind this entry was read, it is certain
-   * that nothing more was written.
-   */
-  knowsEnd(index: LogIndex): boolean;
+export interface SalvagedLog {
+  /** Yields the findings after `index`, in order. */
+  after(index: LogIndex): Generator<SalvagedEntry>;
+  /** Whether it is certain that nothing was written after `index`. Valid only after all entries have been read. */
+  isKnownEnd(index: LogIndex): boolean;
   close(): void;
 }
 
-/** For a backup, which is complete without a log. */
-export const NO_LOG: RescuedLog = {
+/** The log of a backup, which is complete without one. */
+export const EMPTY_SALVAGED_LOG: SalvagedLog = {
   *after() {},
-  knowsEnd: () => true,
+  isKnownEnd: () => true,
   close() {},
 };
 
@@ -46,98 +41,100 @@ interface Row {
 }
 
 /**
- * Rescues entries from a damaged log. It searches all pages of `log.db` and its WAL. A page that was written often is
- * in the WAL several times, so if one version of it is damaged, another may not be. The chain of checksums shows which
- * rows are right and in which order they belong. Throws if a file may not be read.
+ * Salvages entries from a corrupt log by scanning all pages of `log.db` and its WAL. A frequently written page is in
+ * the WAL several times, so one version may be intact where another is corrupt. The checksum chain shows which rows are
+ * valid, and their order. Throws if a file is not readable.
  */
-export function openRescuedLog(paths: GroupPaths): RescuedLog {
+export function openSalvagedLog(paths: GroupPaths): SalvagedLog {
   const pages = openSqlitePages(paths.log);
-  const found = placesIn(pages);
+  const found = scanPages(pages);
   const guard = readGuard(paths.guard);
-  const written = guard.kind === 'read' ? guard.record.lastIndex : 0;
+  const writtenIndex = guard.kind === 'read' ? guard.record.lastIndex : 0;
   found.checksums.set(0, EMPTY_LOG_CHECKSUM);
-  if (guard.kind === 'read') found.checksums.set(written, guard.record.checksum);
-  /** The highest index of an entry that no neighbour confirms. */
-  let unplaced = 0;
+  if (guard.kind === 'read') found.checksums.set(writtenIndex, guard.record.checksum);
+  /** The highest index of an entry that no adjacent entry confirms. */
+  let unconfirmedIndex = 0;
   return {
     after: (index) =>
-      follow(index, createRows(pages, found), written, (one) => {
-        unplaced = Math.max(unplaced, one);
+      walkChain(index, createRowReader(pages, found), writtenIndex, (one) => {
+        unconfirmedIndex = Math.max(unconfirmedIndex, one);
       }),
-    // After a power cut the guard may be a second old. Then an entry behind a lost page shows that there was more.
-    knowsEnd: (index) => unplaced <= index && (hasBothSlots(paths.guard) || isWholeFile(paths, pages)),
+    // After a power failure, the guard file may be a second old. An entry beyond a lost page then shows that more was
+    // written.
+    isKnownEnd: (index) => unconfirmedIndex <= index && (hasBothSlots(paths.guard) || areFilesIntact(paths, pages)),
     close: pages.close,
   };
 }
 
 /**
- * If half of the guard file is lost, the other half may be old. Then the files of the log have to show where it ends.
+ * If one slot of the guard file is lost, the other may be stale. The log files must then be intact to show where the
+ * log ends.
  */
-function isWholeFile({ wal }: GroupPaths, pages: SqlitePages): boolean {
-  return (!existsSync(wal) || scanWal(wal).kind === 'whole') && pages.hasAll();
+function areFilesIntact({ wal }: GroupPaths, pages: SqlitePages): boolean {
+  return (!existsSync(wal) || scanWal(wal).kind === 'whole') && pages.hasAllPages();
 }
 
-interface Place {
+interface PageLocation {
   readonly page: number;
   readonly age: number;
 }
-interface Found {
-  /** The places where an entry was found, oldest version first. */
-  readonly places: ReadonlyMap<LogIndex, readonly Place[]>;
-  /** Checksums that are known from elsewhere, for the beginning and the end of the log. */
+interface PageScan {
+  /** The pages in which each entry was found, oldest version first. */
+  readonly locations: ReadonlyMap<LogIndex, readonly PageLocation[]>;
+  /** Checksums known from other sources, for the start and the end of the log. */
   readonly checksums: Map<LogIndex, number>;
   /** The log was compacted up to this entry. */
-  readonly begin: LogIndex;
+  readonly baseIndex: LogIndex;
 }
 
-function placesIn(pages: SqlitePages): Found {
-  const places = new Map<LogIndex, Place[]>();
+function scanPages(pages: SqlitePages): PageScan {
+  const locations = new Map<LogIndex, PageLocation[]>();
   const checksums = new Map<LogIndex, number>();
-  let begin = 0;
-  for (const image of pages.everything()) {
+  let baseIndex = 0;
+  for (const image of pages.allVersions()) {
     const { page, age } = image;
-    for (const row of rowsOf(image, pages)) {
+    for (const row of readPageRows(image, pages)) {
       const index = Number(row.rowId ?? 0);
-      const known = places.get(index);
+      const known = locations.get(index);
       if (row.rowId === null) {
         const [name, value] = row.values() ?? [];
         const base = name === 'base' && typeof value === 'string' ? decodeLogBase(value) : undefined;
         if (base === undefined) continue;
         checksums.set(base.index, parseChecksum(base.checksum) ?? 0);
-        begin = Math.max(begin, base.index);
+        baseIndex = Math.max(baseIndex, base.index);
       } else if (known !== undefined) known.push({ page, age });
       // The first page contains the list of tables, not entries.
-      else if (index > 0 && page !== 1) places.set(index, [{ page, age }]);
+      else if (index > 0 && page !== 1) locations.set(index, [{ page, age }]);
     }
   }
-  return { places, checksums, begin };
+  return { locations, checksums, baseIndex };
 }
 
-interface Rows {
+interface RowReader {
   readonly indexes: readonly LogIndex[];
-  readonly begin: LogIndex;
+  readonly baseIndex: LogIndex;
   /** All versions of an entry, newest first. */
   at(index: LogIndex): Generator<Row>;
-  /** The checksum of the entry, if it is known from elsewhere than the row itself. */
+  /** The entry's checksum, if it is known from a source other than its row. */
   known(index: LogIndex): number | undefined;
-  /** All checksums that the entry may have, whether its row is undamaged or not. */
+  /** All candidate checksums of the entry, whether or not its row is intact. */
   checksumsAt(index: LogIndex): readonly number[];
 }
 
-function createRows(pages: SqlitePages, { places, checksums, begin }: Found): Rows {
+function createRowReader(pages: SqlitePages, { locations, checksums, baseIndex }: PageScan): RowReader {
   function* at(index: LogIndex): Generator<Row> {
-    for (const { page, age } of (places.get(index) ?? []).toReversed()) {
+    for (const { page, age } of (locations.get(index) ?? []).toReversed()) {
       const bytes = pages.read(page, age);
       if (bytes === undefined) continue;
-      for (const stored of rowsOf({ page, age, bytes }, pages)) {
-        const row = stored.rowId === BigInt(index) ? entryRow(index, stored.values()) : undefined;
+      for (const stored of readPageRows({ page, age, bytes }, pages)) {
+        const row = stored.rowId === BigInt(index) ? parseEntryRow(index, stored.values()) : undefined;
         if (row !== undefined) yield row;
       }
     }
   }
   return {
-    indexes: [...places.keys()].sort((a, b) => a - b),
-    begin,
+    indexes: [...locations.keys()].sort((a, b) => a - b),
+    baseIndex,
     at,
     known: (index) => checksums.get(index),
     checksumsAt(index) {
@@ -147,21 +144,21 @@ function createRows(pages: SqlitePages, { places, checksums, begin }: Found): Ro
   };
 }
 
-function entryRow(index: LogIndex, values: readonly SqliteValue[] | undefined): Row | undefined {
+function parseEntryRow(index: LogIndex, values: readonly SqliteValue[] | undefined): Row | undefined {
   const [, term, kind, data, , , , checksum] = values ?? [];
   if (typeof term !== 'bigint' || typeof kind !== 'string' || typeof data !== 'string') return undefined;
   const entry = { index, term: Number(term) as Term, kind: kind as EntryKind, data };
   return { entry, checksum: typeof checksum === 'bigint' ? Number(checksum) : -1 };
 }
 
-/** `written` is an index that the log certainly reached. */
-function* follow(
+/** Walks the checksum chain and yields a finding for each index. The log is known to have reached `writtenIndex`. */
+function* walkChain(
   after: LogIndex,
-  rows: Rows,
-  written: LogIndex,
-  foundUnplaced: (index: LogIndex) => void,
-): Generator<RescuedEntry> {
-  let told = after;
+  rows: RowReader,
+  writtenIndex: LogIndex,
+  onUnconfirmed: (index: LogIndex) => void,
+): Generator<SalvagedEntry> {
+  let reportedIndex = after;
   let term = 0;
   /** The index of the previous entry. `links` contains its possible checksums. */
   let before = after;
@@ -169,59 +166,59 @@ function* follow(
   for (const index of rows.indexes) {
     if (index <= after) continue;
     if (index > before + 1) links = rows.checksumsAt(index - 1);
-    const { whole, newest, isPlaced } = judge(index, links, term, rows);
-    // This entry was replaced by a later leader and is a leftover in a free page. Its term is earlier
-    // than that of the entry before it.
+    const { intact, newest, isIndexConfirmed } = verifyEntry(index, links, term, rows);
+    // This is a leftover in a free page of an entry that a later leader overwrote: its term is lower than the previous
+    // entry's.
     if (newest !== undefined && newest.entry.term < term) continue;
     before = index;
-    links = whole === undefined ? rows.checksumsAt(index) : [whole.checksum];
-    if (index <= rows.begin && (whole === undefined || index > told + 1)) {
-      if (whole !== undefined) yield { kind: 'leftover', entry: whole.entry };
+    links = intact === undefined ? rows.checksumsAt(index) : [intact.checksum];
+    if (index <= rows.baseIndex && (intact === undefined || index > reportedIndex + 1)) {
+      if (intact !== undefined) yield { kind: 'leftover', entry: intact.entry };
       continue;
     }
-    // If no neighbour confirms this index, the index itself may be damaged.
-    if (!isPlaced && index > told + 1) {
-      foundUnplaced(index);
+    // If no adjacent entry confirms this index, the index itself may be corrupt.
+    if (!isIndexConfirmed && index > reportedIndex + 1) {
+      onUnconfirmed(index);
       continue;
     }
-    if (index > told + 1) yield { kind: 'missing', from: told + 1, through: index - 1 };
-    told = index;
-    if (whole === undefined) yield { kind: 'damaged', index, text: newest?.entry.data ?? '' };
+    if (index > reportedIndex + 1) yield { kind: 'missing', from: reportedIndex + 1, through: index - 1 };
+    reportedIndex = index;
+    if (intact === undefined) yield { kind: 'damaged', index, text: newest?.entry.data ?? '' };
     else {
-      ({ term } = whole.entry);
-      yield { kind: 'whole', entry: whole.entry };
+      ({ term } = intact.entry);
+      yield { kind: 'whole', entry: intact.entry };
     }
   }
-  if (written > told) yield { kind: 'missing', from: told + 1, through: written };
+  if (writtenIndex > reportedIndex) yield { kind: 'missing', from: reportedIndex + 1, through: writtenIndex };
 }
 
-interface Judged {
-  /** The entry, if it is certainly undamaged. */
-  readonly whole?: Row;
+interface EntryVerification {
+  /** The entry, if it is definitely intact. */
+  readonly intact?: Row;
   readonly newest: Row | undefined;
-  /** Whether a neighbour shows that an entry stood at this index. */
-  readonly isPlaced: boolean;
+  /** Whether an adjacent entry confirms that there was an entry at this index. */
+  readonly isIndexConfirmed: boolean;
 }
 
 /**
- * Decides whether an entry is undamaged. It is if its checksum follows from the previous entry. If its own checksum is
- * damaged, the next entry can confirm it, or a checksum that is known from elsewhere. If the previous entry is lost,
- * nothing can: its own checksum fits any text then, because it also covers the one before it.
+ * Verifies an entry. It is intact if its checksum follows from the previous entry's. If its own checksum is corrupt,
+ * the next entry or an independently known checksum can confirm it. If the previous entry is lost, nothing can: the
+ * checksum also covers the previous one, so it could match any text.
  */
-function judge(index: LogIndex, links: readonly number[], term: Term, rows: Rows): Judged {
+function verifyEntry(index: LogIndex, links: readonly number[], term: Term, rows: RowReader): EntryVerification {
   let newest: Row | undefined;
   for (const row of rows.at(index)) {
     if (newest === undefined || row.entry.term > newest.entry.term) newest = row;
     if (row.entry.term < term) continue;
     if (links.some((link) => entryChecksum(link, row.entry) === row.checksum))
-      return { whole: row, newest, isPlaced: true };
+      return { intact: row, newest, isIndexConfirmed: true };
   }
-  if (newest === undefined) return { newest, isPlaced: false };
+  if (newest === undefined) return { newest, isIndexConfirmed: false };
   const { entry, checksum } = newest;
   const isConfirmed = (one: number): boolean =>
     rows.known(index) === one ||
     [...rows.at(index + 1)].some((next) => entryChecksum(one, next.entry) === next.checksum);
   const confirmed = links.map((link) => entryChecksum(link, entry)).find(isConfirmed);
-  if (confirmed !== undefined) return { whole: { entry, checksum: confirmed }, newest, isPlaced: true };
-  return { newest, isPlaced: isConfirmed(checksum) };
+  if (confirmed !== undefined) return { intact: { entry, checksum: confirmed }, newest, isIndexConfirmed: true };
+  return { newest, isIndexConfirmed: isConfirmed(checksum) };
 }

@@ -12,50 +12,50 @@ import type { IdempotencyRecord, StateMeta } from '../../tasks/entities.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
 import { openSqlitePages, type SqlitePages } from './sqlite-pages.ts';
-import { freePages, rowsOf } from './sqlite-rows.ts';
+import { findFreePages, readPageRows } from './sqlite-rows.ts';
 
-/** Everything that can be read from a state file, or a copy of one, that may be damaged anywhere. */
-export interface RescuedState {
-  /** The last entry in the state. */
+/** The readable content of a state file or snapshot that may be corrupt anywhere. */
+export interface SalvagedState {
+  /** The index of the last entry applied to the state. */
   readonly index: LogIndex;
-  /** True if the rows match the stored hash of the state. Then nothing is missing. */
-  readonly isWhole: boolean;
+  /** True if the rows match the stored state hash, so that nothing is missing or corrupt. */
+  readonly isIntact: boolean;
   /**
-   * True if the state matches the hashes that are stored with its rows. Then each row was found, and `meta` is
-   * undamaged. The text of some rows may be damaged all the same.
+   * True if the state hash matches the hashes stored with the rows. Every row was then found and `meta` is intact,
+   * although the text of some rows may still be corrupt.
    */
   readonly isComplete: boolean;
-  /** How many tasks there were, as the file itself says. Null if that is lost, too. */
+  /** The number of tasks that the file records. Null if that is lost too. */
   readonly taskCount: number | null;
-  /** Null if it is lost. */
+  /** The state's metadata, or null if it is lost. */
   readonly meta: StateMeta | null;
   readonly lastIncluded: LastIncluded | null;
-  /** In batches, ordered by id. */
-  tasks(): Generator<readonly RescuedTask[]>;
+  /** Yields the intact tasks in batches, ordered by id. */
+  tasks(): Generator<readonly SalvagedTask[]>;
   keys(): Iterable<IdempotencyRecord>;
   has(taskId: TaskId): boolean;
-  /** Tasks that are not complete, but of which some rows or index entries were found. */
-  broken(): Promise<readonly BrokenTask[]>;
+  /** Returns the incomplete tasks of which some rows or index entries were found. */
+  findIncomplete(): Promise<readonly IncompleteTask[]>;
   close(): void;
 }
 
-export interface RescuedTask {
+export interface SalvagedTask {
   readonly task: Task;
-  /** Only the undamaged ones. */
+  /** The task's intact executions. */
   readonly executions: readonly Execution[];
 }
 
-export interface BrokenTask {
+export interface IncompleteTask {
   readonly taskId: TaskId;
-  /** In lower case, as it is stored for the search. */
+  /** The task's name in lower case, as stored for searching. */
   readonly name: string | null;
   /** The state of the task according to an index. */
   readonly state: string | null;
 }
 
-/** Each task comes with all of its executions, which can be many more. */
-const BATCH_TASKS = 50;
-const TABLE = `
+/** Batches are small, because each task comes with all its executions. */
+const TASK_BATCH_SIZE = 50;
+const CREATE_TABLE_SQL = `
   CREATE TABLE found (
     kind TEXT NOT NULL, id NOT NULL, run INTEGER NOT NULL, hash INTEGER NOT NULL, document TEXT NOT NULL,
     PRIMARY KEY (kind, id, run)
@@ -63,13 +63,13 @@ const TABLE = `
 `;
 
 /**
- * Collects the undamaged rows in a temporary file called `gathered`, because they are found in the order of the pages.
- * It works in short turns of the event loop, because the node may be answering requests at the same time. Null if the
- * file contains nothing of a state.
+ * Salvages a state file. The intact rows are found in page order, so they are collected in the temporary database
+ * `tempFile`. Yields to the event loop regularly, because the node may be serving requests. Returns null if the file
+ * contains no state data.
  */
-export async function openRescuedState(file: string, gathered: string): Promise<RescuedState | null> {
-  const pages = openSqlitePages(file, framesOf(`${file}-wal`));
-  const database = new Database(gathered);
+export async function openSalvagedState(file: string, tempFile: string): Promise<SalvagedState | null> {
+  const pages = openSqlitePages(file, countValidFrames(`${file}-wal`));
+  const database = new Database(tempFile);
   const close = (): void => {
     pages.close();
     database.close();
@@ -77,27 +77,27 @@ export async function openRescuedState(file: string, gathered: string): Promise<
   try {
     database.pragma('journal_mode = OFF');
     database.pragma('synchronous = OFF');
-    database.exec(TABLE);
+    database.exec(CREATE_TABLE_SQL);
     database.exec('BEGIN');
-    const { sum, damagedSum, said } = await gather(pages, database);
+    const { sum, corruptSum, metaValues } = await collectRows(pages, database);
     database.exec('COMMIT');
-    if (sum === 0n && damagedSum === 0n && said.size === 0) {
+    if (sum === 0n && corruptSum === 0n && metaValues.size === 0) {
       close();
       return null;
     }
-    const format = parseChecksummedJson(said.get(BACKUP_RECORD) ?? '')?.format;
+    const format = parseChecksummedJson(metaValues.get(BACKUP_RECORD) ?? '')?.format;
     if (isNonNegativeInteger(format) && format > STORE_FORMAT) throw newerFormatError(file, format, STORE_FORMAT);
-    const meta = said.get('state') ?? '';
+    const meta = metaValues.get('state') ?? '';
     const isSumOf = (rows: bigint): boolean =>
-      formatHash(sumHashes(rows, rowHash('meta', '', meta))) === said.get('state_hash');
+      formatHash(sumHashes(rows, rowHash('meta', '', meta))) === metaValues.get('state_hash');
     return {
-      ...positionOf(said),
-      isWhole: isSumOf(sum),
-      isComplete: isSumOf(sumHashes(sum, damagedSum)),
-      taskCount: taskCountOf(said.get('counts')),
-      meta: metaOf(meta),
-      ...readsOf(database),
-      broken: () => brokenTasks(pages, database),
+      ...readPosition(metaValues),
+      isIntact: isSumOf(sum),
+      isComplete: isSumOf(sumHashes(sum, corruptSum)),
+      taskCount: parseTaskCount(metaValues.get('counts')),
+      meta: parseMeta(meta),
+      ...createReaders(database),
+      findIncomplete: () => findIncompleteTasks(pages, database),
       close,
     };
   } catch (error) {
@@ -107,10 +107,10 @@ export async function openRescuedState(file: string, gathered: string): Promise<
 }
 
 /**
- * The number of frames in the WAL that can be used. A WAL is not valid after a damaged frame. Up to there, it gives the
- * state at one entry, and the log has everything later.
+ * Counts the usable frames of the WAL, which is invalid after its first corrupt frame. Up to there it yields the state
+ * at one entry, and the log has everything later.
  */
-function framesOf(wal: string): number {
+function countValidFrames(wal: string): number {
   try {
     const scan = scanWal(wal);
     return scan.kind === 'empty' ? 0 : scan.frames;
@@ -121,63 +121,63 @@ function framesOf(wal: string): number {
 
 const BACKUP_RECORD = 'backup record';
 type Kind = Exclude<RowKind, 'meta'>;
-/** The beginning of each kind of text, as `rows.ts` writes it. */
-const BEGINNINGS: readonly (readonly [beginning: string, kind: Kind])[] = [
+/** The prefix of each kind of document, as `rows.ts` writes it. */
+const DOCUMENT_PREFIXES: readonly (readonly [beginning: string, kind: Kind])[] = [
   ['{"state":', 'task'],
   ['{"definition":', 'definition'],
   ['{"executionId":', 'execution'],
   ['{"fingerprint":', 'key'],
 ];
 
-interface Gathered {
-  /** The sum of the hashes of all undamaged rows. */
+interface CollectedRows {
+  /** The sum of the hashes of all intact rows. */
   readonly sum: bigint;
-  /** The sum of the hashes that are stored with damaged rows. */
-  readonly damagedSum: bigint;
+  /** The sum of the hashes that are stored with corrupt rows. */
+  readonly corruptSum: bigint;
   /** The content of the table `meta`, and the record if this is a backup. */
-  readonly said: ReadonlyMap<string, string>;
+  readonly metaValues: ReadonlyMap<string, string>;
 }
 
 /**
- * Recognises rows by their content and not by their table, because the information which pages
- * belong to a table may be damaged.
+ * Collects the rows of all pages. Rows are recognized by content rather than by table, because the mapping of pages to
+ * tables may be corrupt.
  */
-async function gather(pages: SqlitePages, database: Database.Database): Promise<Gathered> {
-  const free = freePages(pages);
-  const said = new Map<string, string>();
+async function collectRows(pages: SqlitePages, database: Database.Database): Promise<CollectedRows> {
+  const free = findFreePages(pages);
+  const metaValues = new Map<string, string>();
   const put = createPut(database);
-  const othersTurn = givingTurns(FLUSH_TIME_BUDGET_MS);
+  const yieldIfNeeded = givingTurns(FLUSH_TIME_BUDGET_MS);
   let sum = 0n;
-  let damagedSum = 0n;
+  let corruptSum = 0n;
   for (const image of pages.current()) {
-    await othersTurn();
+    await yieldIfNeeded();
     if (free.has(image.page)) continue;
-    for (const row of rowsOf(image, pages)) {
+    for (const row of readPageRows(image, pages)) {
       const values = row.values() ?? [];
       const [first, second] = values;
-      if (values.length === 2 && typeof first === 'string' && typeof second === 'string') said.set(first, second);
+      if (values.length === 2 && typeof first === 'string' && typeof second === 'string') metaValues.set(first, second);
       // The only table with a single column is the record of a backup.
-      if (values.length === 1 && typeof first === 'string') said.set(BACKUP_RECORD, first);
-      // All rows with a hash end with it and with their text.
+      if (values.length === 1 && typeof first === 'string') metaValues.set(BACKUP_RECORD, first);
+      // Every hashed row ends with its hash and its document.
       const [stored, document] = values.slice(-2);
       if (values.length < 4 || typeof stored !== 'bigint' || typeof document !== 'string') continue;
-      const kind = BEGINNINGS.find(([beginning]) => document.startsWith(beginning))?.[1];
+      const kind = DOCUMENT_PREFIXES.find(([prefix]) => document.startsWith(prefix))?.[1];
       const id = row.rowId ?? first ?? null;
       if (kind === undefined || id === null) {
-        damagedSum = sumHashes(damagedSum, stored);
+        corruptSum = sumHashes(corruptSum, stored);
         continue;
       }
       const run = kind === 'execution' && typeof second === 'bigint' ? Number(second) : 0;
       const key = kind === 'execution' ? runKey(String(id) as TaskId, run) : String(id);
       const hash = rowHash(kind, key, document);
       if (stored === hash) sum = sumHashes(sum, put({ kind, id, run, hash, document }));
-      else damagedSum = sumHashes(damagedSum, stored);
+      else corruptSum = sumHashes(corruptSum, stored);
     }
   }
-  return { sum, damagedSum, said };
+  return { sum, corruptSum, metaValues };
 }
 
-interface Found {
+interface FoundRow {
   readonly kind: Kind;
   readonly id: bigint | string;
   readonly run: number;
@@ -185,15 +185,15 @@ interface Found {
   readonly document: string;
 }
 
-/** Stores a row. Returns how much it changes the sum of the hashes. */
-function createPut(database: Database.Database): (row: Found) => bigint {
+/** Creates a function that stores a row and returns the resulting change in the hash sum. */
+function createPut(database: Database.Database): (row: FoundRow) => bigint {
   const insert = database.prepare<[string, bigint | string, number, bigint, string]>(
     'INSERT OR IGNORE INTO found (kind, id, run, hash, document) VALUES (?, ?, ?, ?, ?)',
   );
   const replace = database.prepare<[bigint, string, string, bigint | string, number]>(
     'UPDATE found SET hash = ?, document = ? WHERE kind = ? AND id = ? AND run = ?',
   );
-  const held = database
+  const selectStored = database
     .prepare<[string, bigint | string, number], readonly [bigint, string]>(
       'SELECT hash, document FROM found WHERE kind = ? AND id = ? AND run = ?',
     )
@@ -201,17 +201,16 @@ function createPut(database: Database.Database): (row: Found) => bigint {
     .safeIntegers();
   return ({ kind, id, run, hash, document }) => {
     if (insert.run(kind, id, run, hash, document).changes === 1) return hash;
-    // This row was found twice. One of them is a leftover in a page that is no longer used, but the damage
-    // hides that. The newer one counts.
-    const [before, earlier] = held.get(kind, id, run) ?? [hash, document];
-    if (ageOf(kind, document) <= ageOf(kind, earlier)) return 0n;
+    // The row was found twice. One is a leftover in a free page that the corruption hides. The newer one wins.
+    const [before, earlier] = selectStored.get(kind, id, run) ?? [hash, document];
+    if (revisionOf(kind, document) <= revisionOf(kind, earlier)) return 0n;
     replace.run(hash, document, kind, id, run);
     return hash - before;
   };
 }
 
 /** A number that grows with each change of the row. */
-function ageOf(kind: Kind, document: string): number {
+function revisionOf(kind: Kind, document: string): number {
   const row = JSON.parse(document) as Partial<Task & Execution & IdempotencyRecord>;
   switch (kind) {
     case 'task':
@@ -225,25 +224,25 @@ function ageOf(kind: Kind, document: string): number {
   }
 }
 
-/** The index is stored in several places without a checksum. The value that most of them have is used. */
-function positionOf(said: ReadonlyMap<string, string>): Pick<RescuedState, 'index' | 'lastIncluded'> {
+/** The applied index is stored in several fields without a checksum, so the majority value is used. */
+function readPosition(metaValues: ReadonlyMap<string, string>): Pick<SalvagedState, 'index' | 'lastIncluded'> {
   const fieldOf = (name: string, field: string): number => {
-    const found = parsed(said.get(name))?.[field];
+    const found = tryParseJson(metaValues.get(name))?.[field];
     return isNonNegativeInteger(found) ? found : Number.NaN;
   };
   const indexes = [
-    Number(said.get('applied_index') ?? Number.NaN),
-    Number(said.get('missed_index') ?? Number.NaN),
+    Number(metaValues.get('applied_index') ?? Number.NaN),
+    Number(metaValues.get('missed_index') ?? Number.NaN),
     fieldOf('last_included', 'index'),
     fieldOf('refused_pairs', 'through'),
   ].filter(isNonNegativeInteger);
   const votes = (index: number): number => indexes.filter((other) => other === index).length;
   const index = indexes.toSorted((a, b) => votes(b) - votes(a) || a - b)[0] ?? 0;
-  const end = said.get('last_included');
-  return { index, lastIncluded: parsed(end) === undefined ? null : parseLastIncluded(end, index) };
+  const end = metaValues.get('last_included');
+  return { index, lastIncluded: tryParseJson(end) === undefined ? null : parseLastIncluded(end, index) };
 }
 
-function parsed(text: string | undefined): Readonly<Record<string, unknown>> | undefined {
+function tryParseJson(text: string | undefined): Readonly<Record<string, unknown>> | undefined {
   try {
     return (JSON.parse(text ?? '') as Readonly<Record<string, unknown>> | null) ?? undefined;
   } catch {
@@ -251,10 +250,10 @@ function parsed(text: string | undefined): Readonly<Record<string, unknown>> | u
   }
 }
 
-function metaOf(text: string): StateMeta | null {
+function parseMeta(text: string): StateMeta | null {
   try {
     const found = decodeMeta(text);
-    // Damaged values may be of another kind, and could not be written again.
+    // Corrupt values may have the wrong type, which would make encoding fail later.
     encodeMeta(found);
     return isNonNegativeInteger(found.logTimeMs) && /^\d+$/.test(found.lastTaskId) ? found : null;
   } catch {
@@ -262,14 +261,14 @@ function metaOf(text: string): StateMeta | null {
   }
 }
 
-function taskCountOf(text: string | undefined): number | null {
-  const counts = Object.values(parsed(text)?.tasks ?? {});
+function parseTaskCount(text: string | undefined): number | null {
+  const counts = Object.values(tryParseJson(text)?.tasks ?? {});
   return counts.length > 0 && counts.every(isNonNegativeInteger) ? counts.reduce((sum, count) => sum + count, 0) : null;
 }
 
-type Reads = Pick<RescuedState, 'tasks' | 'keys' | 'has'>;
+type StateReaders = Pick<SalvagedState, 'tasks' | 'keys' | 'has'>;
 
-function readsOf(database: Database.Database): Reads {
+function createReaders(database: Database.Database): StateReaders {
   type Row = readonly [id: TaskId, status: string, definition: string];
   const joined = `SELECT CAST(task.id AS TEXT), task.document, definition.document FROM found AS task
     JOIN found AS definition ON definition.kind = 'definition' AND definition.id = task.id
@@ -287,7 +286,7 @@ function readsOf(database: Database.Database): Reads {
   return {
     *tasks() {
       for (let after = 0n; ; ) {
-        const rows = next.all(after, BATCH_TASKS);
+        const rows = next.all(after, TASK_BATCH_SIZE);
         const last = rows.at(-1);
         if (last === undefined) return;
         after = BigInt(last[0]);
@@ -306,30 +305,34 @@ function readsOf(database: Database.Database): Reads {
 
 const STATES: ReadonlySet<unknown> = new Set<TaskState>(['scheduled', 'paused', 'completed', 'cancelled']);
 
-async function brokenTasks(pages: SqlitePages, database: Database.Database): Promise<readonly BrokenTask[]> {
-  const { has } = readsOf(database);
-  const free = freePages(pages);
-  const met = new Map<bigint, BrokenTask>();
-  const meet = (id: bigint, more: Partial<BrokenTask>): void => {
-    // Such an id comes from a damaged place.
+async function findIncompleteTasks(
+  pages: SqlitePages,
+  database: Database.Database,
+): Promise<readonly IncompleteTask[]> {
+  const { has } = createReaders(database);
+  const free = findFreePages(pages);
+  const incomplete = new Map<bigint, IncompleteTask>();
+  const record = (id: bigint, more: Partial<IncompleteTask>): void => {
+    // Such an id comes from corrupt data.
     if (id <= 0n) return;
     const taskId = String(id) as TaskId;
-    const before = met.get(id);
-    if (before !== undefined || !has(taskId)) met.set(id, { taskId, name: null, state: null, ...before, ...more });
+    const before = incomplete.get(id);
+    if (before !== undefined || !has(taskId))
+      incomplete.set(id, { taskId, name: null, state: null, ...before, ...more });
   };
-  const othersTurn = givingTurns(FLUSH_TIME_BUDGET_MS);
+  const yieldIfNeeded = givingTurns(FLUSH_TIME_BUDGET_MS);
   for (const image of pages.current()) {
-    await othersTurn();
+    await yieldIfNeeded();
     // The first page contains the list of tables.
     if (free.has(image.page) || image.page === 1) continue;
-    for (const row of rowsOf(image, pages)) {
+    for (const row of readPageRows(image, pages)) {
       const values = row.values() ?? [];
       const [first, second] = values;
       if (row.rowId !== null && values.length !== 1)
-        meet(row.rowId, values.length === 2 && typeof second === 'string' ? { name: second } : {});
+        record(row.rowId, values.length === 2 && typeof second === 'string' ? { name: second } : {});
       else if (values.length === 2 && STATES.has(first) && typeof second === 'bigint')
-        meet(second, { state: String(first) });
+        record(second, { state: String(first) });
     }
   }
-  return [...met.values()];
+  return [...incomplete.values()];
 }

@@ -4,14 +4,14 @@ import { type Clock, systemClock } from '../../clock.ts';
 import { type LogStore, StorageRefused } from '../../store/log/log-store.ts';
 import { openProjection } from '../../store/state/sqlite-projection.ts';
 import { REPLAY_READ_BYTES } from '../limits.ts';
-import { createRescueFold, type Folded, type NamedTask } from './rescue-fold.ts';
-import { openRescuedState, type RescuedState } from './rescued-state.ts';
+import { createSalvageReplay, type NamedTask, type SalvageResult } from './rescue-fold.ts';
+import { openSalvagedState, type SalvagedState } from './rescued-state.ts';
 
 /**
- * The last resort of a single node, when no copy of its state is whole and its log does not reach back to the first
- * entry. Builds a state in the data directory `into`, with every task that is intact in one of `files`. All of them
- * must belong to the same log. Resolves to what is lost, in words. Throws `StorageRefused` if no file tells which entry
- * it is at, because the new state would be empty.
+ * The last resort of a single node when no copy of its state is intact and its log does not go back to the first entry.
+ * Builds a state in the data directory `into` from every task that is intact in one of `files`, which must all belong
+ * to the same log. Resolves to descriptions of the losses. Throws `StorageRefused` if no file records a usable index,
+ * because the new state would be empty.
  */
 export async function salvageState(
   into: string,
@@ -19,10 +19,10 @@ export async function salvageState(
   files: readonly string[],
   clock: Clock = systemClock,
 ): Promise<readonly string[]> {
-  const opened: RescuedState[] = [];
+  const opened: SalvagedState[] = [];
   try {
     for (const [number, file] of files.entries()) {
-      const copy = existsSync(file) ? await openRescuedState(file, join(into, `rows-${number}`)) : null;
+      const copy = existsSync(file) ? await openSalvagedState(file, join(into, `rows-${number}`)) : null;
       if (copy !== null) opened.push(copy);
     }
     const copies = opened
@@ -36,13 +36,13 @@ export async function salvageState(
       );
     const projection = await openProjection({ directory: into, clock });
     projection.attachLog(log);
-    const rescue = createRescueFold(projection);
+    const replay = createSalvageReplay(projection);
     try {
-      const whole = copies.findLast(({ isWhole }) => isWhole);
-      // All rows are intact. Only something that is derived from them is damaged, such as an index.
-      if (whole !== undefined) await rescue.begin(whole);
-      else await layOver(copies, log, rescue);
-      return lossInWords(await rescue.finish());
+      const intact = copies.findLast(({ isIntact }) => isIntact);
+      // All rows are intact. Only derived data, such as an index, is corrupt.
+      if (intact !== undefined) await replay.start(intact);
+      else await overlayCopies(copies, log, replay);
+      return describeLosses(await replay.finish());
     } finally {
       await projection.close();
     }
@@ -52,33 +52,34 @@ export async function salvageState(
 }
 
 /**
- * Applies the oldest copy first, then the log up to the next copy, and so on. So a row that is damaged in only one copy
- * still has all of its changes.
+ * Applies the oldest copy, then the log up to the next copy, and so on. A row that is corrupt in only one copy
+ * therefore keeps all its changes.
  */
-async function layOver(
-  copies: readonly RescuedState[],
+async function overlayCopies(
+  copies: readonly SalvagedState[],
   log: LogStore,
-  rescue: ReturnType<typeof createRescueFold>,
+  replay: ReturnType<typeof createSalvageReplay>,
 ): Promise<void> {
   let index = copies[0]?.index ?? log.base.index;
-  await rescue.take({ kind: 'missing', from: 1, through: index });
+  await replay.applyFinding({ kind: 'missing', from: 1, through: index });
   for (const copy of copies) {
     while (index < copy.index) {
       for (const entry of log.read(index + 1, REPLAY_READ_BYTES)) {
-        if (entry.index <= copy.index) await rescue.take({ kind: 'whole', entry });
+        if (entry.index <= copy.index) await replay.applyFinding({ kind: 'whole', entry });
         index = Math.min(entry.index, copy.index);
       }
     }
-    await rescue.layOver(copy);
+    await replay.overlay(copy);
   }
 }
 
-function lossInWords({ missing, missingAtMost, doubtful }: Folded): readonly string[] {
-  const named = ({ taskId, name }: NamedTask): string => (name === null ? taskId : `${taskId} ${JSON.stringify(name)}`);
+function describeLosses({ missing, missingAtMost, doubtful }: SalvageResult): readonly string[] {
+  const formatTask = ({ taskId, name }: NamedTask): string =>
+    name === null ? taskId : `${taskId} ${JSON.stringify(name)}`;
   const more = missingAtMost === null ? null : missingAtMost - missing.length;
   return [
-    ...missing.map(named),
-    ...doubtful.map((task) => `${named(task)} (an older version is left, and paused)`),
+    ...missing.map(formatTask),
+    ...doubtful.map((task) => `${formatTask(task)} (an older version is left, and paused)`),
     ...(more === 0 ? [] : [more === null ? 'perhaps more that nobody knows' : `up to ${more} more that nobody knows`]),
   ];
 }

@@ -1,10 +1,9 @@
 import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
 
 /**
- * Reads a SQLite file page by page without SQLite (https://www.sqlite.org/fileformat2.html). This is only used to
- * rescue data. SQLite refuses a file whose first page is damaged, can lose a large part of a table because of one wrong
- * pointer, and needs to write files beside the database. Nothing that is read here is trusted by itself, because every
- * important row has its own checksum.
+ * Reads a SQLite file page by page without SQLite (https://www.sqlite.org/fileformat2.html), for salvaging data only.
+ * SQLite refuses a file whose first page is corrupt, can lose much of a table through one bad pointer, and needs to
+ * write files next to the database. Nothing read here is trusted: every important row has its own checksum.
  */
 export interface PageImage {
   readonly page: number;
@@ -20,18 +19,15 @@ export interface SqlitePages {
   /** The current version of each page. */
   current(): Generator<PageImage>;
   /** All versions of all pages in the file and its WAL. */
-  everything(): Generator<PageImage>;
+  allVersions(): Generator<PageImage>;
   /** The page as it was when a version with this age was written. Undefined if it cannot be read. */
   read(page: number, age: number): Buffer | undefined;
-  /** Whether the file has as many pages as it should, and none of them is blank. */
-  hasAll(): boolean;
+  /** Whether the file has the expected number of pages, and none of them is all zeros. */
+  hasAllPages(): boolean;
   close(): void;
 }
 
-/**
- * better-sqlite3 uses this size unless it is told otherwise. The size in the file's header is not
- * used, because it may be damaged.
- */
+/** The default page size of better-sqlite3. The size in the file header is ignored, because it may be corrupt. */
 export const PAGE_BYTES = 4096;
 const WAL_HEADER_BYTES = 32;
 const FRAME_HEADER_BYTES = 24;
@@ -44,8 +40,8 @@ interface Frame {
 }
 
 /**
- * `framesMax` limits how much of the WAL is used, from its beginning. If neither file exists, there are no pages.
- * Throws if a file may not be read.
+ * Opens a SQLite file and its WAL, of which at most the first `framesMax` frames are used. There are no pages if
+ * neither file exists. Throws if a file is not readable.
  */
 export function openSqlitePages(path: string, framesMax = Number.MAX_SAFE_INTEGER): SqlitePages {
   const main = openToRead(path);
@@ -79,17 +75,17 @@ export function openSqlitePages(path: string, framesMax = Number.MAX_SAFE_INTEGE
 
   return {
     current,
-    hasAll() {
-      let whole = 0;
+    hasAllPages() {
+      let nonEmpty = 0;
       let expected = Number.POSITIVE_INFINITY;
       for (const { page, bytes } of current()) {
         // See "In-header database size", section 1.3.8 of the format.
         if (page === 1) expected = bytes.readUInt32BE(28);
-        if (page <= expected && bytes.some((byte) => byte !== 0)) whole += 1;
+        if (page <= expected && bytes.some((byte) => byte !== 0)) nonEmpty += 1;
       }
-      return whole === expected;
+      return nonEmpty === expected;
     },
-    *everything() {
+    *allVersions() {
       for (let page = 1; page <= mainPages; page += 1) {
         const bytes = fromMain(page);
         if (bytes !== undefined) yield { page, bytes, age: 0 };
@@ -110,8 +106,8 @@ export function openSqlitePages(path: string, framesMax = Number.MAX_SAFE_INTEGE
 const openToRead = (path: string): number | undefined => (existsSync(path) ? openSync(path, 'r') : undefined);
 
 /**
- * When the whole WAL was copied into the file, SQLite starts again at its beginning. So old frames
- * may follow after the new ones.
+ * Reads the WAL's frame headers. After a full checkpoint, SQLite restarts at the beginning of the WAL, so old frames
+ * may follow the new ones.
  */
 function readFrames(wal: number, framesMax: number): { readonly frames: readonly Frame[]; readonly ends: number[] } {
   const count = Math.min(framesMax, Math.floor((fstatSync(wal).size - WAL_HEADER_BYTES) / FRAME_BYTES));

@@ -1,12 +1,12 @@
 import { PAGE_BYTES, type PageImage, type SqlitePages } from './sqlite-pages.ts';
 
-/** Reads the rows in a page of a SQLite file. Anything that does not match the format is skipped and never throws. */
+/** Parses the rows in a page of a SQLite file. Anything that does not match the format is skipped; nothing throws. */
 export type SqliteValue = bigint | string | null;
 
 interface SqliteRow {
   /** Null in an index, and in a table without row ids, which SQLite stores like an index. */
   readonly rowId: bigint | null;
-  /** Returns undefined if the row is too damaged to be read. This also reads the overflow pages of a long row. */
+  /** Reads the row's values, including overflow pages. Returns undefined if the row is too corrupt to parse. */
   values(): readonly SqliteValue[] | undefined;
 }
 
@@ -16,7 +16,7 @@ const INDEX_INTERIOR = 0x02;
 /** Page 1 begins with the header of the file. */
 const FILE_HEADER_BYTES = 100;
 
-export function* rowsOf({ page, bytes, age }: PageImage, pages: SqlitePages): Generator<SqliteRow> {
+export function* readPageRows({ page, bytes, age }: PageImage, pages: SqlitePages): Generator<SqliteRow> {
   const start = page === 1 ? FILE_HEADER_BYTES : 0;
   const kind = bytes[start];
   if (kind !== TABLE_LEAF && kind !== INDEX_LEAF && kind !== INDEX_INTERIOR) return;
@@ -24,27 +24,27 @@ export function* rowsOf({ page, bytes, age }: PageImage, pages: SqlitePages): Ge
   const count = Math.min(bytes.readUInt16BE(start + 3), (PAGE_BYTES - pointers) >> 1);
   for (let cell = 0; cell < count; cell += 1) {
     const at = bytes.readUInt16BE(pointers + 2 * cell) + (kind === INDEX_INTERIOR ? 4 : 0);
-    const size = varint(bytes, at);
-    const id = kind === TABLE_LEAF && size !== undefined ? varint(bytes, size.end) : undefined;
+    const size = readVarint(bytes, at);
+    const id = kind === TABLE_LEAF && size !== undefined ? readVarint(bytes, size.end) : undefined;
     if (size === undefined || (kind === TABLE_LEAF && id === undefined)) continue;
     const from = (id ?? size).end;
     yield {
       rowId: id === undefined ? null : BigInt.asIntN(64, id.value),
       values: () => {
-        const payload = payloadOf(bytes, from, Number(size.value), kind === TABLE_LEAF, (next) =>
+        const payload = readPayload(bytes, from, Number(size.value), kind === TABLE_LEAF, (next) =>
           pages.read(next, age),
         );
-        return payload === undefined ? undefined : valuesOf(payload);
+        return payload === undefined ? undefined : parseRecord(payload);
       },
     };
   }
 }
 
-/** A longer row must be damaged, because the longest log entry and the largest task are much shorter. */
+/** A longer row must be corrupt, because the longest log entry and the largest task are much shorter. */
 const ROW_BYTES_MAX = 64 * 1024 * 1024;
 
 /** See "Cell payload overflow pages", section 1.6 of the format. */
-function payloadOf(
+function readPayload(
   bytes: Buffer,
   from: number,
   size: number,
@@ -70,13 +70,13 @@ function payloadOf(
 }
 
 /** See "Record format", section 2.1 of the format. xcron only stores integers and texts. */
-function valuesOf(payload: Buffer): readonly SqliteValue[] | undefined {
-  const header = varint(payload, 0);
+function parseRecord(payload: Buffer): readonly SqliteValue[] | undefined {
+  const header = readVarint(payload, 0);
   if (header === undefined || header.value > payload.length) return undefined;
   const values: SqliteValue[] = [];
   let at = Number(header.value);
   for (let next = header.end; next < Number(header.value); ) {
-    const type = varint(payload, next);
+    const type = readVarint(payload, next);
     if (type === undefined) return undefined;
     next = type.end;
     const code = Number(type.value);
@@ -84,7 +84,7 @@ function valuesOf(payload: Buffer): readonly SqliteValue[] | undefined {
     if (bytes === undefined || at + bytes > payload.length) return undefined;
     if (code >= 12) values.push(payload.toString('utf8', at, at + bytes));
     else if (code === 0) values.push(null);
-    else values.push(bytes === 0 ? BigInt(code - 8) : integer(payload, at, bytes));
+    else values.push(bytes === 0 ? BigInt(code - 8) : readInteger(payload, at, bytes));
     at += bytes;
   }
   return values;
@@ -93,7 +93,7 @@ function valuesOf(payload: Buffer): readonly SqliteValue[] | undefined {
 /** The length of an integer by its type code. Code 7 is a floating-point number, which xcron never stores. */
 const INTEGER_BYTES: readonly (number | undefined)[] = [0, 1, 2, 3, 4, 6, 8, undefined, 0, 0];
 
-const integer = (payload: Buffer, at: number, bytes: number): bigint =>
+const readInteger = (payload: Buffer, at: number, bytes: number): bigint =>
   bytes === 8 ? payload.readBigInt64BE(at) : BigInt(payload.readIntBE(at, bytes));
 
 interface Varint {
@@ -101,7 +101,7 @@ interface Varint {
   readonly end: number;
 }
 
-function varint(bytes: Buffer, at: number): Varint | undefined {
+function readVarint(bytes: Buffer, at: number): Varint | undefined {
   let small = 0;
   for (let read = 0; read < 4; read += 1) {
     const byte = bytes[at + read];
@@ -121,7 +121,7 @@ function varint(bytes: Buffer, at: number): Varint | undefined {
 }
 
 /** Finds the pages that are no longer used. They still contain their old rows. */
-export function freePages(pages: SqlitePages): ReadonlySet<number> {
+export function findFreePages(pages: SqlitePages): ReadonlySet<number> {
   const free = new Set<number>();
   const newest = Number.MAX_SAFE_INTEGER;
   let trunk = pages.read(1, newest)?.readUInt32BE(32) ?? 0;

@@ -3,180 +3,185 @@ import { invariant } from '../../invariant.ts';
 import { type Execution, hasOpenAttempt } from '../../tasks/execution.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { YoungMap } from '../../young-map.ts';
-import { HELD_LOOK_MS, maxHeldClaims } from '../limits.ts';
+import { maxPreclaims, PRECLAIM_POLL_INTERVAL_MS } from '../limits.ts';
 import { Heap } from '../queues.ts';
 
-/** One attempt of this start of the node, from its claim until its result is committed. */
-export interface InHand {
+/** One attempt of this node incarnation, from its claim until its result is committed. */
+export interface InFlightAttempt {
   readonly taskId: TaskId;
   readonly run: number;
   readonly attempt: number;
-  /** Whether its result is reported at once, and not together with others. */
-  readonly isAwaited: boolean;
+  /** Whether the result is reported immediately instead of being batched. */
+  readonly isUrgent: boolean;
   /**
-   * The task was paused, changed or cancelled in the meantime. If the request was not sent yet, it must not be sent.
+   * Set when the task was paused, updated or cancelled after the claim. A request that is not sent yet must not be
+   * sent.
    */
-  superseded: boolean;
-  /** Whether the state says that this attempt has ended. */
-  over: boolean;
-  tellOver: (() => void) | null;
+  isSuperseded: boolean;
+  /** Whether the replicated state shows that this attempt has ended. */
+  isFinished: boolean;
+  notifyFinished: (() => void) | null;
   /**
-   * Set while the attempt waits for its time or for a lease. It ends the waiting, and returns whether there was any.
+   * Set while the attempt waits for its due time or for a lease. Cancels the wait, and returns whether the attempt was
+   * still waiting.
    */
-  takeBack: (() => boolean) | null;
-  /** Set if the attempt was claimed before its due time. It ends the waiting for that, if it still waits. */
-  fallDue: (() => void) | null;
-  isGivenBack: boolean;
+  cancelWait: (() => boolean) | null;
+  /** Set for a preclaim. Sends the attempt now if it is still waiting for its due time. */
+  makeDue: (() => void) | null;
+  isReturned: boolean;
   /** Whether the request has ended, or was never sent. */
   isEnded: boolean;
 }
 
-/** Whether the state says that this attempt is open. That counts more than what the node itself knows. */
-export const isOpen = (execution: Execution | undefined, attempt: number): execution is Execution =>
+/** Whether the replicated state shows this attempt as open. That overrides the node's local knowledge. */
+export const isAttemptOpen = (execution: Execution | undefined, attempt: number): execution is Execution =>
   hasOpenAttempt(execution) && execution.attempts.at(-1)?.number === attempt;
 
 /**
- * Whether the leader needs the result at once. A callback that may be sent only once waits in no line at a node, so its
- * place is needed at once. And if this node died with the result, nobody could find out what came of the run.
+ * Whether the leader needs the result immediately. An `at_most_once` callback cannot wait in a sender's local queue, so
+ * the next one needs the slot. Also, if this node crashed before reporting, the outcome of the run would be unknown.
  */
-export const isAwaited = ({ definition }: Task, { trigger }: Execution): boolean =>
+export const isResultUrgent = ({ definition }: Task, { trigger }: Execution): boolean =>
   definition.limit !== undefined ||
   definition.overlap !== 'allow' ||
   definition.delivery === 'at_most_once' ||
   trigger === 'backfill';
 
-type Place = Pick<InHand, 'taskId' | 'run' | 'attempt'>;
+type AttemptRef = Pick<InFlightAttempt, 'taskId' | 'run' | 'attempt'>;
 
-export const keyOf = ({ taskId, run, attempt }: Place): string => `${taskId}/${run}/${attempt}`;
+export const attemptKeyOf = ({ taskId, run, attempt }: AttemptRef): string => `${taskId}/${run}/${attempt}`;
 
-/** The attempts that this node has to make and that are not settled yet. They can be found by attempt and by task. */
-export class AttemptsInHand {
-  readonly #byKey = new YoungMap<string, InHand>();
-  readonly #byTask = new YoungMap<TaskId, Set<InHand>>();
+/**
+ * The attempts that this node has been assigned and whose results are not committed yet, indexed by attempt and by
+ * task.
+ */
+export class InFlightAttempts {
+  readonly #byKey = new YoungMap<string, InFlightAttempt>();
+  readonly #byTask = new YoungMap<TaskId, Set<InFlightAttempt>>();
 
   get size(): number {
     return this.#byKey.size;
   }
-  get all(): Iterable<InHand> {
+  get all(): Iterable<InFlightAttempt> {
     return this.#byKey.values();
   }
 
-  get(place: Place): InHand | undefined {
-    return this.#byKey.get(keyOf(place));
+  get(ref: AttemptRef): InFlightAttempt | undefined {
+    return this.#byKey.get(attemptKeyOf(ref));
   }
 
-  ofTask(taskId: TaskId): Iterable<InHand> {
+  ofTask(taskId: TaskId): Iterable<InFlightAttempt> {
     return this.#byTask.get(taskId) ?? NONE;
   }
 
-  add(inHand: InHand): void {
-    this.#byKey.set(keyOf(inHand), inHand);
-    let ofTask = this.#byTask.get(inHand.taskId);
-    if (ofTask === undefined) {
-      ofTask = new Set();
-      this.#byTask.set(inHand.taskId, ofTask);
+  add(entry: InFlightAttempt): void {
+    this.#byKey.set(attemptKeyOf(entry), entry);
+    let taskAttempts = this.#byTask.get(entry.taskId);
+    if (taskAttempts === undefined) {
+      taskAttempts = new Set();
+      this.#byTask.set(entry.taskId, taskAttempts);
     }
-    ofTask.add(inHand);
+    taskAttempts.add(entry);
   }
 
-  remove(inHand: InHand): void {
-    this.#byKey.delete(keyOf(inHand));
-    const ofTask = this.#byTask.get(inHand.taskId);
-    ofTask?.delete(inHand);
-    if (ofTask?.size === 0) this.#byTask.delete(inHand.taskId);
+  remove(entry: InFlightAttempt): void {
+    this.#byKey.delete(attemptKeyOf(entry));
+    const taskAttempts = this.#byTask.get(entry.taskId);
+    taskAttempts?.delete(entry);
+    if (taskAttempts?.size === 0) this.#byTask.delete(entry.taskId);
   }
 }
 
-const NONE: readonly InHand[] = [];
+const NONE: readonly InFlightAttempt[] = [];
 
-/** A claim that waits for its due time. */
-interface Held {
+/** A claim that was made before its due time and waits for it. */
+interface Preclaim {
   readonly dueAtMs: number;
-  readonly due: () => void;
-  isHeld: boolean;
+  readonly onDue: () => void;
+  isWaiting: boolean;
 }
 
-export class HeldClaims {
+export class Preclaims {
   readonly #clock: Clock;
-  readonly #askLeader: () => Promise<boolean>;
-  readonly #heap = new Heap<Held>((a, b) => a.dueAtMs - b.dueAtMs);
+  readonly #readBarrier: () => Promise<boolean>;
+  readonly #heap = new Heap<Preclaim>((a, b) => a.dueAtMs - b.dueAtMs);
   readonly #sizeMax: number;
   #size = 0;
   #timer: Timer | null = null;
-  #lookAtMs = 0;
-  #isAsking = false;
+  #nextPollAtMs = 0;
+  #isAwaitingBarrier = false;
 
-  /** `askLeader` resolves when everything is applied that the leader had committed by then, or if nobody leads. */
-  constructor(clock: Clock, askLeader: () => Promise<boolean>, maxInFlight?: number) {
-    this.#sizeMax = maxHeldClaims(maxInFlight);
+  /**
+   * `readBarrier` resolves once this node has applied everything that the leader had committed, or if there is no
+   * leader.
+   */
+  constructor(clock: Clock, readBarrier: () => Promise<boolean>, maxInFlight?: number) {
+    this.#sizeMax = maxPreclaims(maxInFlight);
     this.#clock = clock;
-    this.#askLeader = askLeader;
+    this.#readBarrier = readBarrier;
   }
 
   get size(): number {
     return this.#size;
   }
 
-  /**
-   * Calls `due` once, at that time or later. Returns a function that takes the claim back. That one returns false if it
-   * is too late.
-   */
-  hold(dueAtMs: number, due: () => void): () => boolean {
+  /** Calls `onDue` once, at or after `dueAtMs`. Returns a cancel function, which returns false if it is too late. */
+  hold(dueAtMs: number, onDue: () => void): () => boolean {
     invariant(this.#size < this.#sizeMax, 'I10', `more than ${this.#sizeMax} claims are held ahead of their time`);
-    const held: Held = { dueAtMs, due, isHeld: true };
+    const preclaim: Preclaim = { dueAtMs, onDue, isWaiting: true };
     this.#size += 1;
-    this.#heap.push(held);
-    if (this.#heap.first === held) this.#arm();
-    return () => this.#end(held);
+    this.#heap.push(preclaim);
+    if (this.#heap.first === preclaim) this.#armTimer();
+    return () => this.#remove(preclaim);
   }
 
-  /** From now on, nothing falls due. */
+  /** Cancels the timer and drops all preclaims. */
   stop(): void {
     this.#timer?.cancel();
     this.#heap.clear();
   }
 
-  #end(held: Held): boolean {
-    if (!held.isHeld) return false;
-    held.isHeld = false;
+  #remove(preclaim: Preclaim): boolean {
+    if (!preclaim.isWaiting) return false;
+    preclaim.isWaiting = false;
     this.#size -= 1;
     return true;
   }
 
   /**
-   * After this node stood still, its timers run before it reads what others have said meanwhile. So it asks the leader
-   * whether the claims are still its own. If nobody answers, its send lease decides.
+   * Releases the due preclaims. After a stall, timers run before pending messages are read, so a read barrier first
+   * confirms that the claims still belong to this node. Without a leader, the send lease decides.
    */
-  #look(): void {
-    if (this.#clock.monotonicMs() - this.#lookAtMs <= HELD_LOOK_MS) {
-      this.#release();
+  #poll(): void {
+    if (this.#clock.monotonicMs() - this.#nextPollAtMs <= PRECLAIM_POLL_INTERVAL_MS) {
+      this.#releaseDue();
       return;
     }
-    this.#isAsking = true;
-    void this.#askLeader().then(() => {
-      this.#isAsking = false;
-      this.#release();
+    this.#isAwaitingBarrier = true;
+    void this.#readBarrier().then(() => {
+      this.#isAwaitingBarrier = false;
+      this.#releaseDue();
     });
   }
 
-  #release(): void {
+  #releaseDue(): void {
     const nowMs = this.#clock.nowMs();
-    for (let first = this.#heap.first; first !== undefined && isOver(first, nowMs); first = this.#heap.first) {
+    for (let first = this.#heap.first; first !== undefined && shouldPop(first, nowMs); first = this.#heap.first) {
       this.#heap.pop();
-      if (this.#end(first)) first.due();
+      if (this.#remove(first)) first.onDue();
     }
-    this.#arm();
+    this.#armTimer();
   }
 
-  /** Never sleeps for long, because clocks can be set, and to notice that the node stood still. */
-  #arm(): void {
+  /** Sets the timer. Each sleep is capped, to detect clock steps and stalls. */
+  #armTimer(): void {
     this.#timer?.cancel();
     const first = this.#heap.first;
-    if (first === undefined || this.#isAsking) return;
-    const delayMs = Math.min(Math.max(first.dueAtMs - this.#clock.nowMs(), 0), HELD_LOOK_MS);
-    this.#lookAtMs = this.#clock.monotonicMs() + delayMs;
-    this.#timer = this.#clock.setTimer(delayMs, () => this.#look());
+    if (first === undefined || this.#isAwaitingBarrier) return;
+    const delayMs = Math.min(Math.max(first.dueAtMs - this.#clock.nowMs(), 0), PRECLAIM_POLL_INTERVAL_MS);
+    this.#nextPollAtMs = this.#clock.monotonicMs() + delayMs;
+    this.#timer = this.#clock.setTimer(delayMs, () => this.#poll());
   }
 }
 
-const isOver = ({ isHeld, dueAtMs }: Held, nowMs: number): boolean => !isHeld || dueAtMs <= nowMs;
+const shouldPop = ({ isWaiting, dueAtMs }: Preclaim, nowMs: number): boolean => !isWaiting || dueAtMs <= nowMs;

@@ -10,35 +10,33 @@ export { isLoopback, parseCidrs } from '../../dispatch/address-guard.ts';
 export { createSecrets, SECRET_NAME, secretEnvVarOf } from '../../dispatch/secrets.ts';
 export { parseSigningKeys } from '../../dispatch/signatures.ts';
 
-/** Checks callbacks when a task is created. */
+/** Validates callbacks when a task is created. */
 export interface CallbackRules {
-  /** Returns what is wrong with the URL, for example a forbidden address. Returns null if it may be called. */
-  refuseUrl(url: string): string | null;
-  /** Returns what is wrong with the headers. Paths are JSON Pointers inside the headers object. */
-  refuseHeaders(
+  /** Returns why the URL is rejected, for example a forbidden address, or null if it is valid. */
+  validateUrl(url: string): string | null;
+  /** Returns the validation errors of the headers. Paths are JSON Pointers inside the headers object. */
+  validateHeaders(
     headers: Readonly<Record<string, string>>,
   ): readonly { readonly path: string; readonly message: string }[];
-  /** Why the secret of this name cannot sign callbacks; null when it can. */
-  refuseSignature(secret: string): string | null;
+  /** Returns why the named secret cannot sign callbacks, or null if it can. */
+  validateSignature(secret: string): string | null;
 }
 
 interface CallbackGuardOptions {
-  /** True if this node itself accepts HTTP only from the same machine. */
+  /** True if this node's own HTTP server listens only on loopback. */
   readonly allowLoopback: boolean;
   /** Networks in CIDR notation. */
   readonly allow: readonly string[];
   readonly deny: readonly string[];
-  /**
-   * Returns the HTTP addresses of the nodes as they are known now. It is the same array as long as they do not change.
-   */
+  /** Returns the current HTTP addresses of all nodes. The array keeps its identity until they change. */
   readonly ownAddresses: () => readonly OwnAddress[];
-  /** Absent: there are none. */
+  /** Defaults to no secrets. */
   readonly secrets?: Secrets;
 }
 
 /**
- * Creates the guard and the rules together. A task is checked when it is created, and again at each connection, by the
- * same rules.
+ * Creates the SSRF guard and the validation rules together, so that task creation and each connection apply the same
+ * rules.
  */
 export function createCallbackGuard({
   allowLoopback,
@@ -53,26 +51,26 @@ export function createCallbackGuard({
   const guard = createSsrfGuard({
     clock: systemClock,
     allowLoopback,
-    allow: listOf(allow),
-    deny: listOf(deny),
+    allow: toCidrList(allow),
+    deny: toCidrList(deny),
     ownAddresses,
   });
-  const allowed = createVerdicts(ownAddresses);
+  const allowed = createAllowedUrlCache(ownAddresses);
   return {
     guard,
     rules: {
-      refuseUrl(url) {
+      validateUrl(url) {
         if (allowed.has(url)) return null;
         const checked = checkCallbackUrl(url, guard.rules());
         const refusal = checked.ok ? validateSecretReferences(url, secrets) : checked.error.message;
         if (refusal === null) allowed.add(url);
         return refusal;
       },
-      refuseHeaders(headers) {
+      validateHeaders(headers) {
         const checked = checkCallbackHeaders(headers, (value) => validateSecretReferences(value, secrets));
         return checked.ok ? [] : checked.error;
       },
-      refuseSignature(name) {
+      validateSignature(name) {
         const found = secrets.read(name);
         const keys = found.ok ? parseSigningKeys(name, found.value) : found;
         return keys.ok ? null : keys.error;
@@ -82,20 +80,20 @@ export function createCallbackGuard({
 }
 
 /**
- * Remembers URLs that were allowed a moment ago, because clients create many tasks for one target. Every connection is
- * checked anew all the same.
+ * The size of the cache of recently allowed URLs, which helps because clients create many tasks for one target. Every
+ * connection is still checked.
  */
-const VERDICTS_MAX = 1_000;
-const VERDICTS_FRESH_MS = 5_000;
+const ALLOWED_URLS_MAX = 1_000;
+const ALLOWED_URLS_TTL_MS = 5_000;
 
-function createVerdicts(ownAddresses: () => readonly OwnAddress[]) {
+function createAllowedUrlCache(ownAddresses: () => readonly OwnAddress[]) {
   const urls = new Set<string>();
   let untilMs = 0;
   let own: readonly OwnAddress[] = [];
   const refresh = (): void => {
-    if (systemClock.monotonicMs() < untilMs && ownAddresses() === own && urls.size < VERDICTS_MAX) return;
+    if (systemClock.monotonicMs() < untilMs && ownAddresses() === own && urls.size < ALLOWED_URLS_MAX) return;
     urls.clear();
-    untilMs = systemClock.monotonicMs() + VERDICTS_FRESH_MS;
+    untilMs = systemClock.monotonicMs() + ALLOWED_URLS_TTL_MS;
     own = ownAddresses();
   };
   return {
@@ -107,46 +105,48 @@ function createVerdicts(ownAddresses: () => readonly OwnAddress[]) {
   };
 }
 
-function listOf(cidrs: readonly string[]) {
+function toCidrList(cidrs: readonly string[]) {
   const parsed = parseCidrs(cidrs);
-  // The settings were checked with this same parser before.
+  // The settings were already validated with this parser.
   if (!parsed.ok) throw new Error(parsed.error.message);
   return parsed.value;
 }
 
-/** Members tell each other their addresses once a second, and thousands of tasks can be created in that time. */
-const MEMBERS_FRESH_MS = 1_000;
+/**
+ * How long the member addresses are cached. Members exchange them once a second, and thousands of tasks can be created
+ * in that time.
+ */
+const MEMBER_ADDRESSES_TTL_MS = 1_000;
 
 interface ClusterAddressesOptions {
   readonly clock: Clock;
-  /** Returns where this node accepts HTTP, or null if it does not yet. */
+  /** Returns the address of this node's HTTP server, or null if it is not listening yet. */
   readonly bound: () => OwnAddress | null;
   /** Whether the nodes serve HTTPS themselves. Otherwise an https URL is that of a proxy. */
   readonly isSecure?: boolean;
-  /** Returns the HTTP URLs that the members have told. */
+  /** Returns the HTTP URLs that the members advertise. */
   readonly httpUrls: () => readonly (string | null)[];
 }
 
 /**
- * Returns a function that tells the HTTP addresses of all nodes, as this one knows them. It returns the same array as
- * long as they do not change. Addresses of proxies are left out, because callbacks to other services behind them must
- * work.
+ * Creates a cached getter for the HTTP addresses of all nodes. The array keeps its identity until they change. Proxy
+ * addresses are omitted, because callbacks to other services behind a proxy must work.
  */
 export function createClusterAddresses({ clock, bound, isSecure = false, httpUrls }: ClusterAddressesOptions) {
-  let known: readonly OwnAddress[] = [];
+  let cached: readonly OwnAddress[] = [];
   let freshUntilMs = Number.NEGATIVE_INFINITY;
   return (): readonly OwnAddress[] => {
     const own = bound();
-    if (own === null) return known;
+    if (own === null) return cached;
     const nowMs = clock.monotonicMs();
-    if (nowMs < freshUntilMs) return known;
-    freshUntilMs = nowMs + MEMBERS_FRESH_MS;
-    const now = [own, ...httpUrls().flatMap((url) => addressOf(url, isSecure))];
+    if (nowMs < freshUntilMs) return cached;
+    freshUntilMs = nowMs + MEMBER_ADDRESSES_TTL_MS;
+    const current = [own, ...httpUrls().flatMap((url) => addressOf(url, isSecure))];
     const isSame =
-      now.length === known.length &&
-      now.every(({ host, port }, at) => host === known[at]?.host && port === known[at]?.port);
-    if (!isSame) known = now;
-    return known;
+      current.length === cached.length &&
+      current.every(({ host, port }, at) => host === cached[at]?.host && port === cached[at]?.port);
+    if (!isSame) cached = current;
+    return cached;
   };
 }
 

@@ -3,119 +3,119 @@ import type { CallbackOutcome, CallbackRequest } from '../../dispatch/callback.t
 import type { Sender } from '../../dispatch/sender.ts';
 import { LIMITS_MAX, rateIntervalMs } from '../../tasks/named-limits.ts';
 import type { NamedLimit } from '../../tasks/operation.ts';
-import type { RateHolders } from '../due/limit-rates.ts';
-import { DUE_LOOK_MS } from '../limits.ts';
+import type { RateOwners } from '../due/limit-rates.ts';
+import { DUE_POLL_INTERVAL_MS } from '../limits.ts';
 
-interface KeepingRatesOptions {
+interface RatePacerOptions {
   readonly sender: Sender;
   readonly clock: Pick<Clock, 'monotonicMs' | 'setTimer'>;
   readonly rateOf: (limit: string) => NamedLimit['rate'];
-  readonly holders: Pick<RateHolders, 'firstAtMs'>;
+  readonly rateOwners: Pick<RateOwners, 'earliestSendAtMs'>;
 }
 
-interface Callback {
+interface QueuedCallback {
   readonly request: CallbackRequest;
   readonly mayStillSend: () => boolean;
   readonly settled: (outcome: CallbackOutcome) => void;
 }
 
-/** The callbacks of one limit. */
-interface Line {
-  /** Callbacks that wait for their turn, by key. */
-  readonly waiting: Map<string, Callback>;
+/** The queue of one named limit. */
+interface LimitQueue {
+  /** The queued callbacks, by key. */
+  readonly waiting: Map<string, QueuedCallback>;
   timer: Timer | null;
-  /** From when on the next one may be given to the sender, and from when on it may be written. */
+  /** The earliest times at which the next callback may be passed to the sender, and written to its connection. */
   turnAtMs: number;
   writeAtMs: number;
 }
 
 /**
- * A sender that keeps the rates of named limits. The leader already makes its claims with pauses in between, but they
- * can arrive together, wait in line for their target, or take long to connect. So the rate is looked at twice: before a
- * callback is given to the sender, and when it is about to be written to its connection. If that is too soon, the
- * callback waits for another turn.
+ * Wraps a sender to enforce the rates of named limits. The leader already spaces out its claims, but they can arrive
+ * together, queue for their target, or connect slowly. The rate is therefore checked twice: before a callback is passed
+ * to the sender, and just before it is written to its connection. A callback that is too early is requeued.
  */
-export function keepingRates({ sender, clock, rateOf, holders }: KeepingRatesOptions): Sender {
-  const lines = new Map<string, Line>();
+export function createRatePacer({ sender, clock, rateOf, rateOwners }: RatePacerOptions): Sender {
+  const queues = new Map<string, LimitQueue>();
   let isClosing = false;
 
-  function lineOf(limit: string): Line {
-    const known = lines.get(limit);
-    if (known !== undefined) return known;
-    if (lines.size >= LIMITS_MAX)
-      for (const [name, { waiting }] of lines) if (waiting.size === 0 && rateOf(name) === undefined) lines.delete(name);
-    const line: Line = { waiting: new Map(), timer: null, turnAtMs: 0, writeAtMs: 0 };
-    lines.set(limit, line);
-    return line;
+  function queueOf(limit: string): LimitQueue {
+    const existing = queues.get(limit);
+    if (existing !== undefined) return existing;
+    if (queues.size >= LIMITS_MAX)
+      for (const [name, { waiting }] of queues)
+        if (waiting.size === 0 && rateOf(name) === undefined) queues.delete(name);
+    const queue: LimitQueue = { waiting: new Map(), timer: null, turnAtMs: 0, writeAtMs: 0 };
+    queues.set(limit, queue);
+    return queue;
   }
 
-  /** Returns null if another node sends for this limit. */
-  function nextAtMs(limit: string, time: 'turnAtMs' | 'writeAtMs', pause: number): number | null {
-    const line = lineOf(limit);
+  /** Returns the earliest time for the next callback, or null if another node owns this limit. */
+  function nextAtMs(limit: string, time: 'turnAtMs' | 'writeAtMs', intervalMs: number): number | null {
+    const queue = queueOf(limit);
     // The rate may have been raised since the last callback.
-    line[time] = Math.min(line[time], clock.monotonicMs() + pause + EARLY_MS);
-    const firstMs = holders.firstAtMs(limit, pause);
-    return firstMs === null ? null : Math.max(line[time], firstMs);
+    queue[time] = Math.min(queue[time], clock.monotonicMs() + intervalMs + EARLY_WRITE_TOLERANCE_MS);
+    const firstMs = rateOwners.earliestSendAtMs(limit, intervalMs);
+    return firstMs === null ? null : Math.max(queue[time], firstMs);
   }
 
-  function goOn(limit: string): void {
-    const line = lineOf(limit);
-    line.timer?.cancel();
-    line.timer = null;
-    for (const [key, callback] of line.waiting) {
+  function drainQueue(limit: string): void {
+    const queue = queueOf(limit);
+    queue.timer?.cancel();
+    queue.timer = null;
+    for (const [key, callback] of queue.waiting) {
       const nowMs = clock.monotonicMs();
       const rate = rateOf(limit);
-      const pause = rate === undefined ? 0 : rateIntervalMs(rate, SPARE_MS);
-      const atMs = rate === undefined ? nowMs : nextAtMs(limit, 'turnAtMs', pause);
+      const intervalMs = rate === undefined ? 0 : rateIntervalMs(rate, SAFETY_MARGIN_MS);
+      const atMs = rate === undefined ? nowMs : nextAtMs(limit, 'turnAtMs', intervalMs);
       if (atMs !== null && atMs > nowMs) {
-        line.timer = clock.setTimer(Math.min(atMs - nowMs, DUE_LOOK_MS), () => goOn(limit));
+        queue.timer = clock.setTimer(Math.min(atMs - nowMs, DUE_POLL_INTERVAL_MS), () => drainQueue(limit));
         return;
       }
-      line.waiting.delete(key);
+      queue.waiting.delete(key);
       if (atMs === null) withhold(callback);
       else {
-        line.turnAtMs = nowMs + pause;
-        give(limit, callback);
+        queue.turnAtMs = nowMs + intervalMs;
+        dispatch(limit, callback);
       }
     }
   }
 
-  function give(limit: string, callback: Callback): void {
+  function dispatch(limit: string, callback: QueuedCallback): void {
     let isTooSoon = false;
     const mayBeWritten = (): boolean => {
-      isTooSoon = !takeWrite(limit);
+      isTooSoon = !takeWriteToken(limit);
       return !isTooSoon && callback.mayStillSend();
     };
     sender.send(callback.request, mayBeWritten, (outcome) => {
-      if (isTooSoon) wait(limit, callback);
+      if (isTooSoon) enqueue(limit, callback);
       else callback.settled(outcome);
     });
   }
 
-  function takeWrite(limit: string): boolean {
+  function takeWriteToken(limit: string): boolean {
     const rate = rateOf(limit);
     if (rate === undefined) return true;
-    const pause = rateIntervalMs(rate, SPARE_MS);
+    const intervalMs = rateIntervalMs(rate, SAFETY_MARGIN_MS);
     const nowMs = clock.monotonicMs();
-    const atMs = nextAtMs(limit, 'writeAtMs', pause);
-    if (atMs === null || nowMs < atMs - EARLY_MS) return false;
-    lineOf(limit).writeAtMs = Math.max(atMs, nowMs) + pause;
+    const atMs = nextAtMs(limit, 'writeAtMs', intervalMs);
+    if (atMs === null || nowMs < atMs - EARLY_WRITE_TOLERANCE_MS) return false;
+    queueOf(limit).writeAtMs = Math.max(atMs, nowMs) + intervalMs;
     return true;
   }
 
-  function wait(limit: string, callback: Callback): void {
+  function enqueue(limit: string, callback: QueuedCallback): void {
     if (isClosing) {
       withhold(callback);
       return;
     }
-    const { waiting, timer } = lineOf(limit);
+    const { waiting, timer } = queueOf(limit);
     waiting.set(callback.request.key, callback);
-    if (timer === null) goOn(limit);
+    if (timer === null) drainQueue(limit);
   }
 
-  /** Returns false if it does not wait here. */
-  function takeBack(key: string): boolean {
-    for (const { waiting } of lines.values()) {
+  /** Withholds a queued callback. Returns false if it is not queued here. */
+  function withholdQueued(key: string): boolean {
+    for (const { waiting } of queues.values()) {
       const callback = waiting.get(key);
       if (callback === undefined) continue;
       waiting.delete(key);
@@ -125,18 +125,18 @@ export function keepingRates({ sender, clock, rateOf, holders }: KeepingRatesOpt
     return false;
   }
 
-  const withhold = ({ settled }: Callback): void =>
+  const withhold = ({ settled }: QueuedCallback): void =>
     queueMicrotask(() => settled({ kind: 'withheld', reason: 'may_not_send' }));
 
   return {
     send(request, mayStillSend, settled) {
       const { limit } = request;
       if (limit === undefined || rateOf(limit) === undefined) sender.send(request, mayStillSend, settled);
-      else wait(limit, { request, mayStillSend, settled });
+      else enqueue(limit, { request, mayStillSend, settled });
     },
     connect: (url, done) => sender.connect(url, done),
     get inFlight() {
-      return [...lines.values()].reduce((sum, { waiting }) => sum + waiting.size, sender.inFlight);
+      return [...queues.values()].reduce((sum, { waiting }) => sum + waiting.size, sender.inFlight);
     },
     get counts() {
       return sender.counts;
@@ -145,23 +145,23 @@ export function keepingRates({ sender, clock, rateOf, holders }: KeepingRatesOpt
       return sender.busiest;
     },
     withhold(key) {
-      if (!takeBack(key)) sender.withhold(key);
+      if (!withholdQueued(key)) sender.withhold(key);
     },
     cancel(key) {
-      if (!takeBack(key)) sender.cancel(key);
+      if (!withholdQueued(key)) sender.cancel(key);
     },
     close(graceMs) {
       isClosing = true;
-      for (const { waiting } of lines.values()) for (const key of waiting.keys()) takeBack(key);
+      for (const { waiting } of queues.values()) for (const key of waiting.keys()) withholdQueued(key);
       return sender.close(graceMs);
     },
   };
 }
 
-/** This is less than at the leader, so that no line builds up. */
-const SPARE_MS = 150;
+/** Smaller than the leader's margin, so that no queue builds up here. */
+const SAFETY_MARGIN_MS = 150;
 /**
- * How much too soon a callback may be written, because the one before took longer to connect. The rest of SPARE_MS is
- * for differences on the way to the target.
+ * How early a callback may be written when the previous one took longer to connect. The rest of `SAFETY_MARGIN_MS`
+ * covers latency differences on the way to the target.
  */
-const EARLY_MS = 100;
+const EARLY_WRITE_TOLERANCE_MS = 100;

@@ -7,167 +7,164 @@ import { type Execution, hasOpenAttempt } from '../../tasks/execution.ts';
 import { progressThrottleMs } from '../../tasks/job.ts';
 import type { AttemptOutcome } from '../../tasks/outcome.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import type { DecideEnd } from '../deciding-ends.ts';
-import { REPORT_AGAIN_MS, RESULTS_GATHERED_MS } from '../limits.ts';
-import type { AskingLeader } from '../log/asking.ts';
+import type { OutcomeDecider } from '../deciding-ends.ts';
+import { REPORT_RETRY_MS, RESULT_BATCH_WINDOW_MS } from '../limits.ts';
+import type { LeaderClient } from '../log/asking.ts';
 import type { Leadership } from '../log/leadership.ts';
 import type { AttemptReport } from '../log/peer-notes.ts';
 import type { ProposeOutcome } from '../log/proposal-queue.ts';
 import type { Replica } from '../log/replica.ts';
-import { type InHand, isOpen, keyOf } from './attempts-in-hand.ts';
+import { attemptKeyOf, type InFlightAttempt, isAttemptOpen } from './attempts-in-hand.ts';
 
 /**
- * Reports the results of this node's attempts to the leader, again and again until the state says that the attempt has
- * ended. So no result is lost with a leader (I7).
+ * The result reporter sends the results of this node's attempts to the leader, and retries until the replicated state
+ * shows that the attempt has ended. A failover therefore loses no result (I7).
  */
-export interface TellingOutcomesOptions {
+export interface ResultReporterOptions {
   readonly projection: Projection;
   readonly clock: Clock;
   /**
-   * Resolves to true if the leader has accepted the report. Resolves to false after a while, or if another node may
-   * lead now.
+   * Resolves to true if the leader has accepted the report, and to false after a timeout or a possible leader change.
    */
   readonly report: (report: AttemptReport) => Promise<boolean>;
   readonly failed: (error: Error) => void;
 }
 
-export class TellingOutcomes {
-  readonly #options: TellingOutcomesOptions;
-  readonly #together: ResultsTogether;
+export class ResultReporter {
+  readonly #options: ResultReporterOptions;
+  readonly #batcher: ResultBatcher;
   #stopped = false;
-  #leavesGivenBack = false;
-  /** How many results are not committed yet, and who waits for that. */
-  #untold = 0;
-  #allTold: (() => void)[] = [];
+  #abandonsReturned = false;
+  /** The number of results that are not committed yet. */
+  #pendingCount = 0;
+  #idleWaiters: (() => void)[] = [];
 
-  constructor(options: TellingOutcomesOptions) {
+  constructor(options: ResultReporterOptions) {
     this.#options = options;
-    this.#together = new ResultsTogether(options.clock);
+    this.#batcher = new ResultBatcher(options.clock);
   }
 
-  tell(inHand: InHand, report: AttemptReport, isOver: () => void): void {
-    this.#untold += 1;
-    const tell = (): void => {
-      this.#reportUntilOver(inHand, report).then(() => {
-        isOver();
-        this.#told();
-      }, this.#broken);
+  submit(entry: InFlightAttempt, report: AttemptReport, onFinished: () => void): void {
+    this.#pendingCount += 1;
+    const send = (): void => {
+      this.#reportUntilFinished(entry, report).then(() => {
+        onFinished();
+        this.#onReportDone();
+      }, this.#onReportError);
     };
-    // A run that was not sent waits for another node.
-    if (report.outcome.kind === 'withheld' || inHand.isAwaited) tell();
-    else this.#together.add(tell);
+    // A withheld run is waiting to be reassigned, so its result is not batched.
+    if (report.outcome.kind === 'withheld' || entry.isUrgent) send();
+    else this.#batcher.add(send);
   }
 
-  /** Somebody waits for the results that are there. */
-  tellNow(): void {
-    this.#together.release();
+  /** Reports the batched results immediately. */
+  flush(): void {
+    this.#batcher.flush();
   }
 
   /** Resolves when all results are committed. */
   async idle(): Promise<void> {
-    if (this.#untold > 0) await new Promise<void>((told) => this.#allTold.push(told));
+    if (this.#pendingCount > 0) await new Promise<void>((resolve) => this.#idleWaiters.push(resolve));
   }
 
-  /** Claims that were given back are left to the next leader. */
-  leaveGivenBack(inHand: Iterable<InHand>): void {
-    this.#leavesGivenBack = true;
-    for (const { isGivenBack, tellOver } of inHand) if (isGivenBack) tellOver?.();
+  /** Stops reporting returned claims. The next leader reclaims them. */
+  abandonReturned(attempts: Iterable<InFlightAttempt>): void {
+    this.#abandonsReturned = true;
+    for (const { isReturned, notifyFinished } of attempts) if (isReturned) notifyFinished?.();
   }
 
-  /** All others are left to the next leader as well. */
-  stop(inHand: Iterable<InHand>): void {
+  /** Stops reporting altogether. The next leader reclaims the remaining claims. */
+  stop(attempts: Iterable<InFlightAttempt>): void {
     this.#stopped = true;
-    this.#together.release();
-    for (const { tellOver } of inHand) tellOver?.();
+    this.#batcher.flush();
+    for (const { notifyFinished } of attempts) notifyFinished?.();
   }
 
-  readonly #broken = (error: Error): void => {
+  readonly #onReportError = (error: Error): void => {
     this.#options.failed(error);
-    this.#told();
+    this.#onReportDone();
   };
 
-  #told(): void {
-    this.#untold -= 1;
-    if (this.#untold === 0) for (const told of this.#allTold.splice(0)) told();
+  #onReportDone(): void {
+    this.#pendingCount -= 1;
+    if (this.#pendingCount === 0) for (const resolve of this.#idleWaiters.splice(0)) resolve();
   }
 
-  /** Reports until this node has applied the result, no matter who committed it. */
-  async #reportUntilOver(inHand: InHand, report: AttemptReport): Promise<void> {
-    while (!inHand.over && !this.#isLeft(inHand)) {
-      const isTaken = await this.#options.report(report);
-      if (inHand.over || this.#isLeft(inHand)) return;
-      // The next leader must hear it at once. Until then the place at the target is taken, and a burst takes all of
-      // them.
-      if (!isTaken) continue;
-      await this.#untilOver(inHand, REPORT_AGAIN_MS);
-      if (!inHand.over && !(await this.#isOpenStill(inHand))) return;
+  /** Retries the report until this node has applied the result, whichever leader committed it. */
+  async #reportUntilFinished(entry: InFlightAttempt, report: AttemptReport): Promise<void> {
+    while (!entry.isFinished && !this.#isAbandoned(entry)) {
+      const wasAccepted = await this.#options.report(report);
+      if (entry.isFinished || this.#isAbandoned(entry)) return;
+      // Retry immediately with the next leader. The slot stays occupied until then, and in a burst all slots are.
+      if (!wasAccepted) continue;
+      await this.#waitUntilFinished(entry, REPORT_RETRY_MS);
+      if (!entry.isFinished && !(await this.#isStillOpen(entry))) return;
     }
   }
 
-  #isLeft({ isGivenBack }: InHand): boolean {
-    return this.#stopped || (isGivenBack && this.#leavesGivenBack);
+  #isAbandoned({ isReturned }: InFlightAttempt): boolean {
+    return this.#stopped || (isReturned && this.#abandonsReturned);
   }
 
-  #untilOver(inHand: InHand, maxMs: number): Promise<void> {
+  #waitUntilFinished(entry: InFlightAttempt, maxMs: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = this.#options.clock.setTimer(maxMs, resolve);
-      inHand.tellOver = () => {
+      entry.notifyFinished = () => {
         timer.cancel();
         resolve();
       };
     });
   }
 
-  async #isOpenStill({ taskId, run, attempt }: InHand): Promise<boolean> {
-    return isOpen(await this.#options.projection.readExecution(taskId, run), attempt);
+  async #isStillOpen({ taskId, run, attempt }: InFlightAttempt): Promise<boolean> {
+    return isAttemptOpen(await this.#options.projection.readExecution(taskId, run), attempt);
   }
 }
 
 /**
- * The outcome at the sender, as the leader gets it. `isJob` says that the target may accept the run and report later.
+ * Converts the sender's outcome to the form that is reported to the leader. `isJob` means that the target may accept
+ * the run and report later.
  */
-export function outcomeOf(outcome: CallbackOutcome, isJob: boolean): AttemptOutcome {
-  if (outcome.kind === 'withheld') return { kind: 'withheld', changed: GOES_ON_AT_ONCE.has(outcome.reason) };
+export function toAttemptOutcome(outcome: CallbackOutcome, isJob: boolean): AttemptOutcome {
+  if (outcome.kind === 'withheld') return { kind: 'withheld', changed: IMMEDIATE_RETRY_REASONS.has(outcome.reason) };
   const isAccepted = isJob && outcome.kind === 'response' && outcome.status >= 200 && outcome.status < 300;
   return isAccepted ? { ...outcome, isAccepted } : outcome;
 }
 
 /**
- * Whether the place at the target is free now. If the target has accepted the run, it is freed when that is committed,
- * because a limit has to count the run until it ends.
+ * Whether this outcome frees the target's slot immediately. The slot of an accepted job is freed only on commit,
+ * because a named limit has to count the run until it ends.
  */
-export const endsRequest = (outcome: AttemptReport['outcome']): boolean =>
+export const outcomeFreesSlot = (outcome: AttemptReport['outcome']): boolean =>
   outcome.kind === 'response' ? outcome.isAccepted !== true : outcome.kind !== 'job';
 
-export interface ReportingOptions {
+export interface ResultHandlerOptions {
   readonly projection: Projection;
   readonly replica: Replica;
   readonly clock: Clock;
   readonly failed: (error: Error) => void;
   readonly leadership: Leadership;
-  readonly asking: AskingLeader;
-  readonly decideEnd: DecideEnd;
-  readonly nextAskId: () => CommandId;
-  /**
-   * Called when the request has ended. The next one to this target does not have to wait until the result is committed.
-   */
-  readonly ended: (taskId: TaskId, run: number, isAnswer: boolean, nodeId: string) => void;
+  readonly leaderClient: LeaderClient;
+  readonly decideResult: OutcomeDecider;
+  readonly nextRpcId: () => CommandId;
+  /** Called when the request has ended, so that the next request to the target need not wait for the commit. */
+  readonly onRequestEnded: (taskId: TaskId, run: number, didRespond: boolean, nodeId: string) => void;
 }
 
-const isAboutNotices = (outcome: ProposeOutcome): boolean =>
+const isNotificationConflict = (outcome: ProposeOutcome): boolean =>
   outcome.kind === 'not-applied' &&
   (outcome.failed.type === 'failure-untold' || outcome.failed.type === 'failure-told');
 
-/** Brings the result of an attempt to the leader, which decides what follows from it (I3). */
-export class Reporting {
-  readonly #options: ReportingOptions;
-  readonly #progress: HeldProgress;
-  /** Grows when a target accepts a run to work on it, or reports how that goes on, and again when that is applied. */
-  jobsHeard = 0;
+/** Routes the result of an attempt to the leader, and on the leader decides and proposes its consequences (I3). */
+export class ResultHandler {
+  readonly #options: ResultHandlerOptions;
+  readonly #progress: ProgressThrottle;
+  /** Incremented when a target accepts a job or reports on one, and again when that is applied. */
+  jobActivityCount = 0;
 
-  constructor(options: ReportingOptions) {
+  constructor(options: ResultHandlerOptions) {
     this.#options = options;
-    this.#progress = new HeldProgress(options.clock);
+    this.#progress = new ProgressThrottle(options.clock);
   }
 
   stop(): void {
@@ -175,128 +172,129 @@ export class Reporting {
   }
 
   /**
-   * Reports a result of this node. Resolves to true if no new report is needed for a while, and to false if another
-   * node may lead now and has to hear it.
+   * Reports a result from this node. Resolves to true if no retry is needed for a while, and to false if the leader may
+   * have changed and the report must be resent.
    */
   async report(report: AttemptReport): Promise<boolean> {
-    const { leadership, asking, nextAskId } = this.#options;
+    const { leadership, leaderClient, nextRpcId } = this.#options;
     if (leadership.mayDecide) {
-      const isTaken = await this.decide(report);
-      if (!isTaken && leadership.mayDecide) await leadership.untilChange(REPORT_AGAIN_MS);
-      return isTaken;
+      const wasAccepted = await this.decide(report);
+      if (!wasAccepted && leadership.mayDecide) await leadership.waitForChange(REPORT_RETRY_MS);
+      return wasAccepted;
     }
-    const { kind } = await asking.ask(nextAskId(), { type: 'report', report }, REPORT_AGAIN_MS);
-    // The target is told that its report was taken, and may not repeat it.
+    const { kind } = await leaderClient.call(nextRpcId(), { type: 'report', report }, REPORT_RETRY_MS);
+    // An overloaded leader does not count for a job report: the target would get an acknowledgement and might not
+    // retry.
     return kind === 'answered' || (kind === 'overloaded' && report.outcome.kind !== 'job');
   }
 
   /**
-   * Decides, as the leader, what follows from a result. Resolves to whether that is committed, now or before. False
-   * means that this node cannot decide any more.
+   * Decides and proposes the consequences of a result, on the leader. Resolves to true once they are committed, now or
+   * earlier, and to false if this node can no longer commit.
    */
   decide(report: AttemptReport): Promise<boolean> {
     const { outcome } = report;
-    const isOfJob = outcome.kind === 'job' || (outcome.kind === 'response' && outcome.isAccepted === true);
-    if (!isOfJob) return this.#decide(report);
-    this.jobsHeard += 1;
+    const isJobReport = outcome.kind === 'job' || (outcome.kind === 'response' && outcome.isAccepted === true);
+    if (!isJobReport) return this.#decide(report);
+    this.jobActivityCount += 1;
     return this.#decide(report).finally(() => {
-      this.jobsHeard += 1;
+      this.jobActivityCount += 1;
     });
   }
 
-  /** This happens for each run, so it gets by with as few promises as it can (0019). */
+  /** This is the hot path of every run, so it creates as few promises as possible (decision 0019). */
   #decide(report: AttemptReport): Promise<boolean> {
-    const { projection, replica, decideEnd } = this.#options;
+    const { projection, replica, decideResult } = this.#options;
     const refs = refsOfRun(report.taskId, report.run);
     if (projection.findMissing(refs).length > 0) return projection.load(refs).then(() => this.#decide(report));
     return new Promise((resolve) => {
-      const found = this.#find(report);
-      if (found === null || this.#isHeld(report, found.task, found.execution)) return resolve(true);
-      const pairs = decideEnd(found.task, found.execution, report.outcome);
+      const found = this.#findAndRelease(report);
+      if (found === null || this.#deferProgress(report, found.task, found.execution)) return resolve(true);
+      const pairs = decideResult(found.task, found.execution, report.outcome);
       const outcomes: ProposeOutcome[] = [];
       const settle = (outcome: ProposeOutcome): void => {
         if (outcomes.push(outcome) < pairs.length) return;
-        // Another execution of the task ended at the same time, and was told first. So it is decided again what is told
-        // of this one, when the whole entry is applied.
-        if (outcomes.some(isAboutNotices)) resolve(Promise.resolve().then(() => this.#decide(report)));
+        // Another execution of the task ended concurrently and changed its notification state first. Decide again after
+        // the whole entry is applied.
+        if (outcomes.some(isNotificationConflict)) resolve(Promise.resolve().then(() => this.#decide(report)));
         else resolve(outcomes.every(({ kind }) => kind === 'applied' || kind === 'not-applied'));
       };
       for (const pair of pairs) replica.propose(pair, settle);
     });
   }
 
-  /** Progress soon after the last report is written later, unless there is a newer report by then. */
-  #isHeld(report: AttemptReport, task: Task, execution: Execution): boolean {
+  /**
+   * Defers a progress report that closely follows the previous one; a newer report replaces it. Returns whether it was
+   * deferred.
+   */
+  #deferProgress(report: AttemptReport, task: Task, execution: Execution): boolean {
     const { clock, leadership, failed } = this.#options;
     if (report.outcome.kind !== 'job' || report.outcome.status !== 'running') return false;
-    const pauseMs = progressThrottleMs(task, execution, clock.nowMs());
-    if (pauseMs <= 0) return false;
-    this.#progress.hold(report, pauseMs, (latest) => {
+    const delayMs = progressThrottleMs(task, execution, clock.nowMs());
+    if (delayMs <= 0) return false;
+    this.#progress.defer(report, delayMs, (latest) => {
       if (leadership.mayDecide) this.decide(latest).catch(failed);
     });
     return true;
   }
 
-  /**
-   * Finds the attempt that the report is about, and frees its place at the target. Returns null if the attempt is
-   * settled already.
-   */
-  #find({ taskId, run, attempt, outcome }: AttemptReport): { task: Task; execution: Execution } | null {
-    const { projection, replica, ended } = this.#options;
+  /** Finds the attempt of a report and frees its slot. Returns null if the attempt has already ended. */
+  #findAndRelease({ taskId, run, attempt, outcome }: AttemptReport): { task: Task; execution: Execution } | null {
+    const { projection, replica, onRequestEnded } = this.#options;
     const task = projection.entities.task(taskId);
     const execution = projection.entities.execution(taskId, run);
-    // The task was cancelled or removed in the meantime, or the attempt was settled as lost.
-    const isOpenToIt = hasOpenAttempt(execution) || (execution?.state === 'running' && outcome.kind === 'job');
-    if (task === undefined || !isOpenToIt) return null;
-    const held = execution.attempts.at(-1);
-    if (held?.number !== attempt) return null;
-    // While another node is about to take over, nothing is committed. If this attempt's node is lost before it reports
-    // again, the new leader must still know about it.
-    if (replica.core.transfer === null && endsRequest(outcome))
-      ended(taskId, run, outcome.kind === 'response', held.nodeId);
+    // The task may have been cancelled or removed, or the attempt reclaimed as lost.
+    const acceptsReport = hasOpenAttempt(execution) || (execution?.state === 'running' && outcome.kind === 'job');
+    if (task === undefined || !acceptsReport) return null;
+    const lastAttempt = execution.attempts.at(-1);
+    if (lastAttempt?.number !== attempt) return null;
+    // During a leadership transfer nothing is committed, so the claim stays counted. If its node is lost before it
+    // reports again, the leader must still know about it.
+    if (replica.core.transfer === null && outcomeFreesSlot(outcome))
+      onRequestEnded(taskId, run, outcome.kind === 'response', lastAttempt.nodeId);
     return { task, execution };
   }
 }
 
 /**
- * Reports of progress that came soon after the one before. Only the latest one of each attempt is kept, and written
- * after a pause. So a target may report as often as it likes, without filling the log (I10).
+ * Throttles progress reports. Only the latest report of each attempt is kept, and written after a delay, so a target
+ * may report at any rate without filling the log (I10).
  */
-class HeldProgress {
+class ProgressThrottle {
   readonly #clock: Clock;
-  readonly #held = new Map<string, { report: AttemptReport; readonly timer: Timer }>();
+  readonly #deferred = new Map<string, { report: AttemptReport; readonly timer: Timer }>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  hold(report: AttemptReport, pauseMs: number, write: (latest: AttemptReport) => void): void {
-    const key = keyOf(report);
-    const held = this.#held.get(key);
-    if (held !== undefined) {
-      held.report = report;
+  defer(report: AttemptReport, delayMs: number, write: (latest: AttemptReport) => void): void {
+    const key = attemptKeyOf(report);
+    const existing = this.#deferred.get(key);
+    if (existing !== undefined) {
+      existing.report = report;
       return;
     }
-    const timer = this.#clock.setTimer(pauseMs, () => {
-      const latest = this.#held.get(key)?.report;
-      this.#held.delete(key);
+    const timer = this.#clock.setTimer(delayMs, () => {
+      const latest = this.#deferred.get(key)?.report;
+      this.#deferred.delete(key);
       if (latest !== undefined) write(latest);
     });
-    this.#held.set(key, { report, timer });
+    this.#deferred.set(key, { report, timer });
   }
 
-  /** Reports that are not written yet are lost. They were only progress. */
+  /** Drops the deferred reports, which is safe because they only contain progress. */
   stop(): void {
-    for (const { timer } of this.#held.values()) timer.cancel();
-    this.#held.clear();
+    for (const { timer } of this.#deferred.values()) timer.cancel();
+    this.#deferred.clear();
   }
 }
 
 /**
- * Results that come soon after each other are reported together. Each one alone would cost the leader a turn, an entry
- * and a flush, and every node its messages. A result that comes alone is reported at once.
+ * Batches results that arrive close together. Each alone would cost the leader a turn, a log entry and a flush, plus
+ * messages to every node. An isolated result is reported immediately.
  */
-export class ResultsTogether {
+export class ResultBatcher {
   readonly #clock: Clock;
   #waiting: (() => void)[] = [];
   #timer: Timer | null = null;
@@ -307,22 +305,25 @@ export class ResultsTogether {
 
   add(report: () => void): void {
     this.#waiting.push(report);
-    if (this.#timer === null) this.release();
+    if (this.#timer === null) this.flush();
   }
 
-  /** Reports what waits, without waiting longer. Later results wait for their full time again. */
-  release(): void {
+  /** Reports the current batch now, and restarts the batching window. */
+  flush(): void {
     const waiting = this.#waiting;
     if (waiting.length === 0) return;
     this.#waiting = [];
     this.#timer?.cancel();
-    this.#timer = this.#clock.setTimer(RESULTS_GATHERED_MS, () => {
+    this.#timer = this.#clock.setTimer(RESULT_BATCH_WINDOW_MS, () => {
       this.#timer = null;
-      this.release();
+      this.flush();
     });
     for (const report of waiting) report();
   }
 }
 
-/** A program that is connected to another node may have it now. */
-const GOES_ON_AT_ONCE: ReadonlySet<WithheldReason> = new Set(['may_not_send', 'given_back', 'no_receiver']);
+/**
+ * Reasons for which a withheld run is retried without delay. For example, a worker at another node may be able to take
+ * it.
+ */
+const IMMEDIATE_RETRY_REASONS: ReadonlySet<WithheldReason> = new Set(['may_not_send', 'given_back', 'no_receiver']);

@@ -2,16 +2,17 @@ import type { Clock, Timer } from '../../clock.ts';
 import { SEND_LEASE_MS, SEND_LEASE_RENEW_MS } from '../limits.ts';
 
 /**
- * The right to send callbacks. A leader that this node does not hear may have cancelled a claim. So a node sends only
- * for a limited time after the leader was confirmed, counted from when it *asked* for that, on its monotonic clock. A
- * leader that cancels a claim waits until the node has applied that, or until its lease must have ended (I6).
+ * The send lease is a node's time-limited right to send callbacks. A leader that the node cannot reach may have
+ * cancelled a claim, so the node sends only for a limited time after it has confirmed the leader. The lease runs from
+ * when the confirmation was *requested*, on the monotonic clock. A leader that cancels a claim waits until the node has
+ * applied that, or until its lease must have expired (I6).
  */
 interface SendLeaseOptions {
   readonly clock: Clock;
   /** Resolves to whether a majority has confirmed the leader after this was called. */
   readonly confirm: () => Promise<boolean>;
-  /** Whether this node is alone. Then nobody can take over from it, and it needs no lease. */
-  readonly isAlone: () => boolean;
+  /** Whether this is a single-node cluster, which has no failover and needs no lease. */
+  readonly isSingleNode: () => boolean;
   /** Whether there is anything to send. */
   readonly isNeeded: () => boolean;
 }
@@ -19,7 +20,7 @@ interface SendLeaseOptions {
 export class SendLease {
   readonly #options: SendLeaseOptions;
   #untilMs = Number.NEGATIVE_INFINITY;
-  #asking = false;
+  #isRenewing = false;
   #timer: Timer | null = null;
   #waiting: ((held: boolean) => void)[] = [];
 
@@ -28,55 +29,55 @@ export class SendLease {
   }
 
   get isHeld(): boolean {
-    const { isAlone, clock } = this.#options;
-    return isAlone() || clock.monotonicMs() < this.#untilMs;
+    const { isSingleNode, clock } = this.#options;
+    return isSingleNode() || clock.monotonicMs() < this.#untilMs;
   }
 
   /**
-   * Called when something is to be sent. The request may have to wait in line, so the rest of the lease must be long
-   * enough. A lease that is a second old is therefore renewed now. Returns whether there is a lease.
+   * Call this before sending. The request may be queued, so the remaining lease must be long enough: a lease that is a
+   * second old is renewed now. Returns whether the lease is held.
    */
-  keep(): boolean {
-    if (this.#options.isAlone()) return true;
-    const leftMs = this.#untilMs - this.#options.clock.monotonicMs();
-    if (leftMs <= SEND_LEASE_MS - SEND_LEASE_RENEW_MS) this.#ask();
-    this.#arm();
-    return leftMs > 0;
+  renewIfNeeded(): boolean {
+    if (this.#options.isSingleNode()) return true;
+    const remainingMs = this.#untilMs - this.#options.clock.monotonicMs();
+    if (remainingMs <= SEND_LEASE_MS - SEND_LEASE_RENEW_MS) this.#renew();
+    this.#armTimer();
+    return remainingMs > 0;
   }
 
-  /** Resolves at once if there is a lease. */
+  /** Resolves to whether the lease is held: immediately if it is, otherwise after one renewal attempt. */
   acquire(): Promise<boolean> {
-    if (this.keep()) return Promise.resolve(true);
-    return new Promise((settle) => this.#waiting.push(settle));
+    if (this.renewIfNeeded()) return Promise.resolve(true);
+    return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
   stop(): void {
     this.#timer?.cancel();
     this.#timer = null;
-    for (const settle of this.#waiting.splice(0)) settle(false);
+    for (const resolve of this.#waiting.splice(0)) resolve(false);
   }
 
-  #ask(): void {
-    if (this.#asking) return;
-    this.#asking = true;
-    const askedAtMs = this.#options.clock.monotonicMs();
-    const answered = (confirmed: boolean): void => {
-      this.#asking = false;
-      if (confirmed) this.#untilMs = Math.max(this.#untilMs, askedAtMs + SEND_LEASE_MS);
+  #renew(): void {
+    if (this.#isRenewing) return;
+    this.#isRenewing = true;
+    const requestedAtMs = this.#options.clock.monotonicMs();
+    const onResponse = (confirmed: boolean): void => {
+      this.#isRenewing = false;
+      if (confirmed) this.#untilMs = Math.max(this.#untilMs, requestedAtMs + SEND_LEASE_MS);
       const { isHeld } = this;
-      for (const settle of this.#waiting.splice(0)) settle(isHeld);
+      for (const resolve of this.#waiting.splice(0)) resolve(isHeld);
     };
-    this.#options.confirm().then(answered, () => answered(false));
+    this.#options.confirm().then(onResponse, () => onResponse(false));
   }
 
   /** Renews the lease while it is needed, so that callbacks seldom wait for it. */
-  #arm(): void {
+  #armTimer(): void {
     if (this.#timer !== null) return;
     this.#timer = this.#options.clock.setTimer(SEND_LEASE_RENEW_MS, () => {
       this.#timer = null;
       if (!this.#options.isNeeded()) return;
-      this.#ask();
-      this.#arm();
+      this.#renew();
+      this.#armTimer();
     });
   }
 }

@@ -17,136 +17,143 @@ import { effectiveCallbackUrl, isReceiverUrl } from '../../tasks/receiver.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import type { Scheduler } from '../due/scheduler.ts';
 import type { TargetHealth } from '../due/target-health.ts';
-import { createHistogram, type RunningHistogram } from '../histogram.ts';
-import { jobToken } from '../job-tokens.ts';
-import { GIVE_BACK_MAX_MS, SETTLE_BATCH } from '../limits.ts';
-import type { AskingLeader } from '../log/asking.ts';
+import { createHistogram, type HistogramRecorder } from '../histogram.ts';
+import { createReportToken } from '../job-tokens.ts';
+import { CLAIM_RELEASE_TIMEOUT_MS, RECLAIM_BATCH_SIZE } from '../limits.ts';
+import type { LeaderClient } from '../log/asking.ts';
 import type { AttemptReport } from '../log/peer-notes.ts';
 import type { Replica } from '../log/replica.ts';
-import type { SharedParts } from '../shared-parts.ts';
-import { AttemptsInHand, HeldClaims, type InHand, isAwaited, isOpen, keyOf } from './attempts-in-hand.ts';
-import { keepingRates } from './keeping-rates.ts';
-import { endsRequest, outcomeOf, Reporting, TellingOutcomes } from './reporting.ts';
+import type { SharedDeps } from '../shared-parts.ts';
+import {
+  attemptKeyOf,
+  type InFlightAttempt,
+  InFlightAttempts,
+  isAttemptOpen,
+  isResultUrgent,
+  Preclaims,
+} from './attempts-in-hand.ts';
+import { createRatePacer } from './keeping-rates.ts';
+import { outcomeFreesSlot, ResultHandler, ResultReporter, toAttemptOutcome } from './reporting.ts';
 import { SendLease } from './send-lease.ts';
 
 /**
- * Sends the callbacks that were claimed for this start of this node, and no others (I6). It needs a lease for that.
- * Results are reported to the leader until the state says that the attempt has ended.
+ * The dispatcher sends the callbacks that were claimed for this incarnation of this node, and no others (I6), while it
+ * holds the send lease. It reports each result to the leader until the replicated state shows that the attempt has
+ * ended.
  */
-interface SendingOptions {
+interface DispatcherOptions {
   readonly projection: Projection;
   readonly replica: Replica;
   readonly sender: Sender;
   readonly clock: Clock;
   readonly self: Required<ClaimHolder>;
-  readonly identity: Pick<SharedParts['identity'], 'clusterId'>;
+  readonly identity: Pick<SharedDeps['identity'], 'clusterId'>;
   readonly lease: Lease;
   readonly health: Pick<TargetHealth, 'breakerOf'>;
   readonly planner: Pick<SchedulePlanner, 'resolveCalendars'>;
   /**
-   * Resolves to true if the leader has accepted the report. Resolves to false after a while, or if another node may
-   * lead now.
+   * Resolves to true if the leader has accepted the report, and to false after a timeout or a possible leader change.
    */
   readonly report: (report: AttemptReport) => Promise<boolean>;
   /**
-   * Called when a request has ended or was not sent. The next one to this target does not have to wait until the result
-   * is committed.
+   * Called when a request has ended or was withheld, so that the next request to the target need not wait for the
+   * commit.
    */
-  readonly ended: (taskId: TaskId, run: number, isAnswer: boolean) => void;
+  readonly onRequestEnded: (taskId: TaskId, run: number, didRespond: boolean) => void;
   readonly failed: (error: Error) => void;
-  /** This node's limit of requests in flight. */
+  /** This node's in-flight request limit. */
   readonly maxInFlight?: number;
   /** The secret that signs the callbacks of tasks without a `signature`. */
   readonly signature?: string | null;
-  /** Where this node accepts HTTP, or null if it does not say. */
+  /** Returns this node's advertised HTTP URL, or null if it has none. */
   readonly httpUrl?: (() => string | null) | null;
 }
 
-/** The right to send, see send-lease.ts. */
+/** The time-limited right to send callbacks; see `send-lease.ts`. */
 export interface Lease {
   readonly isHeld: boolean;
-  keep(): boolean;
+  renewIfNeeded(): boolean;
   acquire(): Promise<boolean>;
 }
 
-export class Sending {
-  readonly #options: SendingOptions;
-  readonly #inHand = new AttemptsInHand();
+export class Dispatcher {
+  readonly #options: DispatcherOptions;
+  readonly #inFlight = new InFlightAttempts();
   /**
-   * Claims that were applied in this turn. If the same turn also settles them, as when a node catches up, they are not
+   * Claims that were applied in this turn. A claim that also ends in the same turn, as when a node catches up, is not
    * sent.
    */
   #claimed: { readonly taskId: TaskId; readonly run: number; readonly attempt: number }[] = [];
-  readonly #held: HeldClaims;
-  readonly #telling: TellingOutcomes;
-  #keepsAhead = true;
-  #leaving: Timer | null = null;
+  readonly #preclaims: Preclaims;
+  readonly #reporter: ResultReporter;
+  #acceptsPreclaims = true;
+  #shutdownTimer: Timer | null = null;
   readonly attempts = { succeeded: 0, failed: 0, error: 0, withheld: 0, lost: 0 };
-  readonly latenessSeconds: RunningHistogram = createHistogram([
+  readonly latenessSeconds: HistogramRecorder = createHistogram([
     0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 60,
   ]);
   fires = 0;
-  /** Executions of the whole cluster that failed for good, as far as this process has applied them. */
+  /** The number of permanently failed executions in the cluster that this process has applied. */
   deadLetters = 0;
 
-  constructor(options: SendingOptions) {
+  constructor(options: DispatcherOptions) {
     this.#options = options;
-    this.#held = new HeldClaims(options.clock, () => options.replica.readBarrier(), options.maxInFlight);
-    this.#telling = new TellingOutcomes(options);
+    this.#preclaims = new Preclaims(options.clock, () => options.replica.readBarrier(), options.maxInFlight);
+    this.#reporter = new ResultReporter(options);
   }
 
-  get inHand(): number {
-    return this.#inHand.size;
+  get inFlightCount(): number {
+    return this.#inFlight.size;
   }
-  /** How many of them wait for their due time. */
-  get heldAhead(): number {
-    return this.#held.size;
+  /** The number of preclaims that wait for their due time. */
+  get preclaimCount(): number {
+    return this.#preclaims.size;
   }
 
   /**
-   * This node is about to end. What is not due yet, or waits for a lease, is given back, now and from now on. If nobody
-   * leads who could accept that, the node ends all the same, and the next leader settles it.
+   * Part of the graceful shutdown: returns all claims that are not due yet or wait for a lease, and any that arrive
+   * later. If no leader accepts them, the node stops anyway and the next leader reclaims them.
    */
-  giveBackAhead(isAlone: boolean): void {
-    this.#keepsAhead = false;
-    for (const inHand of this.#inHand.all) this.#giveBack(inHand);
-    this.#leaving = this.#options.clock.setTimer(GIVE_BACK_MAX_MS, () => {
-      // Requests that are still in line after this time wait for a slow target. Other nodes can send them.
-      if (!isAlone) for (const inHand of this.#inHand.all) this.#options.sender.withhold(keyOf(inHand));
-      this.#telling.leaveGivenBack(this.#inHand.all);
+  returnUnsentClaims(isAlone: boolean): void {
+    this.#acceptsPreclaims = false;
+    for (const entry of this.#inFlight.all) this.#returnClaim(entry);
+    this.#shutdownTimer = this.#options.clock.setTimer(CLAIM_RELEASE_TIMEOUT_MS, () => {
+      // Requests that are still queued by now are waiting for a slow target. Other nodes can send them.
+      if (!isAlone) for (const entry of this.#inFlight.all) this.#options.sender.withhold(attemptKeyOf(entry));
+      this.#reporter.abandonReturned(this.#inFlight.all);
     });
   }
 
-  /** Nothing is reported any more. The next leader settles what is left. */
+  /** Stops reporting. The next leader reclaims the remaining claims. */
   stop(): void {
-    this.#held.stop();
-    this.#telling.stop(this.#inHand.all);
+    this.#preclaims.stop();
+    this.#reporter.stop(this.#inFlight.all);
   }
 
-  /** Reports the results that wait for others. */
-  tellNow(): void {
-    this.#telling.tellNow();
+  /** Reports the batched results immediately. */
+  flushResults(): void {
+    this.#reporter.flush();
   }
 
   /** Resolves when the results of everything that was sent are committed. */
   async idle(): Promise<void> {
-    await this.#telling.idle();
-    this.#leaving?.cancel();
+    await this.#reporter.idle();
+    this.#shutdownTimer?.cancel();
   }
 
-  applied(content: EntryContent, results: readonly ApplyResult[]): void {
-    for (const [at, pair] of content.pairs.entries()) {
-      if (results[at]?.applied !== true) continue;
-      for (const event of pair.events) this.#follow(event);
+  onApplied(content: EntryContent, results: readonly ApplyResult[]): void {
+    for (const [index, pair] of content.pairs.entries()) {
+      if (results[index]?.applied !== true) continue;
+      for (const event of pair.events) this.#handleEvent(event);
     }
   }
 
   /**
-   * A snapshot has replaced the state. It does not tell what happened to the tasks, so nothing that waits may be sent.
-   * Claims that were made for this node in the meantime are found in the state.
+   * A snapshot does not show which tasks have changed, so all waiting attempts are superseded. Claims that were made
+   * for this node in the meantime are read from the new state.
    */
-  replaced(): void {
-    for (const inHand of this.#inHand.all) this.#supersede(inHand);
+  onSnapshotInstalled(): void {
+    for (const entry of this.#inFlight.all) this.#supersede(entry);
     this.#claimed = [];
     this.#findClaims().catch(this.#options.failed);
   }
@@ -155,103 +162,101 @@ export class Sending {
     const { projection, replica } = this.#options;
     let after: RunRef | null = null;
     for (;;) {
-      const claims: readonly RunRef[] = await projection.openClaims(after, SETTLE_BATCH);
+      const claims: readonly RunRef[] = await projection.openClaims(after, RECLAIM_BATCH_SIZE);
       const last = claims.at(-1);
       if (last === undefined) return;
       for (const { taskId, run } of claims) {
         const execution = await projection.readExecution(taskId, run);
-        const held = execution?.attempts.at(-1);
-        if (held === undefined || execution?.state === 'running' || !this.#isOwn(held)) continue;
-        if (isFromEarlierIncarnation(held, projection.entities.meta())) continue;
-        const claim = { taskId, run, attempt: held.number };
-        if (this.#inHand.get(claim) === undefined) this.#claimed.push(claim);
+        const lastAttempt = execution?.attempts.at(-1);
+        if (lastAttempt === undefined || execution?.state === 'running' || !this.#isOwn(lastAttempt)) continue;
+        if (isFromEarlierIncarnation(lastAttempt, projection.entities.meta())) continue;
+        const claim = { taskId, run, attempt: lastAttempt.number };
+        if (this.#inFlight.get(claim) === undefined) this.#claimed.push(claim);
       }
       after = last;
       replica.wake();
     }
   }
 
-  /**
-   * Called at the end of a turn, when everything that is known to be committed is applied. What is still claimed is
-   * sent now.
-   */
-  turned(): void {
+  /** Sends the claims that are still open at the end of a turn, after all known committed entries are applied. */
+  afterTurn(): void {
     if (this.#claimed.length === 0) return;
     const claimed = this.#claimed;
     this.#claimed = [];
-    for (const { taskId, run, attempt } of claimed) this.#begin(taskId, run, attempt);
+    for (const { taskId, run, attempt } of claimed) this.#startAttempt(taskId, run, attempt);
   }
 
-  #begin(taskId: TaskId, run: number, attempt: number): void {
+  #startAttempt(taskId: TaskId, run: number, attempt: number): void {
     const { projection, failed } = this.#options;
     const refs = refsOfRun(taskId, run);
     if (projection.findMissing(refs).length > 0) {
-      projection.load(refs, false).then(() => this.#begin(taskId, run, attempt), failed);
+      projection.load(refs, false).then(() => this.#startAttempt(taskId, run, attempt), failed);
       return;
     }
     const task = projection.entities.task(taskId);
     const execution = projection.entities.execution(taskId, run);
-    const known = this.#inHand.get({ taskId, run, attempt });
-    if (known !== undefined) {
-      // It may wait for a due time that does not matter any more.
-      if (isOpen(execution, attempt) && !isPreclaimed(execution)) known.fallDue?.();
+    const existing = this.#inFlight.get({ taskId, run, attempt });
+    if (existing !== undefined) {
+      // The attempt may be waiting for a due time that a clock correction has made obsolete.
+      if (isAttemptOpen(execution, attempt) && !isPreclaimed(execution)) existing.makeDue?.();
       return;
     }
-    if (task === undefined || !isOpen(execution, attempt)) {
-      this.#options.ended(taskId, run, false);
+    if (task === undefined || !isAttemptOpen(execution, attempt)) {
+      this.#options.onRequestEnded(taskId, run, false);
       return;
     }
-    const inHand = this.#take(task, execution, attempt);
-    if (isPreclaimed(execution)) this.#hold(task, execution, inHand);
-    else this.#sendUnderLease(task, execution, inHand);
+    const entry = this.#track(task, execution, attempt);
+    if (isPreclaimed(execution)) this.#holdUntilDue(task, execution, entry);
+    else this.#sendUnderLease(task, execution, entry);
   }
 
   /**
-   * Holds the claim until its due time, by cluster time. It keeps the lease meanwhile, because later there may be no
-   * leader to ask for one.
+   * Holds a preclaim until its due time, by cluster time. The lease is renewed in the meantime, because there may be no
+   * leader to grant one later.
    */
-  #hold(task: Task, execution: Execution, inHand: InHand): void {
+  #holdUntilDue(task: Task, execution: Execution, entry: InFlightAttempt): void {
     const { lease, clock, failed } = this.#options;
-    const send = (): void => this.#sendUnderLease(task, execution, inHand);
-    const takeBack = this.#held.hold(execution.scheduledAtMs, () => {
+    const send = (): void => this.#sendUnderLease(task, execution, entry);
+    const cancelWait = this.#preclaims.hold(execution.scheduledAtMs, () => {
       if (clock.nowMs() - execution.scheduledAtMs <= MISFIRE_AFTER_MS) return send();
-      // The machine has slept, or its clock was set. So the run was missed, and the leader decides by `misfire`.
-      inHand.takeBack = () => !inHand.isGivenBack;
-      this.#giveBack(inHand);
+      // The machine was suspended or its clock was stepped, so the run is a misfire. The leader applies the `misfire`
+      // policy.
+      entry.cancelWait = () => !entry.isReturned;
+      this.#returnClaim(entry);
     });
-    inHand.takeBack = takeBack;
-    inHand.fallDue = () => {
-      if (takeBack()) send();
+    entry.cancelWait = cancelWait;
+    entry.makeDue = () => {
+      if (cancelWait()) send();
     };
-    if (inHand.superseded || !this.#keepsAhead) this.#giveBack(inHand);
+    if (entry.isSuperseded || !this.#acceptsPreclaims) this.#returnClaim(entry);
     else lease.acquire().catch(failed);
   }
 
-  /** Gives back a claim that waits for its time or for a lease. Nothing was sent for it. */
-  #giveBack(inHand: InHand): void {
-    if (inHand.takeBack?.() !== true) return;
-    inHand.isGivenBack = true;
-    const { taskId, run, attempt } = inHand;
+  /** Returns an unsent claim that waits for its due time or for a lease. */
+  #returnClaim(entry: InFlightAttempt): void {
+    if (entry.cancelWait?.() !== true) return;
+    entry.isReturned = true;
+    const { taskId, run, attempt } = entry;
     const report: AttemptReport = { taskId, run, attempt, outcome: { kind: 'withheld', changed: true } };
-    // An entry is being applied just now, and must be complete first.
-    queueMicrotask(() => this.#settled(inHand, report, { kind: 'withheld', reason: 'may_not_send' }));
+    // Wait until the current entry is completely applied.
+    queueMicrotask(() => this.#handleOutcome(entry, report, { kind: 'withheld', reason: 'may_not_send' }));
   }
 
-  #sendUnderLease(task: Task, execution: Execution, inHand: InHand): void {
+  #sendUnderLease(task: Task, execution: Execution, entry: InFlightAttempt): void {
     const { lease, failed } = this.#options;
-    if (lease.keep()) this.#send(task, execution, inHand);
+    if (lease.renewIfNeeded()) this.#send(task, execution, entry);
     else {
-      inHand.takeBack = () => !inHand.isGivenBack;
-      // If there is no lease, the sender does not send it, and another node gets it.
+      entry.cancelWait = () => !entry.isReturned;
+      // Without a lease, the sender withholds the request and another node gets the claim.
       lease.acquire().then(() => {
-        inHand.takeBack = null;
-        if (!inHand.isGivenBack) this.#send(task, execution, inHand);
+        entry.cancelWait = null;
+        if (!entry.isReturned) this.#send(task, execution, entry);
       }, failed);
-      if (!this.#keepsAhead) this.#giveBack(inHand);
+      if (!this.#acceptsPreclaims) this.#returnClaim(entry);
     }
   }
 
-  #follow(event: TaskEvent): void {
+  #handleEvent(event: TaskEvent): void {
     if (event.type === 'ExecutionFailed') this.deadLetters += 1;
     switch (event.type) {
       case 'ExecutionClaimed':
@@ -262,27 +267,28 @@ export class Sending {
       }
       case 'TaskPaused':
       case 'TaskUpdated':
-        for (const inHand of this.#inHand.ofTask(event.taskId)) this.#supersede(inHand);
+        for (const entry of this.#inFlight.ofTask(event.taskId)) this.#supersede(entry);
         return;
-      // A leader that has not applied this yet may still make claims. #take finds the pause in the state then.
+      // A leader that has not applied this event may still make claims. `#track` then finds the pause in the state.
       case 'SchedulingPaused':
-        for (const inHand of this.#inHand.all) this.#supersede(inHand);
+        for (const entry of this.#inFlight.all) this.#supersede(entry);
         return;
       case 'TaskReplanned':
-        // Clocks were set back. What was due by the wrong one does not wait until it is due by the right one.
-        if (event.setRight !== undefined) this.#claimed.push(...this.#inHand.ofTask(event.taskId));
+        // After a backward clock step, runs that were due by the wrong clock are sent without waiting for the corrected
+        // one.
+        if (event.setRight !== undefined) this.#claimed.push(...this.#inFlight.ofTask(event.taskId));
         return;
       case 'TaskCancelled':
-        for (const inHand of this.#inHand.ofTask(event.taskId)) {
-          this.#over(inHand);
-          // The request may have ended before the present leadership began, which counted it as open. No result will
-          // follow that could correct this.
-          if (inHand.isEnded) this.#options.ended(inHand.taskId, inHand.run, false);
+        for (const entry of this.#inFlight.ofTask(event.taskId)) {
+          this.#finish(entry);
+          // The request may have ended before the current term, whose leader counted it as open. No result will follow
+          // to correct that.
+          if (entry.isEnded) this.#options.onRequestEnded(entry.taskId, entry.run, false);
         }
         return;
       case 'ExecutionsWithdrawn':
-        for (const inHand of this.#inHand.ofTask(event.taskId))
-          if (event.runs.includes(inHand.run)) this.#over(inHand, this.#isReplaced(event.taskId));
+        for (const entry of this.#inFlight.ofTask(event.taskId))
+          if (event.runs.includes(entry.run)) this.#finish(entry, this.#isReplaced(event.taskId));
         return;
       case 'ExecutionSucceeded':
       case 'ExecutionFailed':
@@ -291,8 +297,8 @@ export class Sending {
       case 'AttemptFailed':
       case 'AttemptLost':
       case 'AttemptWithheld': {
-        const inHand = this.#inHand.get(event);
-        if (inHand !== undefined) this.#over(inHand);
+        const entry = this.#inFlight.get(event);
+        if (entry !== undefined) this.#finish(entry);
         return;
       }
       default:
@@ -301,59 +307,62 @@ export class Sending {
   }
 
   /**
-   * A callback that waits for its target makes room at once. Otherwise many claims in a row could fill the sender
-   * (I10).
+   * Prevents an attempt from being sent. A queued callback is withheld immediately, or repeated claims could fill the
+   * sender (I10).
    */
-  #supersede(inHand: InHand): void {
-    inHand.superseded = true;
-    this.#options.sender.withhold(keyOf(inHand));
-    this.#giveBack(inHand);
+  #supersede(entry: InFlightAttempt): void {
+    entry.isSuperseded = true;
+    this.#options.sender.withhold(attemptKeyOf(entry));
+    this.#returnClaim(entry);
   }
 
-  /** A claim without an instance is for the instance that was known when it was applied. */
+  /** A claim without an instance belongs to the instance that was recorded when it was applied. */
   #isOwn({ nodeId, incarnation, instance }: ClaimHolder): boolean {
     const { self, projection } = this.#options;
     if (nodeId !== self.nodeId || incarnation !== self.incarnation) return false;
     return (instance ?? projection.entities.meta().nodes[nodeId]?.instance) === self.instance;
   }
 
-  /** With the other policies, runs are withdrawn only before they are sent, or because their task was paused then. */
+  /**
+   * Whether the task has `overlap: replace`. With other policies, runs are withdrawn only before they are sent, or
+   * because their task was paused.
+   */
   #isReplaced(taskId: TaskId): boolean {
     return this.#options.projection.entities.task(taskId)?.definition.overlap === 'replace';
   }
 
-  /** If another run takes its place at the target, its request has to end as well. */
-  #over(inHand: InHand, isReplaced = false): void {
-    inHand.over = true;
-    this.#supersede(inHand);
-    if (isReplaced) this.#options.sender.cancel(keyOf(inHand));
-    inHand.tellOver?.();
+  /** Marks an attempt as finished. If another run replaces it, its request is cancelled as well. */
+  #finish(entry: InFlightAttempt, isReplaced = false): void {
+    entry.isFinished = true;
+    this.#supersede(entry);
+    if (isReplaced) this.#options.sender.cancel(attemptKeyOf(entry));
+    entry.notifyFinished?.();
   }
 
-  #take(task: Task, execution: Execution, attempt: number): InHand {
+  #track(task: Task, execution: Execution, attempt: number): InFlightAttempt {
     const { taskId, run } = execution;
-    const isHeld = this.#options.projection.entities.meta().schedulingPaused === true;
-    const superseded = isHeld || task.state !== 'scheduled' || execution.attempts.at(-1)?.version !== task.version;
+    const isPaused = this.#options.projection.entities.meta().schedulingPaused === true;
+    const isSuperseded = isPaused || task.state !== 'scheduled' || execution.attempts.at(-1)?.version !== task.version;
     const state = {
-      superseded,
-      over: false,
-      tellOver: null,
-      takeBack: null,
-      fallDue: null,
-      isGivenBack: false,
+      isSuperseded,
+      isFinished: false,
+      notifyFinished: null,
+      cancelWait: null,
+      makeDue: null,
+      isReturned: false,
       isEnded: false,
     };
-    const inHand: InHand = { taskId, run, attempt, isAwaited: isAwaited(task, execution), ...state };
-    this.#inHand.add(inHand);
-    return inHand;
+    const entry: InFlightAttempt = { taskId, run, attempt, isUrgent: isResultUrgent(task, execution), ...state };
+    this.#inFlight.add(entry);
+    return entry;
   }
 
-  #send(task: Task, execution: Execution, inHand: InHand): void {
+  #send(task: Task, execution: Execution, entry: InFlightAttempt): void {
     const { sender, clock, replica, lease, health, planner } = this.#options;
-    const { taskId, run, attempt } = inHand;
+    const { taskId, run, attempt } = entry;
     const { callback, timeoutMs = DEFAULT_TIMEOUT_MS, limit } = task.definition;
     const signature = task.definition.signature ?? this.#options.signature ?? undefined;
-    const report = this.#reportOf(task, execution, attempt);
+    const report = this.#reportEndpointOf(task, execution, attempt);
     const { headers, body } = toWirePayload(overrideCallbackBody(callback, execution.own));
     const url = effectiveCallbackUrl(task.definition);
     const { trigger, scheduledAtMs } = execution;
@@ -364,7 +373,7 @@ export class Sending {
     if (attempt === 1) this.fires += 1;
     sender.send(
       {
-        key: keyOf(inHand),
+        key: attemptKeyOf(entry),
         executionId: execution.executionId,
         taskId,
         scheduledAtMs,
@@ -385,85 +394,97 @@ export class Sending {
         ...(isReceiverUrl(url) ? { deadlineMs: jobDeadlineOf(task.definition) } : {}),
       },
       () => {
-        // It may have waited in line for too long.
-        if (inHand.superseded || !lease.isHeld || clock.nowMs() >= runExpiresAtMs(task, execution)) return false;
-        // A run that waited for its target is late for a good reason.
+        // The attempt may have been superseded, lost its lease or expired while it was queued.
+        if (entry.isSuperseded || !lease.isHeld || clock.nowMs() >= runExpiresAtMs(task, execution)) return false;
+        // Backfills and runs that waited behind a circuit breaker are late by design, so they are not measured.
         if (attempt === 1 && execution.trigger !== 'backfill' && health.breakerOf(task.definition) === null)
           this.latenessSeconds.observe(Math.max(0, clock.nowMs() - execution.scheduledAtMs) / 1_000);
         return true;
       },
       (outcome) =>
-        this.#settled(inHand, { taskId, run, attempt, outcome: outcomeOf(outcome, report !== undefined) }, outcome),
+        this.#handleOutcome(
+          entry,
+          { taskId, run, attempt, outcome: toAttemptOutcome(outcome, report !== undefined) },
+          outcome,
+        ),
     );
-    // This may have happened while the lease was asked for.
-    if (inHand.superseded) sender.withhold(keyOf(inHand));
+    // The attempt may have been superseded while it waited for the lease.
+    if (entry.isSuperseded) sender.withhold(attemptKeyOf(entry));
   }
 
-  /** Where and with which token the target reports how the run ends. Undefined if its answer says that. */
-  #reportOf({ definition }: Task, { executionId, run }: Execution, attempt: number): CallbackRequest['report'] {
+  /**
+   * Returns the URL and token with which the target reports the end of a job. Undefined if the response ends the run.
+   */
+  #reportEndpointOf({ definition }: Task, { executionId, run }: Execution, attempt: number): CallbackRequest['report'] {
     const { projection, httpUrl } = this.#options;
     const { reportKey } = projection.entities.meta();
     if (definition.completion !== 'report' || reportKey === undefined) return undefined;
     const url = httpUrl?.() ?? null;
     return {
       url: url === null ? null : `${url.replace(/\/+$/, '')}/v1/executions/${executionId}/report`,
-      token: jobToken(reportKey, executionId, run, attempt),
+      token: createReportToken(reportKey, executionId, run, attempt),
     };
   }
 
-  #settled(inHand: InHand, report: AttemptReport, outcome: CallbackOutcome): void {
-    this.#count(outcome);
-    inHand.isEnded = true;
-    if (inHand.over || endsRequest(report.outcome))
-      this.#options.ended(inHand.taskId, inHand.run, outcome.kind === 'response');
-    this.#telling.tell(inHand, report, () => this.#inHand.remove(inHand));
+  #handleOutcome(entry: InFlightAttempt, report: AttemptReport, outcome: CallbackOutcome): void {
+    this.#countOutcome(outcome);
+    entry.isEnded = true;
+    if (entry.isFinished || outcomeFreesSlot(report.outcome))
+      this.#options.onRequestEnded(entry.taskId, entry.run, outcome.kind === 'response');
+    this.#reporter.submit(entry, report, () => this.#inFlight.remove(entry));
   }
 
-  #count(outcome: CallbackOutcome): void {
+  #countOutcome(outcome: CallbackOutcome): void {
     if (outcome.kind === 'response')
       this.attempts[outcome.status >= 200 && outcome.status < 300 ? 'succeeded' : 'failed'] += 1;
     else this.attempts[outcome.kind] += 1;
   }
 }
 
-/** Continues the trace of the request that has made the run. Others begin one, which is the same for all attempts. */
+/**
+ * Continues the trace of the request that created the run. Other runs start a new trace, which all of their attempts
+ * share.
+ */
 function traceOf(task: Task, { executionId, trigger, trace = task.trace }: Execution, clusterId: string): string {
   if (trace !== undefined && trigger !== 'backfill') return trace;
   const ids = hash('sha256', `${clusterId}/${executionId}`);
   return `00-${ids.slice(0, 32)}-${ids.slice(32, 48)}-01`;
 }
 
-interface CreateSendingOptions extends SharedParts {
-  readonly asking: AskingLeader;
+interface DeliveryDeps extends SharedDeps {
+  readonly leaderClient: LeaderClient;
   readonly scheduler: Scheduler;
 }
 
-export type Callbacks = ReturnType<typeof createSending>;
+export type Delivery = ReturnType<typeof createDelivery>;
 
-/** Creates what sends this node's callbacks: under a lease, and with a report of each result to the leader. */
-export function createSending(options: CreateSendingOptions) {
+/**
+ * Creates the components that deliver this node's callbacks: the dispatcher, its send lease, the rate pacer and the
+ * result handler.
+ */
+export function createDelivery(options: DeliveryDeps) {
   const { identity, replica, scheduler, meta } = options;
-  const sender = keepingRates({
+  const sender = createRatePacer({
     ...options,
     rateOf: (limit) => meta().limits?.[limit]?.rate,
-    holders: scheduler.claimer.rateHolders,
+    rateOwners: scheduler.claimer.rateOwners,
   });
   const lease = new SendLease({
     ...options,
     confirm: () => replica.readBarrier(),
-    isNeeded: () => sending.inHand > 0,
+    isNeeded: () => dispatcher.inFlightCount > 0,
   });
-  const reporting = new Reporting({
+  const resultHandler = new ResultHandler({
     ...options,
-    ended: (...about) => scheduler.ended(...about),
+    onRequestEnded: (...args) => scheduler.onRequestEnded(...args),
   });
-  const sending: Sending = new Sending({
+  const dispatcher: Dispatcher = new Dispatcher({
     ...options,
     sender,
     self: identity,
     lease,
-    report: (report) => reporting.report(report),
-    ended: (...about) => scheduler.ended(...about),
+    report: (report) => resultHandler.report(report),
+    onRequestEnded: (...args) => scheduler.onRequestEnded(...args),
   });
-  return { lease, reporting, sender, sending };
+  return { lease, resultHandler, sender, dispatcher };
 }

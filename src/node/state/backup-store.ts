@@ -12,12 +12,12 @@ import { addBackupRecord, type BackupRecord, UNFINISHED_BACKUP_SUFFIX } from '..
 import { finishSnapshotInstall } from '../../store/snapshots/snapshot-install.ts';
 import { assertNoLogGap } from '../../store/state/projection-repair.ts';
 import { openProjection, type SqliteProjection } from '../../store/state/sqlite-projection.ts';
-import { replay } from './replay-log.ts';
+import { replayLog } from './replay-log.ts';
 
-export interface Backup {
+export interface OfflineBackupResult {
   readonly record: BackupRecord;
   /**
-   * The last entry of the log. Entries after that of the record may never have been committed, so they are not in the
+   * The log's last index. Entries after the backup's index may never have been committed, so they are not in the
    * backup.
    */
   readonly lastIndex: LogIndex;
@@ -29,7 +29,7 @@ export async function backupStore(
   file: string,
   nowMs: number,
   progress: (text: string) => void,
-): Promise<Result<Backup, string>> {
+): Promise<Result<OfflineBackupResult, string>> {
   if (existsSync(file)) return refused(`${file} already exists, and a backup does not overwrite files`);
   const folder = dirname(resolve(file));
   if (!existsSync(folder)) return refused(`the directory ${folder} does not exist`);
@@ -44,8 +44,8 @@ export async function backupStore(
     try {
       const log = openLogStore(directory, { verifyFrom: projection.appliedIndex + 1 });
       try {
-        await bringUpToDate(dataDirectory, log, projection, identity.instance, progress);
-        const record = await backUpTo(projection, log, file, directory, nowMs);
+        await replayCommitted(dataDirectory, log, projection, identity.instance, progress);
+        const record = await writeBackup(projection, log, file, directory, nowMs);
         flush = true;
         return ok({ record, lastIndex: log.lastIndex });
       } finally {
@@ -60,10 +60,10 @@ export async function backupStore(
 }
 
 /**
- * Everything in the log of a sole voter is committed, so it belongs in the backup. For a member of a larger cluster,
- * nobody can tell that from here.
+ * Replays the log of a sole voter, all of which is committed and belongs in the backup. For a member of a larger
+ * cluster, the commit index cannot be determined offline.
  */
-async function bringUpToDate(
+async function replayCommitted(
   dataDirectory: string,
   log: LogStore,
   projection: SqliteProjection,
@@ -80,14 +80,14 @@ async function bringUpToDate(
   projection.attachLog(log);
   const end = lastIncludedAt(log, log.lastIndex);
   if (end !== null && !hasOtherVoters(end.configuration, instance))
-    await replay(log, projection, log.lastIndex, progress);
+    await replayLog(log, projection, log.lastIndex, progress);
 }
 
 /**
- * Writes the backup under another name until it is complete. The log may change meanwhile, but it must still contain
- * the last entry of the copy, or begin right after it.
+ * Writes the backup to a temporary file and renames it when complete. The log may change meanwhile, but it must still
+ * contain the copy's last entry, or start right after it.
  */
-export async function backUpTo(
+export async function writeBackup(
   projection: Pick<SqliteProjection, 'copyTo'>,
   log: LogStore,
   file: string,

@@ -17,45 +17,44 @@ import {
 import type { TaskId } from '../../tasks/task.ts';
 import { excessTombstoneRange, rowOfTaskKey, taskKeyOf } from '../../tasks/task-key.ts';
 import { namespacedKeyOf } from '../../tasks/whole-key.ts';
-import { holderOf } from '../key-holder.ts';
+import { findKeyOwner } from '../key-holder.ts';
 import {
   COMPACT_ROWS,
   COMPACTION_RETRY_MS,
-  COPY_EVERY_MS,
   DEAD_LETTER_CANDIDATES_MAX,
   DEAD_LETTERS_PER_TASK_MAX,
-  HOUSEKEEPING_EVERY_MS,
+  HOUSEKEEPING_INTERVAL_MS,
   LOG_BYTES_MAX,
   LOG_SHARE_MAX,
-  RETENTION_BATCH,
+  RETENTION_BATCH_SIZE,
+  SNAPSHOT_INTERVAL_MS,
 } from '../limits.ts';
 import type { Leadership } from '../log/leadership.ts';
-import { proposed } from '../log/proposal-queue.ts';
+import { proposeAsync } from '../log/proposal-queue.ts';
 import type { Replica } from '../log/replica.ts';
 
 /**
- * The regular clean-up. The leader removes what is past its retention time, with committed events. Every node compacts
- * its own log.
+ * Periodic maintenance. The leader enforces retention through committed events, and every node compacts its own log.
  */
-interface HousekeepingOptions {
+interface HousekeeperOptions {
   readonly clock: Clock;
   readonly projection: Projection;
   readonly replica: Replica;
   readonly leadership: Leadership;
-  /** Nothing is removed while the time may be wrong. */
-  readonly isTimeSure: () => boolean;
-  readonly compact: Compact;
+  /** Retention is suspended while the clock may be wrong. */
+  readonly isClockReliable: () => boolean;
+  readonly compact: LogCompactor;
   readonly failed: (error: Error) => void;
 }
 
-export class Housekeeping {
-  readonly #options: HousekeepingOptions;
-  readonly #deadLetters = new DeadLetters();
+export class Housekeeper {
+  readonly #options: HousekeeperOptions;
+  readonly #deadLetters = new DeadLetterPruner();
   #timer: Timer | null = null;
   #round: Promise<void> = Promise.resolve();
   #stopped = false;
 
-  constructor(options: HousekeepingOptions) {
+  constructor(options: HousekeeperOptions) {
     this.#options = options;
   }
 
@@ -64,12 +63,12 @@ export class Housekeeping {
     this.#deadLetters.applied(content);
   }
 
-  begin(afterMs = HOUSEKEEPING_EVERY_MS): void {
+  start(afterMs = HOUSEKEEPING_INTERVAL_MS): void {
     const { clock, failed } = this.#options;
     this.#timer = clock.setTimer(afterMs, () => {
-      this.#round = this.#keep().then(
+      this.#round = this.#runRound().then(
         () => {
-          if (!this.#stopped) this.begin();
+          if (!this.#stopped) this.start();
         },
         (error: Error) => {
           if (!this.#stopped) failed(error);
@@ -83,25 +82,25 @@ export class Housekeeping {
     this.#timer?.cancel();
   }
 
-  /** Resolves when the current round is over. */
+  /** Resolves when the current round has finished. */
   idle(): Promise<void> {
     return this.#round;
   }
 
-  async #keep(): Promise<void> {
-    const { projection, replica, leadership, isTimeSure } = this.#options;
+  async #runRound(): Promise<void> {
+    const { projection, replica, leadership, isClockReliable } = this.#options;
     while (
       leadership.mayDecide &&
-      isTimeSure() &&
+      isClockReliable() &&
       !this.#stopped &&
-      (await retain(projection, replica, this.#deadLetters))
+      (await enforceRetention(projection, replica, this.#deadLetters))
     ) {
-      // Repeat, because there was more to remove than one round takes.
+      // Repeat while a batch was not enough.
     }
     if (!this.#stopped) await this.#compact(false);
   }
 
-  /** Compacts the log for an operator, after the current round. */
+  /** Compacts the log at an operator's request, after the current round. */
   compactNow(): Promise<CompactionProblem> {
     const compacted = this.#round.then(() => this.#compact(true));
     this.#round = compacted.then(
@@ -111,17 +110,17 @@ export class Housekeeping {
     return compacted;
   }
 
-  #compact(anyway: boolean): Promise<CompactionProblem> {
+  #compact(force: boolean): Promise<CompactionProblem> {
     const { compact, replica } = this.#options;
     const { core } = replica;
     return compact(
       {
         compactableThrough: (index) => maxCompactableIndex(core, index),
         configurationAt: (index) => configurationAt(core.configurations, index)?.configuration ?? { members: [] },
-        compacted: (index, term) => replica.take({ type: 'compacted', index, term }),
+        compacted: (index, term) => replica.enqueue({ type: 'compacted', index, term }),
       },
       () => this.#stopped,
-      anyway,
+      force,
     );
   }
 }
@@ -132,13 +131,13 @@ interface CompactionOptions {
   readonly snapshotFile: string;
   readonly stateBytes: () => number;
   readonly clock: Clock;
-  /** Called if a copy could not be made. The log then keeps its length, and everything else continues. */
-  readonly postponed: (error: Error) => void;
+  /** Called if the snapshot failed. The log then stays as it is, and the node continues. */
+  readonly onPostponed: (error: Error) => void;
 }
 
 /**
- * The questions of compaction to consensus: how much of the log other members still need, and which configuration was
- * in force at an entry. Compaction also reports which entries are gone.
+ * The interface from log compaction to Raft: how much of the log other members still need, which configuration was in
+ * effect at an index, and which entries have been deleted.
  */
 export interface CompactionBounds {
   compactableThrough(index: LogIndex): LogIndex;
@@ -146,62 +145,65 @@ export interface CompactionBounds {
   compacted(index: LogIndex, term: Term): void;
 }
 
-/** Why the log was not made shorter, in words. Null if it was, or if it is short enough. */
+/** The reason why the log was not compacted. Null if it was, or if it is small enough. */
 type CompactionProblem = string | null;
 
-/** `stopping` is asked between slices. `anyway` is set if an operator asked for it, whatever the size of the log. */
-export type Compact = (
+/**
+ * Compacts the log. `isStopping` is checked between batches. `force` compacts regardless of the log's size, for an
+ * operator.
+ */
+export type LogCompactor = (
   bounds: CompactionBounds,
-  stopping: () => boolean,
-  anyway?: boolean,
+  isStopping: () => boolean,
+  force?: boolean,
 ) => Promise<CompactionProblem>;
 
 /**
- * Keeps the log at a limited size. Before entries are deleted, a copy of the state that they led to is on disk. If the
- * state file is lost, it can be rebuilt from this copy and the remaining log. The cost of a copy depends on the size of
- * the state, so a large state allows a longer log.
+ * Log compaction. Before entries are deleted, a snapshot of the resulting state is on disk, so a lost state file can be
+ * rebuilt from the snapshot and the remaining log. A snapshot's cost grows with the state, so a larger state allows a
+ * longer log.
  *
- * A copy is also made soon after each start, and once a day. Each copy is verified before it gets its final name, and
- * this verifies the state as well. So it finds and repairs damage that no read would notice, for example in the index
- * of due tasks.
+ * A snapshot is also taken soon after each start, and daily. Each one is verified before it gets its final name, which
+ * verifies the state too. This finds and repairs corruption that no read would detect, for example in the index of due
+ * tasks.
  */
-export function createCompaction(options: CompactionOptions): Compact {
-  const { log, projection, snapshotFile, stateBytes, clock, postponed } = options;
+export function createCompaction(options: CompactionOptions): LogCompactor {
+  const { log, projection, snapshotFile, stateBytes, clock, onPostponed } = options;
   let notBeforeMs = 0;
-  let copyAtMs = 0;
-  let copiedIndex = 0;
-  return async (bounds, stopping, anyway = false) => {
+  let nextSnapshotAtMs = 0;
+  let snapshotIndex = 0;
+  return async (bounds, isStopping, force = false) => {
     const isShort = log.sizeBytes <= Math.max(LOG_BYTES_MAX, stateBytes() * LOG_SHARE_MAX);
     const nowMs = clock.monotonicMs();
-    if (!anyway && nowMs < notBeforeMs) return null;
+    if (!force && nowMs < notBeforeMs) return null;
     // Do not compact while a member still needs these entries: that would copy the whole state each time, and free
     // nothing.
-    const isToCompact = (anyway || !isShort) && bounds.compactableThrough(projection.appliedIndex) > log.base.index;
-    // After a snapshot from another member, the log begins anew, and older copies do not reach it any more. Without a
-    // new copy, the state would be the only one on this disk.
-    const hasCopy = nowMs < copyAtMs && copiedIndex >= log.base.index;
-    if (!isToCompact && hasCopy) return null;
+    const shouldCompact = (force || !isShort) && bounds.compactableThrough(projection.appliedIndex) > log.base.index;
+    // Installing another member's snapshot restarts the log, which older local snapshots no longer reach. Without a new
+    // snapshot, the state would be the only copy on this disk.
+    const hasSnapshot = nowMs < nextSnapshotAtMs && snapshotIndex >= log.base.index;
+    if (!shouldCompact && hasSnapshot) return null;
     let index: LogIndex;
     try {
       ({ index } = await projection.copyTo(snapshotFile));
     } catch (error) {
       notBeforeMs = clock.monotonicMs() + COMPACTION_RETRY_MS;
       const problem = error instanceof Error ? error : new Error(String(error));
-      if (!stopping()) postponed(problem);
+      if (!isStopping()) onPostponed(problem);
       return problem.message;
     }
-    copyAtMs = nowMs + COPY_EVERY_MS;
-    copiedIndex = index;
-    if (!isToCompact) return null;
+    nextSnapshotAtMs = nowMs + SNAPSHOT_INTERVAL_MS;
+    snapshotIndex = index;
+    if (!shouldCompact) return null;
     const through = bounds.compactableThrough(index);
     const term = log.termAt(through);
-    if (stopping()) return 'the node is stopping';
+    if (isStopping()) return 'the node is stopping';
     if (term === undefined || through <= log.base.index) return null;
     const configuration = bounds.configurationAt(through);
     let more = log.compact(through, configuration, COMPACT_ROWS);
-    // The log begins later as soon as the first slice is deleted. From now on, nobody may ask it for older entries.
+    // The log's base advances with the first deleted batch. From now on, Raft must not request older entries.
     bounds.compacted(through, term);
-    while (more && !stopping()) {
+    while (more && !isStopping()) {
       await nextTurnOf(clock);
       more = log.compact(through, configuration, COMPACT_ROWS);
     }
@@ -210,34 +212,41 @@ export function createCompaction(options: CompactionOptions): Compact {
 }
 
 /**
- * Removes what is past its retention time, in batches of limited size. It uses committed events, so that every node
- * removes the same. Resolves to whether there is more to remove than one round takes.
+ * Deletes one bounded batch of data that is past its retention period. Deletions are committed events, so every node
+ * deletes the same data. Resolves to whether more remains.
  */
-export async function retain(projection: Projection, replica: Replica, deadLetters: DeadLetters): Promise<boolean> {
+export async function enforceRetention(
+  projection: Projection,
+  replica: Replica,
+  deadLetters: DeadLetterPruner,
+): Promise<boolean> {
   const level = featureLevelOf(replica.core.configuration);
   const { logTimeMs, leaps } = projection.entities.meta();
   const olderThan = (ageMs: number): number => ageCutoffMs(logTimeMs, ageMs, leaps);
-  const pairs: LogDecision[] = [];
-  const remember = (requires: LogDecision['requires'], events: LogDecision['events']) =>
-    pairs.push({ requires, events, by: 'retention' });
+  const decisions: LogDecision[] = [];
+  const addDecision = (requires: LogDecision['requires'], events: LogDecision['events']) =>
+    decisions.push({ requires, events, by: 'retention' });
 
   for (const { taskId, throughRun, runs } of await projection.listPrunable(
     EXECUTIONS_KEPT,
     EXECUTIONS_PRUNE_SLACK,
-    RETENTION_BATCH,
+    RETENTION_BATCH_SIZE,
   )) {
-    remember([{ type: 'task-exists', taskId }], [{ type: 'HistoryPruned', taskId, throughRun, runs }]);
+    addDecision([{ type: 'task-exists', taskId }], [{ type: 'HistoryPruned', taskId, throughRun, runs }]);
   }
   for (const { taskId, run } of await projection.deadLettersBefore(
     olderThan(DEAD_LETTER_RETENTION_MS),
-    RETENTION_BATCH,
+    RETENTION_BATCH_SIZE,
   )) {
-    remember([{ type: 'task-exists', taskId }], [{ type: 'HistoryPruned', taskId, throughRun: 0, runs: [run] }]);
+    addDecision([{ type: 'task-exists', taskId }], [{ type: 'HistoryPruned', taskId, throughRun: 0, runs: [run] }]);
   }
   const finishedBeforeMs = olderThan(FINISHED_TASK_RETENTION_MS);
-  for (const { taskId, runs, complete } of await projection.finishedTasksBefore(finishedBeforeMs, RETENTION_BATCH)) {
+  for (const { taskId, runs, complete } of await projection.finishedTasksBefore(
+    finishedBeforeMs,
+    RETENTION_BATCH_SIZE,
+  )) {
     const task = await projection.readTask(taskId);
-    // The task has run again in the meantime. Its retention time counts from the end of that run.
+    // The task has run again in the meantime. Its retention period starts at the end of that run.
     if (task === undefined || task.finishedAtMs === null || task.finishedAtMs >= finishedBeforeMs) continue;
     const requires: LogDecision['requires'] = [
       { type: 'task-finished', taskId },
@@ -246,19 +255,19 @@ export async function retain(projection: Projection, replica: Replica, deadLette
     // A task is removed together with its last executions, so that no execution is left without its task. Its key is
     // removed too, unless a later task has it.
     const key = namespacedKeyOf(task.definition);
-    if (!complete) remember(requires, [{ type: 'HistoryPruned', taskId, throughRun: 0, runs }]);
-    else if (key === null || (await holderOf(projection, key))?.taskId !== taskId)
-      remember(requires, [{ type: 'TaskRemoved', taskId, runs }]);
+    if (!complete) addDecision(requires, [{ type: 'HistoryPruned', taskId, throughRun: 0, runs }]);
+    else if (key === null || (await findKeyOwner(projection, key))?.taskId !== taskId)
+      addDecision(requires, [{ type: 'TaskRemoved', taskId, runs }]);
     else {
       const { maxRuns, schedule } = task.definition;
-      // If it is put again, it must not begin anew, nor be refused because it has no due times.
+      // If the task is put again, it must neither start over nor be refused for having no due times.
       const hasEnd = maxRuns !== undefined || (schedule.kind !== 'once' && schedule.within?.endsAtMs !== undefined);
-      const isRemembered = task.state === 'completed' && hasEnd && level >= RESCHEDULE_LEVEL;
-      remember(
+      const keepsRunCount = task.state === 'completed' && hasEnd && level >= RESCHEDULE_LEVEL;
+      addDecision(
         [...requires, { type: 'has-task-key', key, taskId }],
         [
           { type: 'TaskRemoved', taskId, runs },
-          isRemembered
+          keepsRunCount
             ? { type: 'RunsRemembered', taskId, key, schedule, scheduledRuns: task.scheduledRuns ?? 0 }
             : { type: 'IdempotencyKeysExpired', keys: [rowOfTaskKey(key)] },
         ],
@@ -266,70 +275,71 @@ export async function retain(projection: Projection, replica: Replica, deadLette
     }
   }
   const { fromMs, beforeMs } = excessTombstoneRange(projection.entities.meta().runsRemembered);
-  for (const key of await projection.keysExpiredBefore(beforeMs, RETENTION_BATCH, fromMs)) {
+  for (const key of await projection.keysExpiredBefore(beforeMs, RETENTION_BATCH_SIZE, fromMs)) {
     const taskId = (await projection.readKey(key))?.taskId;
     // Another task may take the key.
     if (taskId !== undefined)
-      remember(
+      addDecision(
         [{ type: 'has-task-key', key: taskKeyOf(key), taskId }],
         [{ type: 'IdempotencyKeysExpired', keys: [key] }],
       );
   }
   const expiredMs = olderThan(IDEMPOTENCY_KEY_RETENTION_MS) + IDEMPOTENCY_KEY_RETENTION_MS;
-  const keys = await projection.keysExpiredBefore(expiredMs, RETENTION_BATCH);
-  if (keys.length > 0) remember([], [{ type: 'IdempotencyKeysExpired', keys }]);
+  const keys = await projection.keysExpiredBefore(expiredMs, RETENTION_BATCH_SIZE);
+  if (keys.length > 0) addDecision([], [{ type: 'IdempotencyKeysExpired', keys }]);
 
-  pairs.push(...(await deadLetters.prune(projection)));
+  decisions.push(...(await deadLetters.prune(projection)));
 
-  const outcomes = await Promise.all(pairs.map((pair) => proposed(replica, pair)));
+  const outcomes = await Promise.all(decisions.map((decision) => proposeAsync(replica, decision)));
   if (outcomes.some(({ kind }) => kind === 'refused' || kind === 'unknown')) return false;
-  return pairs.length >= RETENTION_BATCH || keys.length >= RETENTION_BATCH;
+  return decisions.length >= RETENTION_BATCH_SIZE || keys.length >= RETENTION_BATCH_SIZE;
 }
 
 /**
- * Limits the number of dead letters of one task. Without that, a task that fails every second would leave 86,400 rows a
- * day. Each look removes at most one batch, and the task is looked at again after that many runs.
+ * Caps the number of dead letters per task. Otherwise a task that fails every second would leave 86,400 rows a day.
+ * Each check deletes at most one batch, and the task is checked again after that many runs.
  */
-export class DeadLetters {
-  /** Tasks to look at, with the run of their newest failure. */
+export class DeadLetterPruner {
+  /** The tasks to check, with the run number of their newest failure. */
   readonly #candidates = new Map<TaskId, number>();
-  /** The run at which each task was looked at last, since this node started. */
-  readonly #lookedAt = new Map<TaskId, number>();
+  /** The run number at which each task was last checked since this node started. */
+  readonly #lastCheckedRun = new Map<TaskId, number>();
 
   applied(content: EntryContent): void {
     for (const { events } of content.pairs) {
       for (const event of events) {
         if (event.type !== 'ExecutionFailed' || event.run <= DEAD_LETTERS_PER_TASK_MAX) continue;
-        const lookedAt = this.#lookedAt.get(event.taskId);
-        if (lookedAt !== undefined && event.run - lookedAt < RETENTION_BATCH) continue;
+        const lastCheckedRun = this.#lastCheckedRun.get(event.taskId);
+        if (lastCheckedRun !== undefined && event.run - lastCheckedRun < RETENTION_BATCH_SIZE) continue;
         if (this.#candidates.size < DEAD_LETTER_CANDIDATES_MAX) this.#candidates.set(event.taskId, event.run);
       }
     }
   }
 
   async prune(projection: Projection): Promise<readonly LogDecision[]> {
-    const pairs: LogDecision[] = [];
+    const decisions: LogDecision[] = [];
     for (const [taskId, run] of this.#candidates) {
-      if (pairs.length >= RETENTION_BATCH) break;
-      const old = await projection.listExecutions(taskId, run - DEAD_LETTERS_PER_TASK_MAX, RETENTION_BATCH);
+      if (decisions.length >= RETENTION_BATCH_SIZE) break;
+      const old = await projection.listExecutions(taskId, run - DEAD_LETTERS_PER_TASK_MAX, RETENTION_BATCH_SIZE);
       const runs = old.filter(({ state }) => state === 'failed').map((execution) => execution.run);
-      // After a full batch there may be more, so the task is looked at again.
-      if (runs.length < RETENTION_BATCH) this.#looked(taskId, run);
+      // After a full batch there may be more, so the task stays a candidate.
+      if (runs.length < RETENTION_BATCH_SIZE) this.#markChecked(taskId, run);
       if (runs.length === 0) continue;
-      pairs.push({
+      decisions.push({
         requires: [{ type: 'task-exists', taskId }],
         events: [{ type: 'HistoryPruned', taskId, throughRun: 0, runs }],
         by: 'retention',
       });
     }
-    return pairs;
+    return decisions;
   }
 
-  #looked(taskId: TaskId, run: number): void {
+  #markChecked(taskId: TaskId, run: number): void {
     this.#candidates.delete(taskId);
-    this.#lookedAt.delete(taskId);
-    this.#lookedAt.set(taskId, run);
-    const [oldest] = this.#lookedAt.keys();
-    if (oldest !== undefined && this.#lookedAt.size > DEAD_LETTER_CANDIDATES_MAX) this.#lookedAt.delete(oldest);
+    this.#lastCheckedRun.delete(taskId);
+    this.#lastCheckedRun.set(taskId, run);
+    const [oldest] = this.#lastCheckedRun.keys();
+    if (oldest !== undefined && this.#lastCheckedRun.size > DEAD_LETTER_CANDIDATES_MAX)
+      this.#lastCheckedRun.delete(oldest);
   }
 }

@@ -24,98 +24,102 @@ import { openProjection } from '../../store/state/sqlite-projection.ts';
 import { type GroupPaths, groupPaths } from '../../store/store-layout.ts';
 import type { Scheduler } from '../due/scheduler.ts';
 import {
-  STATE_ASKED_AGAIN_MS,
-  STATE_COPY_AGAIN_MS,
-  STATE_LOOKED_AT_MS,
-  STATE_PIECE_BYTES,
-  STATE_SILENT_MS_MAX,
+  STATE_CHUNK_BYTES,
+  STATE_COPY_RETRY_MS,
+  STATE_REPAIR_POLL_INTERVAL_MS,
+  STATE_TRANSFER_RETRY_MS,
+  STATE_TRANSFER_TIMEOUT_MS,
 } from '../limits.ts';
-import type { PeerNote, StateAsked, StateTold } from '../log/peer-notes.ts';
-import type { NodeParts, StateInUse, StateMender } from '../node-parts.ts';
-import { replay } from './replay-log.ts';
+import type { RpcMessage, StateChunkRequest, StateChunkResponse } from '../log/peer-notes.ts';
+import type { NodeDeps, RepairContext, StateRepairer } from '../node-parts.ts';
+import { replayLog } from './replay-log.ts';
 
-/** Repairs the state of a running node. Whatever finds damage in the state waits here until the repair is done. */
-export interface NodeMendingOptions
-  extends Omit<StateInUse, 'fetch'>,
-    Pick<NodeParts, 'projection' | 'stateMender' | 'snapshots' | 'clock' | 'events'> {
-  readonly scheduler: Pick<Scheduler, 'stateMended'>;
-  readonly send: (to: MemberId, note: PeerNote) => void;
+/**
+ * Online repair of a running node's state. Any operation that hits corruption in the state blocks until the repair is
+ * complete.
+ */
+export interface StateRepairOptions
+  extends Omit<RepairContext, 'fetch'>,
+    Pick<NodeDeps, 'projection' | 'stateRepairer' | 'snapshots' | 'clock' | 'events'> {
+  readonly scheduler: Pick<Scheduler, 'onStateRepaired'>;
+  readonly send: (to: MemberId, message: RpcMessage) => void;
   readonly failed: (error: Error) => void;
 }
 
-const NAMED_MAX = 10;
+const LISTED_TASKS_MAX = 10;
 
-export class Mending {
-  readonly #options: NodeMendingOptions;
-  readonly #fetching: FetchingState;
-  readonly #lending: LendingState;
-  #damage: Error | null = null;
+export class StateRepair {
+  readonly #options: StateRepairOptions;
+  readonly #fetcher: StateFetcher;
+  readonly #provider: StateProvider;
+  #corruption: Error | null = null;
   #lacksState = false;
 
-  constructor(options: NodeMendingOptions) {
+  constructor(options: StateRepairOptions) {
     this.#options = options;
     const { core } = options.replica;
     const others = (): readonly MemberId[] => allMemberIds(core.configuration).filter((one) => one !== core.self);
-    this.#fetching = new FetchingState({ ...options, others });
-    this.#lending = new LendingState({ ...options, core });
-    options.projection.setRepairHandler((damage) => this.#mend(damage));
+    this.#fetcher = new StateFetcher({ ...options, others });
+    this.#provider = new StateProvider({ ...options, core });
+    options.projection.setRepairHandler((corruption) => this.#repair(corruption));
   }
 
-  async #mend(damage: Error): Promise<void> {
-    const { stateMender, events, scheduler, failed, isStopping } = this.#options;
-    if (stateMender === undefined || isStopping()) throw damage;
-    this.#damage = damage;
-    events.mending(damage);
+  async #repair(corruption: Error): Promise<void> {
+    const { stateRepairer, events, scheduler, failed, isStopping } = this.#options;
+    if (stateRepairer === undefined || isStopping()) throw corruption;
+    this.#corruption = corruption;
+    events.stateRepair(corruption);
     try {
-      await stateMender.mend({ ...this.#options, fetch: this.#fetch });
+      await stateRepairer.repair({ ...this.#options, fetch: this.#fetch });
     } catch (error) {
       if (!isStopping()) failed(error instanceof Error ? error : new Error(String(error)));
       throw error;
     }
-    this.#damage = null;
+    this.#corruption = null;
     this.#lacksState = false;
-    scheduler.stateMended();
-    events.mending(null, this.#lost);
+    scheduler.onStateRepaired();
+    events.stateRepair(null, this.#lostTasksWarning);
   }
 
-  #fetch: StateInUse['fetch'] = async (paths, fromIndex, why) => {
+  #fetch: RepairContext['fetch'] = async (paths, fromIndex, why) => {
     this.#options.events.fetchingState(why);
     this.#lacksState = true;
-    return this.#fetching.fetch(paths, fromIndex);
+    return this.#fetcher.fetch(paths, fromIndex);
   };
 
-  /** Whether this node still waits for the state of another member. */
+  /** Whether this node is still waiting for another member's state. */
   get lacksState(): boolean {
     return this.#lacksState;
   }
 
-  noted(from: MemberId, note: StateAsked | StateTold): void {
-    if (note.kind === 'state-told') this.#fetching.told(from, note);
-    // Lend nothing while this state is damaged: two members that wait for each other would never ask a third.
-    else if (this.#damage === null) void this.#lending.asked(from, note);
+  handleMessage(from: MemberId, message: StateChunkRequest | StateChunkResponse): void {
+    if (message.kind === 'state-told') this.#fetcher.handleResponse(from, message);
+    // Do not serve requests while this state is corrupt: two members that wait for each other would never try a third.
+    else if (this.#corruption === null) void this.#provider.handleRequest(from, message);
   }
 
   /** Warnings for the operator. */
   get warnings(): readonly string[] {
     const how = this.#lacksState ? 'is being fetched from another member' : 'is being rebuilt';
-    const damage = this.#damage === null ? null : `its state is damaged and ${how}: ${this.#damage.message}`;
-    return [damage, this.#lost].filter((one) => one !== null);
+    const corruption =
+      this.#corruption === null ? null : `its state is damaged and ${how}: ${this.#corruption.message}`;
+    return [corruption, this.#lostTasksWarning].filter((one) => one !== null);
   }
 
   get lostTasks(): readonly string[] {
-    return this.#options.stateMender?.lostTasks().tasks ?? [];
+    return this.#options.stateRepairer?.lostTasks().tasks ?? [];
   }
 
-  get #lost(): string | null {
-    const { tasks, file } = this.#options.stateMender?.lostTasks() ?? { tasks: [], file: '' };
-    const more = tasks.length > NAMED_MAX ? ` and ${tasks.length - NAMED_MAX} more` : '';
+  get #lostTasksWarning(): string | null {
+    const { tasks, file } = this.#options.stateRepairer?.lostTasks() ?? { tasks: [], file: '' };
+    const more = tasks.length > LISTED_TASKS_MAX ? ` and ${tasks.length - LISTED_TASKS_MAX} more` : '';
     return tasks.length === 0
       ? null
-      : `these tasks are lost, because every copy of them was damaged: ${tasks.slice(0, NAMED_MAX).join(', ')}${more}. Create them again, then delete ${file}`;
+      : `these tasks are lost, because every copy of them was damaged: ${tasks.slice(0, LISTED_TASKS_MAX).join(', ')}${more}. Create them again, then delete ${file}`;
   }
 }
 
-interface MendingOptions {
+interface StateRepairerOptions {
   readonly dataDirectory: string;
   readonly log: LogStore;
   readonly projection: Projection;
@@ -123,189 +127,192 @@ interface MendingOptions {
 }
 
 /**
- * A damaged state is not patched. Instead, a new one is built beside it from the last copy and the log, while the node
- * continues to work. When the new state has caught up, applying entries stops for a moment, and the new state replaces
- * the old one at exactly the same entry. So all damage is gone, whether it was in the file, a row, an index or a page.
+ * Repairs a corrupt state by rebuilding it, never by patching. A new state is built next to it from the last snapshot
+ * and the log while the node keeps working. Once the new state has caught up, applying pauses briefly, and the new
+ * state replaces the old at exactly the same entry. This removes all corruption, whether in the file, a row, an index
+ * or a page.
  *
- * If the last copy is damaged as well, a single node saves what is intact in both. In a cluster, another member has the
- * whole state. A copy from there may be at a later entry than this node has applied, and replaces the old state as a
+ * If the last snapshot is corrupt too, a single node salvages what is intact in either. A cluster member fetches an
+ * intact state from a peer. That state may be ahead of this node's applied index, and replaces the old one as a Raft
  * snapshot would.
  */
-export function createStateMender({ dataDirectory, log, projection, clock }: MendingOptions): StateMender {
+export function createStateRepairer({ dataDirectory, log, projection, clock }: StateRepairerOptions): StateRepairer {
   /**
-   * A copy of the damaged state. It is kept as long as there are lost tasks that somebody may still be able to read in
-   * it.
+   * The path of a copy of the corrupt state. It is retained if tasks were lost, because an operator may still recover
+   * them from it.
    */
-  const asItWasIn = (aside: string): string => join(aside, 'damaged.db');
+  const corruptCopyPath = (workDir: string): string => join(workDir, 'damaged.db');
 
-  async function begin(aside: string, { isAlone, fetch }: StateInUse): Promise<void> {
-    const { state, partial } = groupPaths(aside);
+  async function prepareBaseState(workDir: string, { isSingleNode, fetch }: RepairContext): Promise<void> {
+    const { state, partial } = groupPaths(workDir);
     try {
       const source = await findRebuildSource(dataDirectory, log.base.index);
       if (source !== null) await copyFile(source, state);
     } catch (error) {
       if (!isCorruptionError(error)) throw error;
-      if (!isAlone()) {
-        if ((await fetch(groupPaths(aside), log.base.index, error)) === null) throw stopping();
+      if (!isSingleNode()) {
+        if ((await fetch(groupPaths(workDir), log.base.index, error)) === null) throw stoppingError();
         enableWalInHeader(partial);
         renameSync(partial, state);
         return;
       }
-      const asItWas = asItWasIn(aside);
-      await projection.copyTo(asItWas, 'unverified');
+      const corruptCopy = corruptCopyPath(workDir);
+      await projection.copyTo(corruptCopy, 'unverified');
       const { salvageState } = await import('../rescue/salvaging-state.ts');
-      const lost = await salvageState(aside, log, [snapshotPath(dataDirectory), asItWas], clock);
+      const lost = await salvageState(workDir, log, [snapshotPath(dataDirectory), corruptCopy], clock);
       recordLostTasks(dataDirectory, lost);
-      if (lost.length === 0) rmSync(asItWas);
+      if (lost.length === 0) rmSync(corruptCopy);
     }
   }
 
-  async function mendIn(aside: string, inUse: StateInUse): Promise<void> {
-    const { replica, isStopping } = inUse;
-    const { directory, state } = groupPaths(aside);
+  async function repairIn(workDir: string, context: RepairContext): Promise<void> {
+    const { replica, isStopping } = context;
+    const { directory, state } = groupPaths(workDir);
     mkdirSync(directory);
-    await begin(aside, inUse);
-    const another = await openProjection({ directory: aside, clock });
-    const goOn = (): void => {
-      if (isStopping()) throw stopping();
+    await prepareBaseState(workDir, context);
+    const rebuilt = await openProjection({ directory: workDir, clock });
+    const throwIfStopping = (): void => {
+      if (isStopping()) throw stoppingError();
     };
-    const catchUp = (): Promise<void> => replay(log, another, replica.appliedIndex, goOn);
+    const catchUp = (): Promise<void> => replayLog(log, rebuilt, replica.appliedIndex, throwIfStopping);
     try {
-      while (!mayStandAt(replica, another.appliedIndex)) {
-        goOn();
-        await new Promise<void>((looked) => clock.setTimer(STATE_LOOKED_AT_MS, looked));
+      while (!canResumeAt(replica, rebuilt.appliedIndex)) {
+        throwIfStopping();
+        await new Promise<void>((resolve) => clock.setTimer(STATE_REPAIR_POLL_INTERVAL_MS, resolve));
       }
-      another.attachLog(log);
+      rebuilt.attachLog(log);
       await catchUp();
-      await replica.whileStill(async () => {
-        // A leader can apply an entry that the others have on disk a moment before it is in the leader's own log.
+      await replica.pauseApplyingWhile(async () => {
+        // A leader can apply an entry that its followers have persisted shortly before it is in the leader's own log.
         while (log.lastIndex < replica.appliedIndex) await nextTurnOf(clock);
         await catchUp();
         // Unlike `close`, `flush` reports an error if the state could not be written.
-        await another.flush();
-        await another.close();
-        if (existsSync(asItWasIn(aside))) quarantineStateFile(groupPaths(dataDirectory).state, asItWasIn(aside));
+        await rebuilt.flush();
+        await rebuilt.close();
+        if (existsSync(corruptCopyPath(workDir)))
+          quarantineStateFile(groupPaths(dataDirectory).state, corruptCopyPath(workDir));
         await projection.replaceWith(state);
         return projection.appliedIndex;
       });
     } finally {
-      await another.close({ flush: false });
+      await rebuilt.close({ flush: false });
     }
   }
 
-  const mendOnce = (inUse: StateInUse): Promise<void> =>
-    withTempDir(groupPaths(dataDirectory).repairDirPrefix, (aside) => mendIn(aside, inUse));
+  const repairOnce = (context: RepairContext): Promise<void> =>
+    withTempDir(groupPaths(dataDirectory).repairDirPrefix, (workDir) => repairIn(workDir, context));
 
   return {
-    mend: (inUse) =>
-      mendOnce(inUse).catch((error: unknown) => {
-        if (inUse.isStopping()) throw error;
-        // The log may have been compacted past the copy that the first try began with. By now there is a newer copy.
-        return mendOnce(inUse);
+    repair: (context) =>
+      repairOnce(context).catch((error: unknown) => {
+        if (context.isStopping()) throw error;
+        // The log may have been compacted past the snapshot that the first attempt used. A newer snapshot exists by
+        // now.
+        return repairOnce(context);
       }),
     lostTasks: () => readLostTasks(dataDirectory),
   };
 }
 
-const stopping = (): Error => new Error('the node is stopping: its next start mends the state');
+const stoppingError = (): Error => new Error('the node is stopping: its next start mends the state');
 
 /**
- * Whether this node may continue with a state of that entry. If the entry is later than those applied here, it must be
- * known to be committed. And if this node leads, the entry must be from before its term, because a leader bases its
- * decisions on what it has applied itself. Otherwise the node has to hand over leadership first.
+ * Whether this node may continue with a state at `index`. An index beyond the applied one must be known to be
+ * committed. On a leader it must also precede the current term, because a leader decides based on what it has applied
+ * itself. Otherwise the node must transfer leadership first.
  */
-function mayStandAt({ appliedIndex, core }: StateInUse['replica'], index: LogIndex): boolean {
+function canResumeAt({ appliedIndex, core }: RepairContext['replica'], index: LogIndex): boolean {
   if (index <= appliedIndex) return true;
   return index <= core.reportedCommitIndex && (core.leading === null || core.leading.termStartIndex > index);
 }
 
-interface FetchingOptions {
+interface StateFetcherOptions {
   readonly others: () => readonly MemberId[];
-  readonly send: (to: MemberId, note: PeerNote) => void;
+  readonly send: (to: MemberId, message: RpcMessage) => void;
   readonly clock: Clock;
   readonly isStopping: () => boolean;
 }
 
 /**
- * If the state of a member is damaged, and its last copy too, it fetches the whole state from another member. It stays
- * the same member, because its log and its vote are intact. Any member can provide the state, not only a leader: if two
- * of three members are left, they may need this one to elect a leader.
+ * State transfer, receiving side. A member whose state and last snapshot are both corrupt fetches the state from a
+ * peer. It keeps its membership, because its log and its vote are intact. Any member can provide the state, not only
+ * the leader: if two of three members remain, they may need this one to elect a leader.
  */
-export class FetchingState {
-  readonly #options: FetchingOptions;
-  #heard: ((from: MemberId, told: StateTold) => void) | null = null;
+export class StateFetcher {
+  readonly #options: StateFetcherOptions;
+  #onResponse: ((from: MemberId, response: StateChunkResponse) => void) | null = null;
 
-  constructor(options: FetchingOptions) {
+  constructor(options: StateFetcherOptions) {
     this.#options = options;
   }
 
-  told(from: MemberId, told: StateTold): void {
-    this.#heard?.(from, told);
+  handleResponse(from: MemberId, handleResponse: StateChunkResponse): void {
+    this.#onResponse?.(from, handleResponse);
   }
 
   /**
-   * Resolves when a whole state that is at least as new as `fromIndex` is in `paths.partial`, or to null when the node
-   * stops.
+   * Resolves when `paths.partial` holds an intact state at `fromIndex` or later. Resolves to null if the node stops
+   * first.
    */
   async fetch(paths: GroupPaths, fromIndex: LogIndex): Promise<SnapshotMetadata | null> {
     const { others, isStopping } = this.#options;
     const partial = createPartialSnapshot(paths);
-    for (let tries = 0; !isStopping(); tries += 1) {
+    for (let attempts = 0; !isStopping(); attempts += 1) {
       const members = others();
-      const from = members[tries % members.length];
+      const from = members[attempts % members.length];
       const head = from === undefined ? null : await this.#fetchFrom(from, partial, fromIndex);
-      if (head !== null && (await isWhole(paths.partial, head.index))) return head;
+      if (head !== null && (await isSnapshotIntact(paths.partial, head.index))) return head;
       if (head !== null) partial.discard();
-      if (from === undefined) await this.#rest();
+      if (from === undefined) await this.#sleep();
     }
     return null;
   }
 
-  /** Resolves to null if that member does not answer for too long. */
+  /** Fetches the state from one member. Resolves to null if that member stops responding. */
   async #fetchFrom(from: MemberId, partial: PartialSnapshot, fromIndex: LogIndex): Promise<SnapshotMetadata | null> {
     const { clock, isStopping } = this.#options;
     let snapshotId: string | null = null;
     let offset = 0;
-    let heardAtMs = clock.monotonicMs();
-    while (!isStopping() && clock.monotonicMs() - heardAtMs < STATE_SILENT_MS_MAX) {
-      const told = await this.#ask(from, { kind: 'state-asked', snapshotId, offset, fromIndex });
-      if (told === null) continue;
-      heardAtMs = clock.monotonicMs();
-      if (told.piece === null) {
-        await this.#rest();
+    let lastResponseAtMs = clock.monotonicMs();
+    while (!isStopping() && clock.monotonicMs() - lastResponseAtMs < STATE_TRANSFER_TIMEOUT_MS) {
+      const response = await this.#request(from, { kind: 'state-asked', snapshotId, offset, fromIndex });
+      if (response === null) continue;
+      lastResponseAtMs = clock.monotonicMs();
+      if (response.piece === null) {
+        await this.#sleep();
         continue;
       }
-      const { head, data, checksum } = told.piece;
+      const { head, data, checksum } = response.piece;
       snapshotId = head.snapshotId;
-      offset = await partial.write(head, told.piece.offset, { data: Buffer.from(data, 'base64'), checksum });
+      offset = await partial.write(head, response.piece.offset, { data: Buffer.from(data, 'base64'), checksum });
       if (offset === head.bytes) return head;
     }
     return null;
   }
 
-  #rest(): Promise<void> {
-    return new Promise((rested) => this.#options.clock.setTimer(STATE_ASKED_AGAIN_MS, rested));
+  #sleep(): Promise<void> {
+    return new Promise((resolve) => this.#options.clock.setTimer(STATE_TRANSFER_RETRY_MS, resolve));
   }
 
-  /** Resolves to null if no answer comes soon. */
-  #ask(member: MemberId, note: PeerNote): Promise<StateTold | null> {
+  /** Sends one request. Resolves to null on timeout. */
+  #request(member: MemberId, message: RpcMessage): Promise<StateChunkResponse | null> {
     const { send, clock } = this.#options;
     return new Promise((resolve) => {
-      const timer = clock.setTimer(STATE_ASKED_AGAIN_MS, () => settle(null));
-      const settle = (told: StateTold | null): void => {
+      const timer = clock.setTimer(STATE_TRANSFER_RETRY_MS, () => settle(null));
+      const settle = (response: StateChunkResponse | null): void => {
         timer.cancel();
-        this.#heard = null;
-        resolve(told);
+        this.#onResponse = null;
+        resolve(response);
       };
-      this.#heard = (from, told) => {
-        if (from === member) settle(told);
+      this.#onResponse = (from, response) => {
+        if (from === member) settle(response);
       };
-      send(member, note);
+      send(member, message);
     });
   }
 }
 
-async function isWhole(file: string, index: LogIndex): Promise<boolean> {
+async function isSnapshotIntact(file: string, index: LogIndex): Promise<boolean> {
   try {
     const checked = await verifyInBackground(file, undefined, true);
     return checked.isIntact && checked.appliedIndex === index;
@@ -314,60 +321,62 @@ async function isWhole(file: string, index: LogIndex): Promise<boolean> {
   }
 }
 
-interface LendingOptions {
+interface StateProviderOptions {
   readonly core: RaftCore;
   readonly snapshots: Pick<SnapshotStore, 'make' | 'read'>;
   readonly clock: Clock;
-  readonly send: (to: MemberId, note: PeerNote) => void;
+  readonly send: (to: MemberId, message: RpcMessage) => void;
 }
 
-/** Gives a copy of this node's state, one piece at a time, to a member that has no whole one left. */
-class LendingState {
-  readonly #options: LendingOptions;
-  #copy: SnapshotMetadata | null = null;
-  #isMaking = false;
+/**
+ * State transfer, sending side. Serves a snapshot of this node's state in chunks to a member that has no intact state.
+ */
+class StateProvider {
+  readonly #options: StateProviderOptions;
+  #snapshot: SnapshotMetadata | null = null;
+  #isSnapshotting = false;
   #notBeforeMs = 0;
 
-  constructor(options: LendingOptions) {
+  constructor(options: StateProviderOptions) {
     this.#options = options;
   }
 
-  async asked(from: MemberId, { snapshotId, offset, fromIndex }: StateAsked): Promise<void> {
+  async handleRequest(from: MemberId, { snapshotId, offset, fromIndex }: StateChunkRequest): Promise<void> {
     const { core, snapshots, clock, send } = this.#options;
-    // Do not answer. The other member then asks somebody else.
+    // Do not respond. The requester then tries another member.
     if (!allMemberIds(core.configuration).includes(from) || core.appliedIndex < fromIndex) return;
-    const head = this.#copy;
+    const head = this.#snapshot;
     if (head !== null && head.index >= fromIndex) {
       const at = head.snapshotId === snapshotId ? offset : 0;
-      const piece = await snapshots.read(head.snapshotId, at, STATE_PIECE_BYTES).catch(() => null);
+      const piece = await snapshots.read(head.snapshotId, at, STATE_CHUNK_BYTES).catch(() => null);
       if (piece !== null) {
         const data = Buffer.from(piece.data).toString('base64');
         send(from, { kind: 'state-told', piece: { head, offset: at, data, checksum: piece.checksum } });
         return;
       }
     }
-    if (!this.#isMaking && clock.monotonicMs() < this.#notBeforeMs) return;
+    if (!this.#isSnapshotting && clock.monotonicMs() < this.#notBeforeMs) return;
     send(from, { kind: 'state-told', piece: null });
-    if (!this.#isMaking) await this.#make();
+    if (!this.#isSnapshotting) await this.#takeSnapshot();
   }
 
-  async #make(): Promise<void> {
+  async #takeSnapshot(): Promise<void> {
     const { core, snapshots, clock } = this.#options;
-    this.#isMaking = true;
+    this.#isSnapshotting = true;
     try {
-      const copy = await snapshots.make();
-      this.#copy = { ...copy, configuration: configurationOf(core, copy.index) };
+      const snapshot = await snapshots.make();
+      this.#snapshot = { ...snapshot, configuration: configurationOf(core, snapshot.index) };
     } catch {
-      // Most likely there is no space. Or this state is damaged too, and is being repaired.
-      this.#notBeforeMs = clock.monotonicMs() + STATE_COPY_AGAIN_MS;
+      // Most likely the disk is full, or this state is also corrupt and being repaired.
+      this.#notBeforeMs = clock.monotonicMs() + STATE_COPY_RETRY_MS;
     } finally {
-      this.#isMaking = false;
+      this.#isSnapshotting = false;
     }
   }
 }
 
 function configurationOf({ configurations }: RaftCore, index: LogIndex): SnapshotMetadata['configuration'] {
-  const placed = configurationAt(configurations, index);
-  if (placed === undefined) throw new Error(`the log was compacted past the copy of entry ${index}`);
-  return placed.configuration;
+  const found = configurationAt(configurations, index);
+  if (found === undefined) throw new Error(`the log was compacted past the copy of entry ${index}`);
+  return found.configuration;
 }

@@ -6,14 +6,14 @@ import type { DataDirectory } from '../../store/data-directory.ts';
 import type { LogStore } from '../../store/log/log-store.ts';
 import { UNFINISHED_BACKUP_SUFFIX } from '../../store/repair/backup-file.ts';
 import type { Projection } from '../../store/state/projection.ts';
-import { BACKUPS_KEPT_MAX } from '../limits.ts';
-import { backUpTo } from './backup-store.ts';
+import { BACKUP_FILES_MAX } from '../limits.ts';
+import { writeBackup } from './backup-store.ts';
 
 /**
- * A backup that a node makes while it runs. It is the same file as `xcron store backup` makes, in `backups/` of its
- * data directory.
+ * Describes a backup taken by a running node. The file is in `backups/` in the data directory, and has the same format
+ * as `xcron store backup` writes.
  */
-export interface BackupMade {
+export interface BackupInfo {
   readonly file: string;
   readonly bytes: number;
   readonly index: number;
@@ -21,8 +21,8 @@ export interface BackupMade {
   readonly madeAtMs: number;
 }
 
-/** The error says why no backup was made. */
-export type BackUp = () => Promise<Result<BackupMade, string>>;
+/** Takes an online backup. On failure, the error gives the reason. */
+export type OnlineBackup = () => Promise<Result<BackupInfo, string>>;
 
 interface OnlineBackupOptions {
   readonly directory: DataDirectory;
@@ -31,42 +31,42 @@ interface OnlineBackupOptions {
   readonly clock: Clock;
 }
 
-const ENDING = '.backup';
+const FILE_EXTENSION = '.backup';
 
-export function createOnlineBackup({ directory, log, projection, clock }: OnlineBackupOptions): BackUp {
+export function createOnlineBackup({ directory, log, projection, clock }: OnlineBackupOptions): OnlineBackup {
   const { nodeId } = directory.identity;
-  let atWork = false;
+  let isRunning = false;
   /**
-   * Whether this is an unfinished backup that a kill left behind, which can be as large as the state. It can be
-   * deleted, because only this node writes under its name, and it makes only one backup at a time.
+   * Whether a file is an unfinished backup left by a killed process, which can be as large as the state. Deleting it is
+   * safe, because only this node writes under its name, one backup at a time.
    */
-  const isCutShort = (name: string): boolean =>
-    name.startsWith(`${nodeId}-`) && name.includes(`${ENDING}${UNFINISHED_BACKUP_SUFFIX}`);
+  const isAbandoned = (name: string): boolean =>
+    name.startsWith(`${nodeId}-`) && name.includes(`${FILE_EXTENSION}${UNFINISHED_BACKUP_SUFFIX}`);
 
-  async function make(): Promise<Result<BackupMade, string>> {
+  async function createBackup(): Promise<Result<BackupInfo, string>> {
     const folder = join(directory.path, 'backups');
     mkdirSync(folder, { recursive: true });
     const found = readdirSync(folder);
-    for (const name of found) if (isCutShort(name)) rmSync(join(folder, name));
-    const kept = found.filter((name) => name.endsWith(ENDING));
-    if (kept.length >= BACKUPS_KEPT_MAX) {
-      return refused(`${folder} already contains ${kept.length} backups, which is the maximum: move or delete some`);
+    for (const name of found) if (isAbandoned(name)) rmSync(join(folder, name));
+    const backups = found.filter((name) => name.endsWith(FILE_EXTENSION));
+    if (backups.length >= BACKUP_FILES_MAX) {
+      return refused(`${folder} already contains ${backups.length} backups, which is the maximum: move or delete some`);
     }
     const madeAtMs = clock.nowMs();
-    const file = join(folder, `${nodeId}-${new Date(madeAtMs).toISOString().replaceAll(':', '')}${ENDING}`);
-    const { index, stateHash } = await backUpTo(projection, log, file, directory, madeAtMs);
+    const file = join(folder, `${nodeId}-${new Date(madeAtMs).toISOString().replaceAll(':', '')}${FILE_EXTENSION}`);
+    const { index, stateHash } = await writeBackup(projection, log, file, directory, madeAtMs);
     return ok({ file, bytes: statSync(file).size, index, stateHash, madeAtMs });
   }
 
   return async () => {
-    if (atWork) return refused('another backup is being made');
-    atWork = true;
+    if (isRunning) return refused('another backup is being made');
+    isRunning = true;
     try {
-      return await make();
+      return await createBackup();
     } catch (error) {
       return refused(`no backup was made: ${error instanceof Error ? error.message : String(error)}`);
     } finally {
-      atWork = false;
+      isRunning = false;
     }
   };
 }

@@ -14,9 +14,9 @@ import {
 import { groupPaths } from '../../store/store-layout.ts';
 
 /**
- * `xcron store rebuild`: replaces a lost or damaged state file with a fresh start, and the next start of the node
- * replays the rest. The whole log is read and verified first, so that a state file is not given up for a log that
- * cannot bring it back. Throws StorageRefused.
+ * `xcron store rebuild`: replaces a lost or corrupt state file with the last snapshot or an empty state; the node
+ * replays the rest at its next start. The whole log is verified first, so that a state file is not discarded for a log
+ * that cannot restore it. Throws StorageRefused.
  */
 export async function rebuildState(dataDirectory: string): Promise<RebuildResult> {
   const identity = readIdentity(dataDirectory);
@@ -42,7 +42,7 @@ export async function rebuildStateIn(directory: DataDirectory): Promise<RebuildR
     return await rebuildProjection(directory.path, log.base.index);
   } catch (error) {
     const end = lastIncludedAt(log, log.lastIndex);
-    // In a cluster, the other members have the whole state.
+    // In a cluster, the other members have an intact state.
     if (!isCorruptionError(error) || end === null || hasOtherVoters(end.configuration, directory.identity.instance))
       throw error;
     return await salvageIn(directory, log);
@@ -51,7 +51,7 @@ export async function rebuildStateIn(directory: DataDirectory): Promise<RebuildR
   }
 }
 
-/** No copy is whole. The new state gets every task that is intact in one of the copies. */
+/** No copy is intact, so the new state gets every task that is intact in at least one of them. */
 async function salvageIn({ path }: DataDirectory, log: LogStore): Promise<RebuildResult> {
   const { repairDirPrefix, snapshot, state } = groupPaths(path);
   const { salvageState } = await import('../rescue/salvaging-state.ts');

@@ -7,14 +7,17 @@ import { applyEntry, entityRefsOf, rejectedIndexes } from '../../tasks/entry.ts'
 import { decodeEntry } from '../../tasks/entry-text.ts';
 import { APPLY_SLICE_MS, REPLAY_READ_BYTES } from '../limits.ts';
 
-/** Applies the entries of a log to a separate state. It pauses regularly, because a node may be running beside it. */
-export async function replay(
+/**
+ * Applies log entries to a separate state. Yields to the event loop regularly, because a node may be running in the
+ * same process.
+ */
+export async function replayLog(
   log: LogStore,
   projection: Projection,
   through: LogIndex,
   progress: (text: string) => void,
 ): Promise<void> {
-  const othersTurn = givingTurns(APPLY_SLICE_MS);
+  const yieldIfNeeded = givingTurns(APPLY_SLICE_MS);
   while (projection.appliedIndex < through) {
     for (const entry of log.read(projection.appliedIndex + 1, REPLAY_READ_BYTES)) {
       if (entry.index > through) break;
@@ -26,7 +29,7 @@ export async function replay(
         projection.rejectedDecisions.add(entry.index, rejectedIndexes(applyEntry(projection.entities, decoded.value)));
       }
       projection.markApplied(entry.index, entry.data);
-      await othersTurn();
+      await yieldIfNeeded();
     }
     await projection.waitForCapacity();
     progress(`${projection.appliedIndex} of ${through} entries replayed`);

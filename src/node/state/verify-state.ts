@@ -13,12 +13,12 @@ import { restoreProjection, snapshotPath } from '../../store/state/projection-re
 import { recomputeStateHash } from '../../store/state/projection-verify.ts';
 import { openProjection } from '../../store/state/sqlite-projection.ts';
 import { groupPaths } from '../../store/store-layout.ts';
-import { replay } from './replay-log.ts';
+import { replayLog } from './replay-log.ts';
 
 /**
- * `xcron verify-state`: rebuilds the state from the log in a separate place, and compares its hash with that of the
- * file at the same entry (I4). It also hashes the rows of the file again, to tell rows that have changed on disk from
- * rows that were written wrong.
+ * `xcron verify-state`: rebuilds the state from the log in a temporary directory, and compares its hash with the state
+ * file's at the same entry (I4). It also rehashes the file's rows, to distinguish rows corrupted on disk from rows that
+ * were written incorrectly.
  */
 export type VerifyReport =
   | {
@@ -35,7 +35,7 @@ export type VerifyReport =
       readonly damagedRows: number;
       readonly examples: readonly string[];
     }
-  /** The log was compacted, and no copy of the state reaches its beginning. */
+  /** The log was compacted, and no snapshot reaches its start. */
   | { readonly kind: 'out-of-reach'; readonly index: LogIndex; readonly logBegins: LogIndex };
 
 export async function verifyState(dataDirectory: string, progress: (text: string) => void): Promise<VerifyReport> {
@@ -75,13 +75,13 @@ async function compare(
     const message = `state.db contains entry ${index}, but the log ends at ${log.lastIndex}: the newest entries are lost`;
     throw new StorageRefused('damaged', message, `Run 'xcron store check --data-dir ${dataDirectory}'.`);
   }
-  return withTempDir(join(tmpdir(), 'xcron-verify-'), async (rebuilding) => {
-    const rebuiltFrom = beginning(log, dataDirectory, rebuilding, index);
+  return withTempDir(join(tmpdir(), 'xcron-verify-'), async (workDir) => {
+    const rebuiltFrom = prepareBaseState(log, dataDirectory, workDir, index);
     if (rebuiltFrom === null) return { kind: 'out-of-reach', index, logBegins: log.base.index + 1 };
-    const projection = await openProjection({ directory: rebuilding, clock: systemClock });
+    const projection = await openProjection({ directory: workDir, clock: systemClock });
     try {
       const entries = index - projection.appliedIndex;
-      await replay(log, projection, index, progress);
+      await replayLog(log, projection, index, progress);
       const { hash } = await projection.stateHash();
       return { kind: hash === recorded ? 'same' : 'different', index, rebuiltFrom, entries, recorded, rebuilt: hash };
     } finally {
@@ -91,13 +91,13 @@ async function compare(
 }
 
 /**
- * Begins with an empty state if the log reaches back to its first entry, else with the copy that was made when the log
- * was compacted.
+ * Starts from an empty state if the log goes back to its first entry, and otherwise from the snapshot of the last
+ * compaction.
  */
-function beginning(
+function prepareBaseState(
   log: LogStore,
   dataDirectory: string,
-  rebuilding: string,
+  workDir: string,
   index: LogIndex,
 ): 'log' | 'snapshot' | null {
   if (log.base.index === 0) return 'log';
@@ -105,6 +105,6 @@ function beginning(
   if (!existsSync(snapshot)) return null;
   const { appliedIndex } = readSnapshotMetadata(snapshot);
   if (appliedIndex < log.base.index || appliedIndex > index) return null;
-  restoreProjection(snapshot, rebuilding);
+  restoreProjection(snapshot, workDir);
   return 'snapshot';
 }

@@ -2,63 +2,69 @@ import type { Clock } from '../../clock.ts';
 import type { RaftCore } from '../../raft/core.ts';
 import { allVoters, isSoleVoter } from '../../raft/quorum.ts';
 import type { MemberId } from '../../raft/types.ts';
-import { CLOCK_HEARD_MS, CLOCK_KNOWN_MS, CLOCK_MS_MAX, CLOCK_MS_MIN, WORD_LATE_MS_MAX } from '../limits.ts';
+import {
+  CLOCK_MS_MAX,
+  CLOCK_MS_MIN,
+  CLOCK_SAMPLE_TTL_MS,
+  CLOCK_SAMPLE_WINDOW_MS,
+  MESSAGE_DELAY_MS_MAX,
+} from '../limits.ts';
 
 /**
- * Cluster time is the median of the voters' clocks, so a single wrong clock of three changes nothing. The leader
- * computes it from what the others say, and the others take the leader's time. In between, it goes on with the
- * monotonic clock. A node that is alone uses its own clock, unless that shows an impossible time (0028). At a start,
- * time continues where the log ends.
+ * The cluster clock. Cluster time is the median of the voters' clocks, so one wrong clock out of three has no effect.
+ * The leader computes it from its peers' samples, and followers adopt the leader's time. Between samples, it advances
+ * with the monotonic clock. A single node uses its own clock unless that shows an implausible time (0028). At startup,
+ * time resumes from the end of the log.
  */
-export interface ClusterTime extends Clock {
+export interface ClusterClock extends Clock {
   /**
-   * Called when another node tells the time. `clusterMs` is the cluster time if that node leads. Returns false if no
-   * clock can show such a time; it is ignored then.
+   * Records a time sample from a peer. `clusterMs` is the cluster time if that peer is the leader. Returns false, and
+   * ignores the sample, if it is not a valid time.
    */
-  heard(from: MemberId, clockMs: number, clusterMs: number | null): boolean;
-  /** Reads the time for a turn. A node that is alone sets cluster time by its own clock here, and nowhere else. */
+  addSample(from: MemberId, clockMs: number, clusterMs: number | null): boolean;
+  /** Reads the time for a turn. This is the only point at which a single node sets cluster time from its own clock. */
   read(): number;
-  /** Returns the time of this node's own clock, for the others. */
+  /** Returns this node's wall clock time, to be sent to its peers. */
   ownMs(): number;
-  /** If this node is alone and its clock shows an impossible time, this is that time. */
-  readonly impossibleMs: number | null;
+  /** The wall clock time of a single node if it is implausible, otherwise null. */
+  readonly implausibleMs: number | null;
 }
 
-/** Whether a clock can show this time. Another node may send something that is not a number at all. */
-const isShown = (wallMs: number): boolean => Number.isFinite(wallMs) && wallMs >= 0 && wallMs <= CLOCK_MS_MAX;
+/** Whether the value is a valid time. A peer may send something that is not even a number. */
+const isValidTime = (wallMs: number): boolean => Number.isFinite(wallMs) && wallMs >= 0 && wallMs <= CLOCK_MS_MAX;
 
-/** Machines that have lost the time begin in 1970, or when their firmware was made. */
-const isPossible = (wallMs: number): boolean => wallMs >= CLOCK_MS_MIN && wallMs <= CLOCK_MS_MAX;
+/** Machines that have lost the time start in 1970, or at their firmware's build date. */
+const isPlausible = (wallMs: number): boolean => wallMs >= CLOCK_MS_MIN && wallMs <= CLOCK_MS_MAX;
 
 /** `logTimeMs` is the time of the last entry in the log, or 0 if there is none. */
-export function createClusterTime(clock: Clock, core: () => RaftCore | null, logTimeMs = 0): ClusterTime {
-  const clocks = new Map<MemberId, HeardClock>();
-  const clusterTime = new HeardClock(clock);
+export function createClusterClock(clock: Clock, core: () => RaftCore | null, logTimeMs = 0): ClusterClock {
+  const clocks = new Map<MemberId, RemoteClock>();
+  const clusterTime = new RemoteClock(clock);
   /**
-   * Until other nodes were heard, this is only the own clock. It must not cast doubt on the time of the first leader.
+   * Until a peer's sample arrives, the time is only a local estimate, which must not override the first leader's time.
    */
-  let hasHeard = false;
+  let hasPeerSample = false;
   clusterTime.set(logTimeMs === 0 ? clock.nowMs() : logTimeMs);
 
-  function clockOf(voter: MemberId): HeardClock {
-    const known = clocks.get(voter) ?? new HeardClock(clock);
+  function clockOf(voter: MemberId): RemoteClock {
+    const known = clocks.get(voter) ?? new RemoteClock(clock);
     clocks.set(voter, known);
     return known;
   }
 
   /**
-   * Returns the median of the known clocks. If there are two in the middle, any time between them is a median, and it
-   * takes the one closest to the present cluster time. So a clock that jumps changes nothing, even while one node of
-   * three is away. If half of the clocks or more are not known, the time simply goes on.
+   * Returns the median of the known clocks. With two middle values, any time between them is a median, and the one
+   * closest to the current cluster time is used. A clock that jumps therefore has no effect, even while one node of
+   * three is down. If half of the clocks or more are unknown, cluster time just keeps running.
    */
   function median(raft: RaftCore): number {
     const runningMs = clusterTime.nowMs;
     const voters = allVoters(raft.voters);
     const known: number[] = [];
     for (const voter of voters) {
-      const heard = clocks.get(voter);
+      const remote = clocks.get(voter);
       if (voter === raft.self) known.push(clock.nowMs());
-      else if (heard !== undefined && heard.silentMs < CLOCK_KNOWN_MS) known.push(heard.nowMs);
+      else if (remote !== undefined && remote.sampleAgeMs < CLOCK_SAMPLE_TTL_MS) known.push(remote.nowMs);
     }
     if (known.length * 2 <= voters.length) return runningMs;
     known.sort((a, b) => a - b);
@@ -67,21 +73,21 @@ export function createClusterTime(clock: Clock, core: () => RaftCore | null, log
     return Math.min(Math.max(runningMs, lower), upper);
   }
 
-  const isAlone = (raft: RaftCore | null): boolean => raft === null || isSoleVoter(raft.voters, raft.self);
+  const isSingleNode = (raft: RaftCore | null): boolean => raft === null || isSoleVoter(raft.voters, raft.self);
 
-  /** The time of the own clock, if cluster time follows it now. */
+  /** Returns the local wall clock time if cluster time currently follows it, otherwise null. */
   function ownTimeMs(): number | null {
-    if (!isAlone(core())) return null;
+    if (!isSingleNode(core())) return null;
     const ownMs = clock.nowMs();
-    return isPossible(ownMs) || !isPossible(clusterTime.nowMs) ? ownMs : null;
+    return isPlausible(ownMs) || !isPlausible(clusterTime.nowMs) ? ownMs : null;
   }
 
   return {
     ...clock,
     ownMs: () => clock.nowMs(),
-    get impossibleMs() {
+    get implausibleMs() {
       const ownMs = clock.nowMs();
-      return isAlone(core()) && !isPossible(ownMs) ? ownMs : null;
+      return isSingleNode(core()) && !isPlausible(ownMs) ? ownMs : null;
     },
     read() {
       const ownMs = ownTimeMs();
@@ -90,20 +96,20 @@ export function createClusterTime(clock: Clock, core: () => RaftCore | null, log
       return Math.floor(ownMs ?? clusterTime.nowMs);
     },
     nowMs: () => Math.floor(ownTimeMs() ?? clusterTime.nowMs),
-    heard(from, clockMs, clusterMs) {
-      if (!isShown(clockMs) || (clusterMs !== null && !isShown(clusterMs))) return false;
+    addSample(from, clockMs, clusterMs) {
+      if (!isValidTime(clockMs) || (clusterMs !== null && !isValidTime(clusterMs))) return false;
       const raft = core();
       if (raft === null) return true;
       const voters = allVoters(raft.voters);
-      if (voters.includes(from)) clockOf(from).heard(clockMs);
+      if (voters.includes(from)) clockOf(from).addSample(clockMs);
       if (clocks.size >= voters.length) for (const one of clocks.keys()) if (!voters.includes(one)) clocks.delete(one);
       if (raft.leading !== null) {
         clusterTime.set(median(raft));
-        hasHeard ||= clocks.size * 2 >= voters.length;
+        hasPeerSample ||= clocks.size * 2 >= voters.length;
       } else if (clusterMs !== null && raft.role.context.leader === from) {
-        if (hasHeard) clusterTime.heard(clusterMs);
+        if (hasPeerSample) clusterTime.addSample(clusterMs);
         else clusterTime.set(clusterMs);
-        hasHeard = true;
+        hasPeerSample = true;
       }
       return true;
     },
@@ -111,57 +117,56 @@ export function createClusterTime(clock: Clock, core: () => RaftCore | null, log
 }
 
 /**
- * The clock of another node, known from its messages. A message may have waited for a quarter of a second while many
- * callbacks were sent, so the clock is never behind what a message says. Of all that was heard lately, the highest time
- * is the best one, just as NTP trusts the sample with the least delay (RFC 5905 §10). A much lower time means that the
- * clock was set back, and counts at once. After a silence of CLOCK_KNOWN_MS, older messages do not count any more,
- * because this node's own clock may run fast.
+ * Estimates a peer's clock from its messages. A message may have been delayed by 250 ms during a burst of callbacks, so
+ * a sample is a lower bound. The highest recent sample is the best, just as NTP trusts the sample with the least delay
+ * (RFC 5905 §10). A much lower sample means that the clock was stepped back, and takes effect immediately. After
+ * CLOCK_SAMPLE_TTL_MS without a sample, older ones are discarded, because this node's own clock may run fast.
  */
-class HeardClock {
+class RemoteClock {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   /**
-   * How far the clock is ahead of this node's monotonic clock: the highest value since #sinceMs, and the highest of the
-   * span before.
+   * The peer clock's offset from this node's monotonic clock: the maximum of the current window, and that of the
+   * previous one.
    */
-  #aheadMs = Number.NEGATIVE_INFINITY;
-  #aheadBeforeMs = Number.NEGATIVE_INFINITY;
-  #sinceMs = Number.NEGATIVE_INFINITY;
-  #heardAtMs = Number.NEGATIVE_INFINITY;
+  #offsetMs = Number.NEGATIVE_INFINITY;
+  #previousOffsetMs = Number.NEGATIVE_INFINITY;
+  #windowStartMs = Number.NEGATIVE_INFINITY;
+  #sampledAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
     this.#clock = clock;
   }
 
   get nowMs(): number {
-    return this.#clock.monotonicMs() + Math.max(this.#aheadMs, this.#aheadBeforeMs);
+    return this.#clock.monotonicMs() + Math.max(this.#offsetMs, this.#previousOffsetMs);
   }
 
-  get silentMs(): number {
-    return this.#clock.monotonicMs() - this.#heardAtMs;
+  get sampleAgeMs(): number {
+    return this.#clock.monotonicMs() - this.#sampledAtMs;
   }
 
-  heard(wallMs: number): void {
+  addSample(wallMs: number): void {
     const monotonicMs = this.#clock.monotonicMs();
-    const aheadMs = wallMs - monotonicMs;
-    if (this.silentMs >= CLOCK_KNOWN_MS || this.nowMs - wallMs > WORD_LATE_MS_MAX) {
+    const offsetMs = wallMs - monotonicMs;
+    if (this.sampleAgeMs >= CLOCK_SAMPLE_TTL_MS || this.nowMs - wallMs > MESSAGE_DELAY_MS_MAX) {
       this.set(wallMs);
       return;
     }
-    this.#heardAtMs = monotonicMs;
-    if (monotonicMs - this.#sinceMs < CLOCK_HEARD_MS) {
-      this.#aheadMs = Math.max(this.#aheadMs, aheadMs);
+    this.#sampledAtMs = monotonicMs;
+    if (monotonicMs - this.#windowStartMs < CLOCK_SAMPLE_WINDOW_MS) {
+      this.#offsetMs = Math.max(this.#offsetMs, offsetMs);
       return;
     }
-    this.#aheadBeforeMs = this.#aheadMs;
-    this.#aheadMs = aheadMs;
-    this.#sinceMs = monotonicMs;
+    this.#previousOffsetMs = this.#offsetMs;
+    this.#offsetMs = offsetMs;
+    this.#windowStartMs = monotonicMs;
   }
 
-  /** Forgets what was heard before. */
+  /** Sets the time and discards all earlier samples. */
   set(wallMs: number): void {
-    this.#aheadBeforeMs = Number.NEGATIVE_INFINITY;
-    this.#aheadMs = wallMs - this.#clock.monotonicMs();
-    this.#sinceMs = this.#clock.monotonicMs();
-    this.#heardAtMs = this.#clock.monotonicMs();
+    this.#previousOffsetMs = Number.NEGATIVE_INFINITY;
+    this.#offsetMs = wallMs - this.#clock.monotonicMs();
+    this.#windowStartMs = this.#clock.monotonicMs();
+    this.#sampledAtMs = this.#clock.monotonicMs();
   }
 }

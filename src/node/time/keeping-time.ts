@@ -17,331 +17,331 @@ import type { Task, TaskId } from '../../tasks/task.ts';
 import { rowOfTaskKey } from '../../tasks/task-key.ts';
 import { deadlineRowKeyOf, deadlineWatchOf } from '../../tasks/watched-tasks.ts';
 import { namespacedKeyOf } from '../../tasks/whole-key.ts';
-import { CLOCK_JUMP_MS_MIN, MISREAD_TOLD_MAX, REPLAN_EXECUTIONS, REPLAN_PAGE } from '../limits.ts';
+import { CLOCK_JUMP_MS_MIN, MISPARSED_REPORTED_MAX, REPLAN_EXECUTIONS, REPLAN_PAGE_SIZE } from '../limits.ts';
 import type { Leadership } from '../log/leadership.ts';
-import { proposed } from '../log/proposal-queue.ts';
+import { proposeAsync } from '../log/proposal-queue.ts';
 import type { Replica } from '../log/replica.ts';
-import type { NodeParts, Replanned } from '../node-parts.ts';
-import type { ClusterTime } from './cluster-time.ts';
+import type { NodeDeps, ReplanReport } from '../node-parts.ts';
+import type { ClusterClock } from './cluster-time.ts';
 
 /**
- * Keeps the time of a leader. It notices wrong clocks, and makes sure that tasks are due when their schedules say
+ * Monitors the cluster clock on the leader. It detects clock jumps and corrects the due times of tasks afterwards
  * (0028).
  */
-interface KeepingTimeOptions extends Pick<NodeParts, 'projection' | 'planner' | 'events'> {
+interface ClockMonitorOptions extends Pick<NodeDeps, 'projection' | 'planner' | 'events'> {
   readonly replica: Replica;
   readonly leadership: Leadership;
-  readonly clock: ClusterTime;
+  readonly clock: ClusterClock;
   readonly failed: (error: Error) => void;
 }
 
-const TOLD_FOR_MS = 86_400_000;
+const WARNING_DURATION_MS = 86_400_000;
 
-const inWords = (ms: number): string => new Date(ms).toISOString();
+const formatTime = (ms: number): string => new Date(ms).toISOString();
 
-function setBackInWords({ fromMs, toMs, isOver }: BackwardClockStep): string {
-  const what = `the clock went back from ${inWords(fromMs)} to ${inWords(toMs)}`;
+function describeClockStep({ fromMs, toMs, isOver }: BackwardClockStep): string {
+  const what = `the clock went back from ${formatTime(fromMs)} to ${formatTime(toMs)}`;
   return isOver
     ? `${what}: due times were computed again; callbacks that were sent too early are not sent again`
     : `${what}: due times are being computed again`;
 }
 
-export class KeepingTime {
-  readonly #options: KeepingTimeOptions;
-  readonly #watch: ClockWatch;
-  readonly #replanning: Replanning;
-  #isImpossible = false;
+export class ClockMonitor {
+  readonly #options: ClockMonitorOptions;
+  readonly #jumpDetector: ClockJumpDetector;
+  readonly #replanner: Replanner;
+  #isImplausible = false;
 
-  constructor(options: KeepingTimeOptions) {
+  constructor(options: ClockMonitorOptions) {
     const { projection, events } = options;
     this.#options = options;
-    this.#watch = new ClockWatch({
+    this.#jumpDetector = new ClockJumpDetector({
       ...options,
       meta: () => projection.entities.meta(),
-      jumped: (jump, wasSeen) => events.clockJumped(jump, wasSeen),
+      onJump: (jump, wasObserved) => events.clockJumped(jump, wasObserved),
     });
-    this.#replanning = new Replanning({ ...options, replanned: (told) => events.replanned(told) });
+    this.#replanner = new Replanner({ ...options, replanned: (report) => events.replanned(report) });
   }
 
-  /**
-   * Whether the log knows of every jump of the clock and all due times were corrected. Only then can the age of
-   * something be told.
-   */
-  get isSure(): boolean {
-    return this.#watch.isSure && this.#options.projection.entities.meta().setBack?.isOver !== false;
+  /** Whether every clock jump is recorded in the log and all due times are corrected. Only then are ages reliable. */
+  get isReliable(): boolean {
+    return this.#jumpDetector.isReliable && this.#options.projection.entities.meta().setBack?.isOver !== false;
   }
 
-  /** Warnings for the operator. They are shown for a day. */
+  /** Warnings for the operator. A clock step is reported for one day. */
   get warnings(): readonly string[] {
     const { clock, projection } = this.#options;
-    const { impossibleMs } = clock;
+    const { implausibleMs } = clock;
     const { setBack, logTimeMs } = projection.entities.meta();
     const warnings: string[] = [];
-    if (impossibleMs !== null)
-      warnings.push(`this machine’s clock is wrong (it shows ${inWords(impossibleMs)}): correct it`);
-    if (setBack !== undefined && logTimeMs - setBack.toMs < TOLD_FOR_MS) warnings.push(setBackInWords(setBack));
+    if (implausibleMs !== null)
+      warnings.push(`this machine’s clock is wrong (it shows ${formatTime(implausibleMs)}): correct it`);
+    if (setBack !== undefined && logTimeMs - setBack.toMs < WARNING_DURATION_MS)
+      warnings.push(describeClockStep(setBack));
     return warnings;
   }
 
-  /** Called at the beginning of each turn. Returns whether claims may be made by the present time. */
-  look(nowMs: number): boolean {
+  /** Called at the start of each turn. Returns whether runs may be claimed based on the current time. */
+  poll(nowMs: number): boolean {
     const { clock, events } = this.#options;
-    const { impossibleMs } = clock;
-    if ((impossibleMs !== null) !== this.#isImpossible) {
-      this.#isImpossible = impossibleMs !== null;
-      events.clockImpossible(impossibleMs);
+    const { implausibleMs } = clock;
+    if ((implausibleMs !== null) !== this.#isImplausible) {
+      this.#isImplausible = implausibleMs !== null;
+      events.clockImplausible(implausibleMs);
     }
-    this.#watch.look(nowMs);
-    return !this.#watch.isTelling;
+    this.#jumpDetector.poll(nowMs);
+    return !this.#jumpDetector.isProposing;
   }
 
-  /** Called at the end of each turn. */
-  turned(): void {
-    this.#replanning.look();
+  afterTurn(): void {
+    this.#replanner.poll();
   }
 }
 
-interface ClockWatchOptions {
-  /** Shows cluster time. */
+interface ClockJumpDetectorOptions {
+  /** The cluster clock. */
   readonly clock: Clock;
   readonly meta: () => StateMeta;
   readonly replica: Pick<Replica, 'propose' | 'core'>;
-  readonly leadership: Pick<Leadership, 'leader' | 'isBeginning' | 'mayDecide'>;
+  readonly leadership: Pick<Leadership, 'leader' | 'isStartingTerm' | 'mayDecide'>;
   /**
-   * Called when the clock has jumped. `wasSeen` tells whether this node was running at that time. If not, the clock may
-   * have been wrong before.
+   * Called when the clock has jumped. `wasObserved` is true if this node was running at the time; otherwise the clock
+   * may have been wrong earlier.
    */
-  readonly jumped: (jump: ClockJump, wasSeen: boolean) => void;
+  readonly onJump: (jump: ClockJump, wasObserved: boolean) => void;
 }
 
 /**
- * Compares cluster time with the monotonic clock, and after a start with the log. If it has jumped, the leader writes
- * that into the log (0028).
+ * Detects jumps by comparing cluster time with the monotonic clock, and with the log after a start. The leader records
+ * each jump in the log (0028).
  */
-class ClockWatch {
-  readonly #options: ClockWatchOptions;
-  /** Cluster time when it was last looked at. After a start, this comes from the log. */
-  #shownMs: number;
-  #seenAtMs: number;
-  #wasSeen = false;
-  #isTelling = false;
-  #isSure = false;
+class ClockJumpDetector {
+  readonly #options: ClockJumpDetectorOptions;
+  /** Cluster time at the last poll. After a start, it is initialized from the log. */
+  #lastClusterMs: number;
+  #lastMonotonicMs: number;
+  #wasObserved = false;
+  #isProposing = false;
+  #isReliable = false;
 
-  constructor(options: ClockWatchOptions) {
+  constructor(options: ClockJumpDetectorOptions) {
     this.#options = options;
-    this.#shownMs = options.meta().logTimeMs;
-    this.#seenAtMs = options.clock.monotonicMs();
+    this.#lastClusterMs = options.meta().logTimeMs;
+    this.#lastMonotonicMs = options.clock.monotonicMs();
   }
 
-  /** Whether this node leads and the log knows of every jump. */
-  get isSure(): boolean {
-    return this.#isSure;
+  /** Whether this node is the leader and every jump is recorded in the log. */
+  get isReliable(): boolean {
+    return this.#isReliable;
   }
 
-  /** Whether a jump is on its way into the log. Nothing may be decided by the new time before that is applied. */
-  get isTelling(): boolean {
-    return this.#isTelling;
+  /** Whether a jump has been proposed but not applied. No decision may be based on the new time until then. */
+  get isProposing(): boolean {
+    return this.#isProposing;
   }
 
-  /** Called at the beginning of each turn, so that a jump is in the log before its consequences. */
-  look(nowMs: number): void {
+  /** Called at the start of each turn, so that a jump precedes its consequences in the log. */
+  poll(nowMs: number): void {
     const { leadership, replica } = this.#options;
-    if (!leadership.mayDecide) this.#isSure = false;
-    if (this.#isTelling || leadership.leader === null || leadership.isBeginning) return;
+    if (!leadership.mayDecide) this.#isReliable = false;
+    if (this.#isProposing || leadership.leader === null || leadership.isStartingTerm) return;
     if (leadership.mayDecide && featureLevelOf(replica.core.configuration) >= CLOCK_JUMPS_LEVEL) {
-      const jump = this.#jumpTo(nowMs);
+      const jump = this.#detectJump(nowMs);
       if (jump !== null) {
-        this.#tell(jump);
+        this.#proposeJump(jump);
         return;
       }
     }
-    this.#saw(nowMs);
-    this.#isSure = leadership.mayDecide;
+    this.#recordSample(nowMs);
+    this.#isReliable = leadership.mayDecide;
   }
 
-  #jumpTo(nowMs: number): ClockJump | null {
+  #detectJump(nowMs: number): ClockJump | null {
     const { logTimeMs } = this.#options.meta();
     if (logTimeMs === 0) return null;
-    const passedMs = this.#options.clock.monotonicMs() - this.#seenAtMs;
-    const fromMs = Math.max(logTimeMs, Math.floor(this.#shownMs + passedMs));
-    const isBack = nowMs < logTimeMs - CLOCK_JUMP_MS_MIN;
-    return isBack || nowMs > fromMs + CLOCK_JUMP_MS_MIN ? { fromMs, toMs: nowMs } : null;
+    const elapsedMs = this.#options.clock.monotonicMs() - this.#lastMonotonicMs;
+    const fromMs = Math.max(logTimeMs, Math.floor(this.#lastClusterMs + elapsedMs));
+    const isBackwards = nowMs < logTimeMs - CLOCK_JUMP_MS_MIN;
+    return isBackwards || nowMs > fromMs + CLOCK_JUMP_MS_MIN ? { fromMs, toMs: nowMs } : null;
   }
 
-  #tell(jump: ClockJump): void {
-    this.#isTelling = true;
-    this.#isSure = false;
-    const pair = { requires: [], events: [{ type: 'ClockJumped', ...jump }], by: 'clock' } as const;
-    this.#options.replica.propose(pair, ({ kind }) => {
-      this.#isTelling = false;
+  #proposeJump(jump: ClockJump): void {
+    this.#isProposing = true;
+    this.#isReliable = false;
+    const decision = { requires: [], events: [{ type: 'ClockJumped', ...jump }], by: 'clock' } as const;
+    this.#options.replica.propose(decision, ({ kind }) => {
+      this.#isProposing = false;
       if (kind !== 'applied') return;
-      this.#options.jumped(jump, this.#wasSeen);
-      this.#saw(jump.toMs);
+      this.#options.onJump(jump, this.#wasObserved);
+      this.#recordSample(jump.toMs);
     });
   }
 
-  #saw(shownMs: number): void {
-    this.#shownMs = shownMs;
-    this.#seenAtMs = this.#options.clock.monotonicMs();
-    this.#wasSeen = true;
+  #recordSample(lastClusterMs: number): void {
+    this.#lastClusterMs = lastClusterMs;
+    this.#lastMonotonicMs = this.#options.clock.monotonicMs();
+    this.#wasObserved = true;
   }
 }
 
-interface ReplanningOptions {
+interface ReplannerOptions {
   readonly projection: Projection;
   readonly replica: Replica;
   readonly planner: SchedulePlanner;
   readonly clock: Clock;
   readonly leadership: Leadership;
-  readonly replanned: (told: Replanned) => void;
+  readonly replanned: (report: ReplanReport) => void;
   readonly failed: (error: Error) => void;
 }
 
 /**
- * Corrects the due times of all tasks after clocks were set back, and when this leader has other rules of time zones
- * than the one that computed the due times (0028).
+ * Recomputes the due times of all tasks after the clock was stepped back, or when this leader's time zone data differs
+ * from the data that produced them (0028).
  */
-class Replanning {
-  readonly #options: ReplanningOptions;
-  #isLooking = false;
+class Replanner {
+  readonly #options: ReplannerOptions;
+  #isScanning = false;
 
-  constructor(options: ReplanningOptions) {
+  constructor(options: ReplannerOptions) {
     this.#options = options;
   }
 
-  /** Called in each turn. */
-  look(): void {
+  /** Starts a scan if one is needed. Called in each turn. */
+  poll(): void {
     const { projection, replica, planner, leadership, failed } = this.#options;
-    if (this.#isLooking || !leadership.mayDecide || featureLevelOf(replica.core.configuration) < CLOCK_JUMPS_LEVEL)
+    if (this.#isScanning || !leadership.mayDecide || featureLevelOf(replica.core.configuration) < CLOCK_JUMPS_LEVEL)
       return;
     const { setBack, tzdata, calendarsChanged = {} } = projection.entities.meta();
     const open = setBack?.isOver === false ? setBack : null;
     const [changed] = Object.entries(calendarsChanged);
     if (open === null && tzdata === planner.tzdata && changed === undefined) return;
-    this.#isLooking = true;
+    this.#isScanning = true;
     const { term } = leadership;
-    const looked =
+    const scan =
       open === null && tzdata === planner.tzdata && changed !== undefined
-        ? this.#followCalendar(...changed, term)
-        : this.#lookThrough(open, tzdata !== planner.tzdata, term);
-    looked.then(
+        ? this.#replanCalendar(...changed, term)
+        : this.#replanAll(open, tzdata !== planner.tzdata, term);
+    scan.then(
       () => {
-        this.#isLooking = false;
+        this.#isScanning = false;
       },
       (error: Error) => {
-        this.#isLooking = false;
-        // The node may be stopping, and what was read may be closed already.
-        if (this.#leads(term)) failed(error);
+        this.#isScanning = false;
+        // The node may be shutting down, with its stores already closed.
+        if (this.#isLeaderOf(term)) failed(error);
       },
     );
   }
 
-  readonly #leads = (term: number): boolean => {
+  readonly #isLeaderOf = (term: number): boolean => {
     const { leadership } = this.#options;
     return leadership.mayDecide && leadership.term === term;
   };
 
-  async #lookThrough(setBack: BackwardClockStep | null, byRules: boolean, term: number): Promise<void> {
+  async #replanAll(setBack: BackwardClockStep | null, tzdataChanged: boolean, term: number): Promise<void> {
     const { projection, replica, planner, clock, replanned } = this.#options;
-    // If newer data comes meanwhile, all tasks are looked through again.
+    // If newer time zone data arrives meanwhile, all tasks are scanned again.
     const { tzdata } = planner;
     let count = 0;
-    let misread = 0;
-    const misreadFirst: (ReinterpretedSchedule & { taskId: TaskId })[] = [];
+    let misparsed = 0;
+    const misparsedSample: (ReinterpretedSchedule & { taskId: TaskId })[] = [];
     for (let after: TaskId | null = null; ; ) {
-      const tasks: readonly Task[] = await projection.listTasks({}, after, REPLAN_PAGE);
-      if (!this.#leads(term)) return;
+      const tasks: readonly Task[] = await projection.listTasks({}, after, REPLAN_PAGE_SIZE);
+      if (!this.#isLeaderOf(term)) return;
       const moved = await Promise.all(
-        tasks.map((task) => this.#replan(task, (now) => this.#decide(now, setBack, byRules))),
+        tasks.map((task) => this.#replan(task, (current) => this.#decide(current, setBack, tzdataChanged))),
       );
-      // Another node is about to lead. It looks through the tasks again.
-      if (moved.includes(null) || !(await this.#watchAgain(tasks))) return;
+      // This node is losing leadership. The next leader repeats the scan.
+      if (moved.includes(null) || !(await this.#updateSuccessDeadlines(tasks))) return;
       count += moved.filter((isMoved) => isMoved === true).length;
-      for (const { taskId, state, definition } of byRules ? tasks : []) {
+      for (const { taskId, state, definition } of tzdataChanged ? tasks : []) {
         const found =
           state === 'scheduled' || state === 'paused'
             ? detectReinterpretedSchedule(definition.schedule, taskId, clock.nowMs())
             : null;
         if (found === null) continue;
-        misread += 1;
-        if (misreadFirst.length < MISREAD_TOLD_MAX) misreadFirst.push({ taskId, ...found });
+        misparsed += 1;
+        if (misparsedSample.length < MISPARSED_REPORTED_MAX) misparsedSample.push({ taskId, ...found });
       }
       after = tasks.at(-1)?.taskId ?? null;
-      if (tasks.length < REPLAN_PAGE) break;
+      if (tasks.length < REPLAN_PAGE_SIZE) break;
     }
     const event = { type: 'TasksLookedThrough', tzdata, setBackToMs: setBack?.toMs ?? null } as const;
-    const { kind } = await proposed(replica, { requires: [], events: [event], by: 'schedule' });
+    const { kind } = await proposeAsync(replica, { requires: [], events: [event], by: 'schedule' });
     if (kind === 'applied')
-      replanned({ tasks: count, because: setBack === null ? 'tzdata' : 'clock', misread, misreadFirst });
+      replanned({ tasks: count, because: setBack === null ? 'tzdata' : 'clock', misparsed, misparsedSample });
   }
 
-  /** The next runs move when the days of their calendar have changed. */
-  async #followCalendar(name: string, changedAtMs: number, term: number): Promise<void> {
+  /** Recomputes the next runs of the tasks whose calendar has changed. */
+  async #replanCalendar(name: string, changedAtMs: number, term: number): Promise<void> {
     const { projection, replica, planner, clock } = this.#options;
     for (let after: TaskId | null = null; ; ) {
-      const tasks: readonly Task[] = await projection.listTasks({ calendar: name }, after, REPLAN_PAGE);
-      if (!this.#leads(term)) return;
-      const isThere = Object.hasOwn(projection.entities.meta().calendars ?? {}, name);
+      const tasks: readonly Task[] = await projection.listTasks({ calendar: name }, after, REPLAN_PAGE_SIZE);
+      if (!this.#isLeaderOf(term)) return;
+      const calendarExists = Object.hasOwn(projection.entities.meta().calendars ?? {}, name);
       const decide = async (task: Task): Promise<LogDecision | null> => {
-        // A task that is over goes on only by days that somebody has set, and if no other task has its key.
-        if (task.finishedAtMs !== null && !(isThere && (await this.#hasItsKey(task)))) return null;
+        // A finished task is revived only if the calendar still exists and no other task has taken its key.
+        if (task.finishedAtMs !== null && !(calendarExists && (await this.#ownsKey(task)))) return null;
         return replanAfterCalendarChange(task, clock.nowMs(), planner);
       };
       const moved = await Promise.all(tasks.map((task) => this.#replan(task, decide)));
-      if (moved.includes(null) || !(await this.#watchAgain(tasks))) return;
+      if (moved.includes(null) || !(await this.#updateSuccessDeadlines(tasks))) return;
       after = tasks.at(-1)?.taskId ?? null;
-      if (tasks.length < REPLAN_PAGE) break;
+      if (tasks.length < REPLAN_PAGE_SIZE) break;
     }
-    await proposed(replica, {
+    await proposeAsync(replica, {
       requires: [],
       events: [{ type: 'CalendarFollowed', name, changedAtMs }],
       by: 'schedule',
     });
   }
 
-  async #hasItsKey({ taskId, definition }: Task): Promise<boolean> {
+  async #ownsKey({ taskId, definition }: Task): Promise<boolean> {
     const key = namespacedKeyOf(definition);
     return key === null || (await this.#options.projection.readKey(rowOfTaskKey(key)))?.taskId === taskId;
   }
 
-  /** A success is expected at another time when due times have moved. Returns whether this node can still decide. */
-  async #watchAgain(tasks: readonly Task[]): Promise<boolean> {
+  /**
+   * Moves the success deadlines of tasks whose due times have changed. Returns whether this node can still make
+   * decisions.
+   */
+  async #updateSuccessDeadlines(tasks: readonly Task[]): Promise<boolean> {
     const { projection, planner, clock } = this.#options;
-    const expecting = tasks.filter(({ definition }) => definition.expect !== undefined);
+    const monitored = tasks.filter(({ definition }) => definition.expect !== undefined);
     const decide = async (task: Task): Promise<LogDecision | null> => {
       const record = await projection.readKey(deadlineRowKeyOf(task.taskId));
       return decideDeadlineReplan(task, record === undefined ? null : deadlineWatchOf(record), clock.nowMs(), planner);
     };
-    const read = await Promise.all(expecting.map(({ taskId }) => projection.readTask(taskId)));
-    const left = read.filter((task) => task !== undefined);
-    return !(await Promise.all(left.map((task) => this.#replan(task, decide)))).includes(null);
+    const read = await Promise.all(monitored.map(({ taskId }) => projection.readTask(taskId)));
+    const remaining = read.filter((task) => task !== undefined);
+    return !(await Promise.all(remaining.map((task) => this.#replan(task, decide)))).includes(null);
   }
 
-  /** Returns whether the task is due at another time now, or null if this node cannot decide any more. */
+  /** Replans one task. Returns whether its due time changed, or null if this node can no longer make decisions. */
   async #replan(
     task: Task,
     decide: (task: Task) => LogDecision | null | Promise<LogDecision | null>,
   ): Promise<boolean | null> {
     for (
-      let now: Task | undefined = task;
-      now !== undefined;
-      now = await this.#options.projection.readTask(task.taskId)
+      let current: Task | undefined = task;
+      current !== undefined;
+      current = await this.#options.projection.readTask(task.taskId)
     ) {
-      const pair = await decide(now);
-      if (pair === null) return false;
-      const { kind } = await proposed(this.#options.replica, pair);
+      const decision = await decide(current);
+      if (decision === null) return false;
+      const { kind } = await proposeAsync(this.#options.replica, decision);
       if (kind === 'applied') return true;
       if (kind !== 'not-applied') return null;
     }
     return false;
   }
 
-  async #decide(task: Task, setBack: BackwardClockStep | null, byRules: boolean): Promise<LogDecision | null> {
+  async #decide(task: Task, setBack: BackwardClockStep | null, tzdataChanged: boolean): Promise<LogDecision | null> {
     const { projection, planner, clock } = this.#options;
     if (setBack !== null && isAffectedByClockStep(task, setBack)) {
       const newest = await projection.listExecutions(task.taskId, null, REPLAN_EXECUTIONS);
       return replanAfterBackwardStep(task, newest, setBack, clock.nowMs(), planner);
     }
-    return byRules ? replanAfterTzdataChange(task, planner) : null;
+    return tzdataChanged ? replanAfterTzdataChange(task, planner) : null;
   }
 }

@@ -5,54 +5,54 @@ import { getZoneData, useZoneData } from '../../schedule/time-zone.ts';
 import { parseTzif } from '../../schedule/zone-file.ts';
 
 /**
- * The time zone data of the operating system. It is renewed with the system's packages, as for cron, while Node's own
- * data is as old as Node. The newer of the two is used.
+ * The operating system's time zone data. System packages update it, as for cron, whereas Node's bundled data is as old
+ * as the Node release. The newer of the two is used.
  */
-interface SystemZones {
+interface SystemTzdata {
   readonly directory: string;
-  /** Such as `2027a`. */
+  /** The tzdata version, such as `2027a`. */
   readonly version: string;
 }
 
-/** As for programs in C, the variable TZDIR names another directory. */
-const DIRECTORY = '/usr/share/zoneinfo';
+/** As with the C library, the TZDIR environment variable overrides this directory. */
+const DEFAULT_DIRECTORY = '/usr/share/zoneinfo';
 /**
- * The files with the version: on Linux the source of the data, with a comment above it, and on macOS and BSD a file of
- * its own.
+ * The files that contain the version: on Linux a comment at the top of the tzdata source, on macOS and BSD a separate
+ * file.
  */
 const VERSION_FILES = ['tzdata.zi', '+VERSION'];
 const VERSION = /^(?:# version )?(20[0-9]{2}[a-z]{1,2})\b/;
 const VERSION_BYTES = 64;
-/** The largest file has less than 4 KB, or 8 in an older form. */
+/** The largest zone file is under 4 KB, or 8 KB in an older format. */
 const ZONE_FILE_BYTES_MAX = 64 * 1_024;
-const LOOK_EVERY_MS = 60_000;
+const POLL_INTERVAL_MS = 60_000;
 
-/** Null if the system has no time zone data, or does not say which version. */
-export function findSystemZones(environment: Readonly<Record<string, string | undefined>>): SystemZones | null {
-  const directory = environment.TZDIR || DIRECTORY;
+/** Finds the system's time zone data. Returns null if there is none, or if its version is unknown. */
+export function findSystemTzdata(environment: Readonly<Record<string, string | undefined>>): SystemTzdata | null {
+  const directory = environment.TZDIR || DEFAULT_DIRECTORY;
   for (const file of VERSION_FILES) {
-    const version = VERSION.exec(readStart(join(directory, file), VERSION_BYTES)?.toString('latin1') ?? '')?.[1];
+    const version = VERSION.exec(readFilePrefix(join(directory, file), VERSION_BYTES)?.toString('latin1') ?? '')?.[1];
     if (version !== undefined) return { directory, version };
   }
   return null;
 }
 
-export const isNewerThanNodes = ({ version }: SystemZones): boolean => version > (process.versions.tz ?? '');
+export const isNewerThanBundled = ({ version }: SystemTzdata): boolean => version > (process.versions.tz ?? '');
 
 /**
- * Uses the data of the system if it is newer than Node's, from now on and whenever it is renewed. The leader then
- * corrects the due times of all tasks that it changes.
+ * Uses the system's time zone data whenever it is newer than Node's, and polls for updates. The leader then corrects
+ * the due times of the affected tasks.
  */
-export function followSystemZones(clock: Clock): Timer {
-  use(findSystemZones(process.env));
-  let seen = getZoneData()?.version;
+export function watchSystemTzdata(clock: Clock): Timer {
+  applyTzdata(findSystemTzdata(process.env));
+  let lastVersion = getZoneData()?.version;
   let timer: Timer;
   const arm = (): void => {
-    timer = clock.setTimer(LOOK_EVERY_MS, () => {
-      const found = findSystemZones(process.env);
-      // A package is installed file by file. So a new version is used only when it is seen for the second time.
-      if (found?.version === seen) use(found);
-      seen = found?.version;
+    timer = clock.setTimer(POLL_INTERVAL_MS, () => {
+      const found = findSystemTzdata(process.env);
+      // A package is installed file by file, so a new version is used only after two consecutive polls have seen it.
+      if (found?.version === lastVersion) applyTzdata(found);
+      lastVersion = found?.version;
       arm();
     });
   };
@@ -60,18 +60,18 @@ export function followSystemZones(clock: Clock): Timer {
   return { cancel: () => timer.cancel() };
 }
 
-function use(found: SystemZones | null): void {
-  const wanted = found !== null && isNewerThanNodes(found) ? found : null;
+function applyTzdata(found: SystemTzdata | null): void {
+  const wanted = found !== null && isNewerThanBundled(found) ? found : null;
   if (wanted?.version === getZoneData()?.version) return;
   useZoneData(wanted === null ? null : { version: wanted.version, zone: (name) => readZone(wanted, name) });
 }
 
-function readZone({ directory }: SystemZones, name: string) {
-  const bytes = readStart(join(directory, name), ZONE_FILE_BYTES_MAX);
+function readZone({ directory }: SystemTzdata, name: string) {
+  const bytes = readFilePrefix(join(directory, name), ZONE_FILE_BYTES_MAX);
   return bytes === null ? null : parseTzif(bytes);
 }
 
-function readStart(path: string, bytesMax: number): Buffer | null {
+function readFilePrefix(path: string, bytesMax: number): Buffer | null {
   let file: number | undefined;
   try {
     file = openSync(path, 'r');

@@ -6,24 +6,24 @@ import type { Transport } from '../../transport/transport.ts';
 import type { NodeMetrics } from '../api.ts';
 import type { Scheduler } from '../due/scheduler.ts';
 import type { TargetHealth } from '../due/target-health.ts';
-import { type EventFeed, NO_FEED_COUNTERS } from '../events/event-feed.ts';
+import { EMPTY_FEED_COUNTERS, type EventFeed } from '../events/event-feed.ts';
 import { createHistogram } from '../histogram.ts';
 import type { Replica } from '../log/replica.ts';
-import type { Sending } from '../sending/sending.ts';
-import type { Mending } from '../state/mending.ts';
+import type { Dispatcher } from '../sending/sending.ts';
+import type { StateRepair } from '../state/mending.ts';
 
-/** Returns the present counters and gauges of a node. */
-export function metricsOf({
+/** Collects the current counters and gauges of a node. */
+export function collectMetrics({
   log,
   projection,
   sender,
   transport,
   replica,
   scheduler,
-  sending,
+  dispatcher,
   health,
   feed,
-  mending,
+  stateRepair,
 }: {
   readonly log: LogStore;
   readonly projection: Projection;
@@ -31,10 +31,10 @@ export function metricsOf({
   readonly transport: Transport;
   readonly replica: Replica;
   readonly scheduler: Scheduler;
-  readonly sending: Sending;
+  readonly dispatcher: Dispatcher;
   readonly health: TargetHealth;
   readonly feed: EventFeed;
-  readonly mending: Mending;
+  readonly stateRepair: StateRepair;
 }): NodeMetrics {
   const { core } = replica;
   const { proposals, entries, turns, fsyncs, elections } = replica.counters;
@@ -44,13 +44,13 @@ export function metricsOf({
     turns,
     fsyncs,
     elections,
-    fires: sending.fires,
-    attempts: { ...sending.attempts },
+    fires: dispatcher.fires,
+    attempts: { ...dispatcher.attempts },
     targets: sender.busiest,
     targetsDown: core.leading === null ? [] : health.outages.map(({ name, waiting }) => ({ target: name, waiting })),
-    deadLetters: sending.deadLetters,
-    claimsInHand: scheduler.openClaims,
-    claimsHeldAhead: sending.heldAhead,
+    deadLetters: dispatcher.deadLetters,
+    activeClaims: scheduler.openClaims,
+    preclaims: dispatcher.preclaimCount,
     requestsInFlight: sender.inFlight,
     parked: scheduler.parked,
     dueInMemory: scheduler.dueInMemory,
@@ -60,17 +60,17 @@ export function metricsOf({
     appliedIndex: replica.appliedIndex,
     durableIndex: projection.durableIndex,
     counts: projection.counts,
-    lostTasks: mending.lostTasks,
+    lostTasks: stateRepair.lostTasks,
     fsyncSeconds: replica.fsyncSeconds.read(),
-    latenessSeconds: sending.latenessSeconds.read(),
-    loopLagSeconds: replica.ticking.lagSeconds.read(),
+    latenessSeconds: dispatcher.latenessSeconds.read(),
+    loopLagSeconds: replica.ticker.lagSeconds.read(),
     transport: transport.counts(),
     feed: feed.counters,
   };
 }
 
-/** The metrics of a node that has not begun yet. */
-export const metricsBefore = (transport: TransportCounts): NodeMetrics => ({
+/** Returns the metrics of a node that has not started yet. */
+export const createEmptyMetrics = (transport: TransportCounts): NodeMetrics => ({
   proposals: 0,
   entries: 0,
   turns: 0,
@@ -81,8 +81,8 @@ export const metricsBefore = (transport: TransportCounts): NodeMetrics => ({
   targets: [],
   targetsDown: [],
   deadLetters: 0,
-  claimsInHand: 0,
-  claimsHeldAhead: 0,
+  activeClaims: 0,
+  preclaims: 0,
   requestsInFlight: 0,
   parked: 0,
   dueInMemory: 0,
@@ -97,5 +97,5 @@ export const metricsBefore = (transport: TransportCounts): NodeMetrics => ({
   latenessSeconds: createHistogram([]).read(),
   loopLagSeconds: createHistogram([]).read(),
   transport,
-  feed: NO_FEED_COUNTERS,
+  feed: EMPTY_FEED_COUNTERS,
 });

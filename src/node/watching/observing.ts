@@ -5,28 +5,28 @@ import type { Incarnation, LogIndex, MemberId } from '../../raft/types.ts';
 import type { ApplyResult, EntryContent } from '../../tasks/entry.ts';
 import { AppliedEventFeed } from '../events/event-feed.ts';
 import {
-  TRACE_ANSWER_MS,
-  TRACE_NOTE_BYTES_MAX,
   TRACE_PAGE_BYTES_MAX,
   TRACE_PAGE_MAX,
+  TRACE_RPC_BYTES_MAX,
+  TRACE_RPC_TIMEOUT_MS,
   TRACE_WATCH_MS_MAX,
 } from '../limits.ts';
-import { type MeasuredNote, measured, type PeerNote } from '../log/peer-notes.ts';
-import type { TracePage, TracePlace, TraceSpan, Tracing } from '../log/tracing.ts';
-import type { SharedParts } from '../shared-parts.ts';
+import { type RpcMessage, type SizedRpcMessage, withSize } from '../log/peer-notes.ts';
+import type { TraceCursor, TracePage, Tracer, TraceSpan } from '../log/tracing.ts';
+import type { SharedDeps } from '../shared-parts.ts';
 import { Statistics } from './statistics.ts';
 
-interface ObservingOptions extends SharedParts {
-  readonly send: (to: MemberId, note: MeasuredNote) => void;
+interface ObservabilityOptions extends SharedDeps {
+  readonly send: (to: MemberId, message: SizedRpcMessage) => void;
 }
 
-/** Everything that only watches: it tells and counts what was applied. The node decides nothing by it. */
-export class Observing {
+/** The event feed, statistics and traces of a node. They only observe applied entries; no decision depends on them. */
+export class Observability {
   readonly feed: AppliedEventFeed;
   readonly statistics: Statistics;
   readonly traces: PeerTraces;
 
-  constructor(options: ObservingOptions) {
+  constructor(options: ObservabilityOptions) {
     const { identity, replica, projection, health } = options;
     this.feed = new AppliedEventFeed({
       ...options,
@@ -42,72 +42,75 @@ export class Observing {
     this.feed.applied(index, content);
   }
 
-  replaced(): void {
-    this.statistics.replaced();
+  onStateReplaced(): void {
+    this.statistics.onStateReplaced();
   }
 }
 
 interface PeerTracesOptions {
   readonly core: RaftCore;
   readonly clock: Clock;
-  readonly tracing: Tracing;
+  readonly tracer: Tracer;
   readonly incarnation: Incarnation;
-  readonly send: (to: MemberId, note: MeasuredNote) => void;
+  readonly send: (to: MemberId, message: SizedRpcMessage) => void;
 }
 
 /**
- * Shows the traces of all members through any one of them, so that a page needs only one node. A trace stays on as long
- * as somebody looks at it. The pages are small because they travel together with consensus, so a busy node shows only a
- * part.
+ * Serves every member's trace through any node, so that the dashboard needs only one connection. Tracing stays enabled
+ * while a client keeps reading. Pages are small because they share the connection with Raft, so a busy node's trace is
+ * incomplete.
  */
 class PeerTraces {
   readonly #options: PeerTracesOptions;
-  readonly #waiting = new Map<number, (page: TracePage | null) => void>();
-  #asked = 0;
+  readonly #pending = new Map<number, (page: TracePage | null) => void>();
+  #requestCount = 0;
 
   constructor(options: PeerTracesOptions) {
     this.#options = options;
   }
 
-  /** Returns null if that node does not answer or is no member. */
-  async of(nodeId: string, place: TracePlace | null, span?: TraceSpan): Promise<TracePage | null> {
+  /** Reads a page of a member's trace. Returns null if the node is not a member or does not respond. */
+  async read(nodeId: string, cursor: TraceCursor | null, span?: TraceSpan): Promise<TracePage | null> {
     const { core, clock, send } = this.#options;
-    if (core.self.startsWith(`${nodeId}/`)) return this.#page(place, TRACE_PAGE_BYTES_MAX, span);
+    if (core.self.startsWith(`${nodeId}/`)) return this.#readPage(cursor, TRACE_PAGE_BYTES_MAX, span);
     const member = allMemberIds(core.configuration).find((one) => one.startsWith(`${nodeId}/`));
     if (member === undefined) return null;
-    this.#asked += 1;
-    const askId = this.#asked;
+    this.#requestCount += 1;
+    const requestId = this.#requestCount;
     return new Promise((resolve) => {
-      const timer = clock.setTimer(TRACE_ANSWER_MS, () => settle(null));
+      const timer = clock.setTimer(TRACE_RPC_TIMEOUT_MS, () => settle(null));
       const settle = (page: TracePage | null): void => {
         timer.cancel();
-        this.#waiting.delete(askId);
+        this.#pending.delete(requestId);
         resolve(page);
       };
-      this.#waiting.set(askId, settle);
-      send(member, measured({ kind: 'trace-asked', askId, place, ...(span === undefined ? {} : { span }) }));
+      this.#pending.set(requestId, settle);
+      send(
+        member,
+        withSize({ kind: 'trace-asked', askId: requestId, place: cursor, ...(span === undefined ? {} : { span }) }),
+      );
     });
   }
 
-  noted(from: MemberId, note: Extract<PeerNote, { readonly kind: 'trace-asked' | 'trace-told' }>): void {
-    if (note.kind === 'trace-told') this.#waiting.get(note.askId)?.(note.page);
+  handleMessage(from: MemberId, message: Extract<RpcMessage, { readonly kind: 'trace-asked' | 'trace-told' }>): void {
+    if (message.kind === 'trace-told') this.#pending.get(message.askId)?.(message.page);
     else
       this.#options.send(
         from,
-        measured({
+        withSize({
           kind: 'trace-told',
-          askId: note.askId,
-          page: this.#page(note.place, TRACE_NOTE_BYTES_MAX, note.span),
+          askId: message.askId,
+          page: this.#readPage(message.place, TRACE_RPC_BYTES_MAX, message.span),
         }),
       );
   }
 
-  #page(place: TracePlace | null, bytesMax: number, span: TraceSpan | undefined): TracePage {
-    const { tracing, incarnation } = this.#options;
-    if (span !== undefined) return { epoch: incarnation, ...tracing.between(span, bytesMax) };
-    tracing.watch(TRACE_WATCH_MS_MAX);
-    const line = place?.epoch === incarnation ? place.line : 0;
-    const { lines, skipped } = tracing.newest(line, TRACE_PAGE_MAX, bytesMax);
+  #readPage(cursor: TraceCursor | null, bytesMax: number, span: TraceSpan | undefined): TracePage {
+    const { tracer, incarnation } = this.#options;
+    if (span !== undefined) return { epoch: incarnation, ...tracer.readHistory(span, bytesMax) };
+    tracer.watch(TRACE_WATCH_MS_MAX);
+    const line = cursor?.epoch === incarnation ? cursor.line : 0;
+    const { lines, skipped } = tracer.readNewest(line, TRACE_PAGE_MAX, bytesMax);
     return { epoch: incarnation, skipped, lines };
   }
 }

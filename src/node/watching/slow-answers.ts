@@ -1,4 +1,4 @@
-/** The slow answers of one target. */
+/** Statistics of one target's slow responses. */
 export interface SlowTarget {
   readonly target: string;
   readonly answers: number;
@@ -6,41 +6,44 @@ export interface SlowTarget {
   readonly maxMs: number;
 }
 
-/** Quicker answers are not counted, so they cost nothing, and do not hide the slow ones. */
-export const SLOW_FROM_MS = 1_000;
+/** Faster responses are not counted, so they cost nothing and do not dilute the slow ones. */
+export const SLOW_RESPONSE_THRESHOLD_MS = 1_000;
 const TARGETS_MAX = 50;
-const SHOWN = 5;
+const REPORTED_MAX = 5;
 
-/** Counts slow answers by target. If there are too many targets, the slowest are kept. */
-export class SlowAnswers {
-  readonly #of = new Map<string, SlowTarget>();
+/** Counts slow responses by target. If there are too many targets, the slowest are kept. */
+export class SlowResponseCounter {
+  readonly #byTarget = new Map<string, SlowTarget>();
 
   add(target: string, tookMs: number): void {
-    this.#join({ target, answers: 1, meanMs: tookMs, maxMs: tookMs });
+    this.#mergeTarget({ target, answers: 1, meanMs: tookMs, maxMs: tookMs });
   }
 
-  join(other: SlowAnswers): void {
-    for (const seen of other.#of.values()) this.#join(seen);
+  merge(other: SlowResponseCounter): void {
+    for (const entry of other.#byTarget.values()) this.#mergeTarget(entry);
   }
 
-  /** The targets on which callbacks have waited for longest come first. */
+  /** Returns the targets with the highest total wait time, in descending order. */
   targets(): readonly SlowTarget[] {
-    return [...this.#of.values()].sort((one, other) => waitedMs(other) - waitedMs(one)).slice(0, SHOWN);
+    return [...this.#byTarget.values()]
+      .sort((one, other) => totalWaitMs(other) - totalWaitMs(one))
+      .slice(0, REPORTED_MAX);
   }
 
-  #join({ target, answers, meanMs, maxMs }: SlowTarget): void {
-    const known = this.#of.get(target) ?? { answers: 0, meanMs: 0, maxMs: 0 };
+  #mergeTarget({ target, answers, meanMs, maxMs }: SlowTarget): void {
+    const known = this.#byTarget.get(target) ?? { answers: 0, meanMs: 0, maxMs: 0 };
     const count = known.answers + answers;
     const sumMs = known.answers * known.meanMs + answers * meanMs;
-    this.#of.set(target, { target, answers: count, meanMs: sumMs / count, maxMs: Math.max(known.maxMs, maxMs) });
-    if (this.#of.size > TARGETS_MAX) this.#dropQuickest();
+    this.#byTarget.set(target, { target, answers: count, meanMs: sumMs / count, maxMs: Math.max(known.maxMs, maxMs) });
+    if (this.#byTarget.size > TARGETS_MAX) this.#evictFastest();
   }
 
-  #dropQuickest(): void {
-    let quickest: SlowTarget | null = null;
-    for (const seen of this.#of.values()) if (quickest === null || waitedMs(seen) < waitedMs(quickest)) quickest = seen;
-    if (quickest !== null) this.#of.delete(quickest.target);
+  #evictFastest(): void {
+    let fastest: SlowTarget | null = null;
+    for (const entry of this.#byTarget.values())
+      if (fastest === null || totalWaitMs(entry) < totalWaitMs(fastest)) fastest = entry;
+    if (fastest !== null) this.#byTarget.delete(fastest.target);
   }
 }
 
-const waitedMs = ({ answers, meanMs }: SlowTarget): number => answers * meanMs;
+const totalWaitMs = ({ answers, meanMs }: SlowTarget): number => answers * meanMs;

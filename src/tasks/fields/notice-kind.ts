@@ -85,7 +85,7 @@ const notificationField = <U extends string | null>(
     const to = parseCallbackUrl(requestedUrl, checks, stored?.url);
     if (!to.ok) return refused({ at: '/url', message: to.error, code: 'callback_url_refused' });
     const headers = given.headers === null ? {} : mergeHeaders(stored?.headers ?? {}, given.headers ?? {});
-    const [fault] = checks.refuseHeaders(headers);
+    const [fault] = checks.validateHeaders(headers);
     if (fault !== undefined)
       return refused({ at: `/headers${fault.path}`, message: fault.message, code: 'callback_headers_refused' });
     const { format = stored?.format, waiting = stored?.waiting, recovered = stored?.recovered } = given;

@@ -19,13 +19,13 @@ test('a member whose disk lost entries of its log says so loudly, and no other o
 test('who asked for which change of the cluster is logged, and what came of it: a warning where it was not done', () => {
   const lines: Readonly<Record<string, unknown>>[] = [];
   const log = pino({ base: null, timestamp: false }, { write: (line: string) => lines.push(JSON.parse(line)) });
-  const { operating, operated, takenIn, membersChanged } = operationLog(log);
+  const { operationStarted, operationFinished, memberAdmitted, membersChanged } = operationLog(log);
   const asked = { operation: { type: 'promote-member', nodeId: 'n4' }, by: 'token' } as const;
-  operating(asked);
-  operated({ ...asked, end: { kind: 'done' } });
-  operated({ ...asked, end: { kind: 'refused', reason: 'not now' } });
-  operated({ ...asked, end: { kind: 'unknown' } });
-  takenIn({ nodeId: 'n5' as NodeId, instance: 'i5' as InstanceId, kind: 'learner' });
+  operationStarted(asked);
+  operationFinished({ ...asked, end: { kind: 'done' } });
+  operationFinished({ ...asked, end: { kind: 'refused', reason: 'not now' } });
+  operationFinished({ ...asked, end: { kind: 'unknown' } });
+  memberAdmitted({ nodeId: 'n5' as NodeId, instance: 'i5' as InstanceId, kind: 'learner' });
   membersChanged({
     members: [{ nodeId: 'n1' as NodeId, instance: 'i1' as InstanceId, kind: 'voter' }],
     featureLevel: 5,

@@ -11,7 +11,7 @@ import { pathToFileURL } from 'node:url';
 import { Agent, request } from 'undici';
 import { storageTrouble } from '../../../src/cli/serve/storage-failure.ts';
 import { createSelfSigned } from '../../dispatch/self-signed.ts';
-import { nodeOn } from '../../node/running-node.ts';
+import { startReadyNode } from '../../node/running-node.ts';
 import { serveHere } from '../../whole/serving-here.ts';
 import { MAIN, run, runHere, start, takenPort, temporaryDirectory } from '../running.ts';
 
@@ -29,7 +29,7 @@ async function serving(t: TestContext, directory: string, ...more: readonly stri
 
 /** What `xcron serve` prints, with exit code 74, about a directory on which no node can start. */
 async function refusal(dataDir: string, nodeId: string): Promise<string> {
-  const error = await nodeOn(dataDir, [], undefined, { nodeId }).then(
+  const error = await startReadyNode(dataDir, [], undefined, { nodeId }).then(
     (node) => node.stop(),
     (reason) => reason,
   );
@@ -168,7 +168,7 @@ describe('xcron serve', () => {
     const cut = await store('truncate', '--accept-loss');
     assert.equal(cut.code, 0, cut.err);
     assert.match(cut.out, /^The log now ends at entry \d+/);
-    await (await nodeOn(join(directory, 'd'))).stop();
+    await (await startReadyNode(join(directory, 'd'))).stop();
   });
 
   /** Under which address the node presents itself, and the status of its answer under each host name. */

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
-import { create, nodeOn, shiftedClock } from '../../node/running-node.ts';
+import { createShiftableClock, createTaskOn, startReadyNode } from '../../node/running-node.ts';
 import { until } from '../../whole/serving.ts';
 import { fakeNode, runHere, temporaryDirectory } from '../running.ts';
 
@@ -12,8 +12,8 @@ describe('xcron store backup, restore, force-new-cluster', () => {
     const directory = temporaryDirectory(t);
     const at = (name: string): string => join(directory, name);
     const store = (...args: readonly string[]) => runHere(['store', ...args]);
-    const node = await nodeOn(at('d'));
-    await create(node, { name: 'kept', schedule: '0 9 * * *' });
+    const node = await startReadyNode(at('d'));
+    await createTaskOn(node, { name: 'kept', schedule: '0 9 * * *' });
     await node.operate({ type: 'create-token', name: 'ci', hash: 'h', role: 'viewer' }, { by: 'test' }, null);
     const busy = await store('backup', at('b'), '--data-dir', at('d'));
     assert.deepEqual([busy.code, /in use by another xcron process/.test(busy.err)], [74, true], busy.err);
@@ -35,7 +35,7 @@ describe('xcron store backup, restore, force-new-cluster', () => {
     const rubbish = await store('restore', join(at('d'), 'identity'), '--data-dir', at('f'));
     assert.equal(rubbish.code, 74, rubbish.err);
 
-    const another = await nodeOn(at('e'), [], undefined, { nodeId: 'n2' });
+    const another = await startReadyNode(at('e'), [], undefined, { nodeId: 'n2' });
     const tasks = await another.listTasks({}, null, 10, 'stale');
     await another.stop();
     assert.deepEqual(tasks.ok && tasks.value.map(({ definition }) => definition.name), ['kept']);
@@ -48,11 +48,11 @@ describe('xcron store backup, restore, force-new-cluster', () => {
     const { url, requests: asked } = await fakeNode(t, () => ({ status }));
     const calls = (path: string): number => asked.filter((one) => one.url === path).length;
     const callback = (path: string) => ({ url: `${url}${path}`, method: 'POST', headers: {}, body: null }) as const;
-    const node = await nodeOn(at('d'));
+    const node = await startReadyNode(at('d'));
     const retry = { attempts: 16, backoffMs: 1_000, backoffMaxMs: 1_000 };
-    await create(node, { name: 'each second', schedule: '* * * * * *', callback: callback('/each') });
-    await create(node, { schedule: new Date().toISOString(), callback: callback('/again'), retry });
-    await create(node, {
+    await createTaskOn(node, { name: 'each second', schedule: '* * * * * *', callback: callback('/each') });
+    await createTaskOn(node, { schedule: new Date().toISOString(), callback: callback('/again'), retry });
+    await createTaskOn(node, {
       schedule: new Date().toISOString(),
       callback: callback('/fails'),
       retry: { ...retry, attempts: 1 },
@@ -70,11 +70,11 @@ describe('xcron store backup, restore, force-new-cluster', () => {
 
     asked.length = 0;
     status = 200;
-    const clock = shiftedClock();
-    const rehearsal = await nodeOn(at('e'), [], clock);
+    const clock = createShiftableClock();
+    const rehearsal = await startReadyNode(at('e'), [], clock);
     t.after(() => rehearsal.stop());
     clock.pass(60_000);
-    await create(rehearsal, { schedule: '0 0 1 1 *' });
+    await createTaskOn(rehearsal, { schedule: '0 0 1 1 *' });
     assert.deepEqual([rehearsal.status().schedulingPaused, asked.length], [true, 0]);
     await rehearsal.operate({ type: 'resume-scheduling' }, { by: 'test' }, null);
     await until(
@@ -86,7 +86,7 @@ describe('xcron store backup, restore, force-new-cluster', () => {
   test('a packed backup is refused with the program that unpacks it, and a whole one is checked', async (t) => {
     const directory = temporaryDirectory(t);
     const at = (name: string): string => join(directory, name);
-    await (await nodeOn(at('d'))).stop();
+    await (await startReadyNode(at('d'))).stop();
     assert.equal((await runHere(['store', 'backup', at('b'), '--data-dir', at('d')])).code, 0);
     const whole = readFileSync(at('b'));
     const packed = [
@@ -127,7 +127,7 @@ describe('xcron store backup, restore, force-new-cluster', () => {
     ] as const;
     for (const [name, said] of cases)
       assert.match((await runHere(['store', 'restore', at(name), '--data-dir', at('new')])).err, said);
-    await (await nodeOn(at('d'))).stop();
+    await (await startReadyNode(at('d'))).stop();
     const { err } = await runHere(['store', 'backup', at('nowhere/b'), '--data-dir', at('d')]);
     assert.match(err, /the directory .*nowhere does not exist/);
   });
@@ -136,8 +136,8 @@ describe('xcron store backup, restore, force-new-cluster', () => {
     const directory = temporaryDirectory(t);
     const at = (name: string): string => join(directory, name);
     const store = (...args: readonly string[]) => runHere(['store', ...args]);
-    const node = await nodeOn(at('d'));
-    for (const name of ['first', 'second', 'third']) await create(node, { name, schedule: '0 9 * * *' });
+    const node = await startReadyNode(at('d'));
+    for (const name of ['first', 'second', 'third']) await createTaskOn(node, { name, schedule: '0 9 * * *' });
     await node.stop();
     assert.equal((await store('backup', at('b'), '--data-dir', at('d'))).code, 0);
     writeFileSync(at('b'), readFileSync(at('b'), 'latin1').replaceAll('"name":"second"', '"name":"secund"'), 'latin1');
@@ -154,11 +154,11 @@ describe('xcron store backup, restore, force-new-cluster', () => {
     const force = (...flags: readonly string[]) =>
       runHere(['store', 'force-new-cluster', '--data-dir', directory, ...flags]);
     assert.equal((await force('--i-know-this-loses-quorum')).code, 1, 'there is nothing yet');
-    await (await nodeOn(directory)).stop();
+    await (await startReadyNode(directory)).stop();
     const asked = await force();
     assert.deepEqual([asked.code, /--i-know-this-loses-quorum confirms/.test(asked.err)], [1, true], asked.err);
     const forced = await force('--i-know-this-loses-quorum');
     assert.deepEqual([forced.code, /only voter of the new cluster/.test(forced.out)], [0, true], forced.err);
-    await (await nodeOn(directory)).stop();
+    await (await startReadyNode(directory)).stop();
   });
 });

@@ -3,15 +3,15 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { groupPaths } from '../../../src/store/store-layout.ts';
-import { create, nodeOn } from '../../node/running-node.ts';
+import { createTaskOn, startReadyNode } from '../../node/running-node.ts';
 import { runHere, temporaryDirectory } from '../running.ts';
 
 test('a rescue says what nobody knows, and never that nothing is missing beside it', async (t) => {
   const directory = temporaryDirectory(t);
   const at = (name: string): string => join(directory, name);
-  const node = await nodeOn(at('d'));
+  const node = await startReadyNode(at('d'));
   const createMany = async (count: number): Promise<void> => {
-    for (let nth = 0; nth < count; nth += 1) await create(node, { name: `task ${nth}`, schedule: '0 9 * * *' });
+    for (let nth = 0; nth < count; nth += 1) await createTaskOn(node, { name: `task ${nth}`, schedule: '0 9 * * *' });
   };
   await createMany(40);
   assert.equal(await node.compactLog(), null);

@@ -22,20 +22,20 @@ function newConnections() {
       later = [];
       for (const run of now) run();
     },
-    isIdle: () => later.length === 0,
+    checkIdle: () => later.length === 0,
   };
 }
 
 describe('what is asked while connections come in', () => {
   test('with no connection coming in, it is carried out at once', () => {
-    const { asks, carriedOut, isIdle } = newConnections();
+    const { asks, carriedOut, checkIdle } = newConnections();
     asks('a');
     assert.deepEqual(carriedOut, ['a']);
-    assert.ok(isIdle());
+    assert.ok(checkIdle());
   });
 
   test('while they come in, turn after turn, it waits, and is carried out together and in order', () => {
-    const { asks, connects, turn, carriedOut, isIdle } = newConnections();
+    const { asks, connects, turn, carriedOut, checkIdle } = newConnections();
     connects();
     turn();
     asks('a');
@@ -47,7 +47,7 @@ describe('what is asked while connections come in', () => {
     assert.deepEqual(carriedOut, ['a', 'b']);
     asks('c');
     assert.deepEqual(carriedOut, ['a', 'b', 'c']);
-    assert.ok(isIdle());
+    assert.ok(checkIdle());
   });
 
   test('those that go on coming in hold nothing up for longer than is allowed, after a first turn that may be long', () => {

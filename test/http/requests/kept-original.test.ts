@@ -4,9 +4,9 @@ import { draftKept } from '../../../src/http/requests/task-draft.ts';
 import type { CallbackRules } from '../../../src/node/sending/callback-guard.ts';
 
 const RULES: CallbackRules = {
-  refuseUrl: (url) => (url.startsWith('http') ? null : 'not a URL'),
-  refuseHeaders: () => [],
-  refuseSignature: () => null,
+  validateUrl: (url) => (url.startsWith('http') ? null : 'not a URL'),
+  validateHeaders: () => [],
+  validateSignature: () => null,
 };
 const drafted = (callback: string) =>
   draftKept(`{"task_id":"1","callback":${callback}}`, '4102444800', { timezone: 'UTC' }, RULES);

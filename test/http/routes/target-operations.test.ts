@@ -4,8 +4,8 @@ import { Compile } from 'typebox/compile';
 import type { TargetList } from '../../../src/client/types.ts';
 import { listTargets } from '../../../src/control/target-verbs.ts';
 import type { AttemptResult } from '../../../src/node/due/target-health.ts';
-import { DOWN_FAILURES, TARGETS_SEEN_BYTES_MAX, TARGETS_SEEN_MAX } from '../../../src/node/limits.ts';
-import { bytesOfJson } from '../../../src/node/log/peer-notes.ts';
+import { DOWN_FAILURES, TARGET_LIST_BYTES_MAX, TARGET_LIST_MAX } from '../../../src/node/limits.ts';
+import { estimateJsonBytes } from '../../../src/node/log/peer-notes.ts';
 import { QUEUES_LISTED_MAX } from '../../../src/node/requests/target-requests.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
 import { createQueueStats } from '../../node/due/queue-fixture.ts';
@@ -29,7 +29,7 @@ function recordFailure({ node, clock }: Serving, url: string, result: AttemptRes
 /** The route of this URL is down after gateway errors, and `waiting` retries wait for it. */
 function fall(served: Serving, url: string, waiting: number): void {
   const failed = Array.from({ length: DOWN_FAILURES }, () => recordFailure(served, url, BAD_GATEWAY));
-  const use = served.node.targetHealth.useOf(failed[0]?.definition ?? assert.fail('no task'));
+  const use = served.node.targetHealth.namespaceRouteOf(failed[0]?.definition ?? assert.fail('no task'));
   assert.ok(use !== undefined);
   use.gate.waiting = waiting;
   use.gate.oldestScheduledAtMs = served.clock.nowMs() - waiting;
@@ -120,16 +120,16 @@ test('20,000 queues yield a bounded response with true totals that keeps the con
       served.node.queues.push(createQueueStats({ target: `https://t${depth}.example`, depth, ...names }));
     }
   const { items, more } = await readTargets(served);
-  assert.deepEqual([items.length, items.at(-1)?.target, more], [TARGETS_SEEN_MAX + 1, 'https://idle.example', true]);
+  assert.deepEqual([items.length, items.at(-1)?.target, more], [TARGET_LIST_MAX + 1, 'https://idle.example', true]);
   assert.deepEqual([items[0]?.queued, items[0]?.queues?.length], [20_000, QUEUES_LISTED_MAX]);
   assert.deepEqual([items.at(-2)?.queued, items.at(-2)?.queues], [901 * 20, []]);
   // The budget does not count the commas between the values.
-  assert.ok(bytesOfJson(await served.node.targets()) < TARGETS_SEEN_BYTES_MAX * 1.01);
+  assert.ok(estimateJsonBytes(await served.node.targets()) < TARGET_LIST_BYTES_MAX * 1.01);
 });
 
 test('a target that is down and cut from the list does not reappear as up', async () => {
   const served = serving();
-  for (let at = 1; at <= TARGETS_SEEN_MAX + 1; at += 1) fall(served, `https://t${at}.example/in`, at);
+  for (let at = 1; at <= TARGET_LIST_MAX + 1; at += 1) fall(served, `https://t${at}.example/in`, at);
   served.node.queues.push(createQueueStats({ target: 'https://t1.example/in', kind: 'circuit_breaker' }));
   const { items, more } = await readTargets(served);
   assert.deepEqual([items.filter(({ state }) => state === 'up'), more], [[], true]);

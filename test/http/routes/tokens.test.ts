@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { roleFor } from '../../../src/http/permissions.ts';
 import type { SchedulerNode } from '../../../src/node/api.ts';
-import { NO_TOKENS } from '../../../src/node/token-checks.ts';
+import { UNAVAILABLE_TOKEN_VERIFIER } from '../../../src/node/token-checks.ts';
 import { hasRole, ROLES, type Role } from '../../../src/tasks/grant.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { assertEnvelope, assertProblem, fieldsOf, type Serving, serving } from '../serving.ts';
@@ -97,7 +97,7 @@ test('a node that found its cluster after it began to listen checks tokens', asy
   const headers = await tokenOf(one, { role: 'viewer' });
   let hasFound = false;
   const node: SchedulerNode = Object.defineProperty({ ...one.node }, 'tokens', {
-    get: () => (hasFound ? one.node.tokens : NO_TOKENS),
+    get: () => (hasFound ? one.node.tokens : UNAVAILABLE_TOKEN_VERIFIER),
   });
   const { ask } = serving({ node });
   assertProblem(await ask('GET', '/v1/tasks', { headers }), 'no_leader');

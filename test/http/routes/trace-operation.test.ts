@@ -18,7 +18,7 @@ test('a look says what it says that it says, and a member that does not answer i
 test('a look at the past says what was left out, and leaves the place of the present as it is', async () => {
   const { ask, node } = serving();
   const spans: unknown[] = [];
-  node.traceOf = async (_nodeId, _place, span) => {
+  node.readTrace = async (_nodeId, _place, span) => {
     spans.push(span);
     const move = { atMs: 1, node: 'n1', machine: 'node', of: 'n1', event: 'start', from: 'a', to: 'b' } as const;
     return { epoch: 2, skipped: 3, lines: [{ what: 'move', line: 900, ...move }] };

@@ -31,14 +31,14 @@ function startMonitor(...queues: readonly QueueStats[]) {
     },
     onQueueBehind: ({ target }, ageMs) => warnings.push([target, ageMs]),
   });
-  monitor.begin();
+  monitor.start();
   const runUntil = (endMs: number): void => {
-    for (; nowMs <= endMs; nowMs += TURN_INTERVAL_MS) monitor.turned();
+    for (; nowMs <= endMs; nowMs += TURN_INTERVAL_MS) monitor.afterTurn();
   };
   return { monitor, calls, warnings, runUntil };
 }
 
-test('the monitor warns when a run is ten seconds overdue, and then once a minute', () => {
+test('the backlog monitor warns when a run is ten seconds overdue, and then once a minute', () => {
   const { calls, warnings, runUntil } = startMonitor(createQueueStats({ target: 'a', oldestDueAtMs: 5_000 }));
   runUntil(5_000 + BACKLOG_AGE_MS - 1);
   assert.deepEqual([warnings, calls.scans], [[], 0]);
@@ -49,13 +49,13 @@ test('the monitor warns when a run is ten seconds overdue, and then once a minut
   ]);
 });
 
-test('the monitor polls once a second and does not scan while no run is queued', () => {
+test('the backlog monitor polls once a second and does not scan while no run is queued', () => {
   const { calls, runUntil } = startMonitor();
   runUntil(BACKLOG_AGE_MS + 4 * BACKLOG_POLL_INTERVAL_MS);
   assert.deepEqual(calls, { polls: 5, scans: 0 });
 });
 
-test('a target that is down or a missing sender causes no warning, few scans, and hides no other queue', () => {
+test('the backlog monitor ignores queues blocked by an outage or a missing sender, and still reports others', () => {
   const { calls, warnings, runUntil } = startMonitor(
     createQueueStats({ blockedBy: 'target_down' }),
     createQueueStats({ kind: 'retry', blockedBy: 'retry_budget' }),
@@ -66,7 +66,7 @@ test('a target that is down or a missing sender causes no warning, few scans, an
   assert.deepEqual([warnings, calls.scans], [[['later', BACKLOG_AGE_MS]], 4]);
 });
 
-test('the monitor prefers the oldest queue that no configured limit blocks', () => {
+test('the backlog monitor reports the oldest queue that no named limit blocks', () => {
   const { warnings, runUntil } = startMonitor(
     createQueueStats({ target: 'throttled', blockedBy: 'rate_limit', oldestDueAtMs: -9_000 }),
     createQueueStats({ target: 'recent', oldestDueAtMs: -1_000 }),
@@ -76,11 +76,11 @@ test('the monitor prefers the oldest queue that no configured limit blocks', () 
   assert.deepEqual(warnings, [['starved', BACKLOG_AGE_MS + 2_000]]);
 });
 
-test('a follower does not warn, and a new leader first gets time to catch up', () => {
+test('the backlog monitor is silent on a follower, and gives a new leader time to catch up', () => {
   const { monitor, warnings, runUntil } = startMonitor(createQueueStats());
-  monitor.end();
+  monitor.stop();
   runUntil(100_000 - 1);
-  monitor.begin();
+  monitor.start();
   runUntil(100_000 + BACKLOG_AGE_MS - 1);
   assert.equal(warnings.length, 0);
   runUntil(100_000 + BACKLOG_AGE_MS);

@@ -3,10 +3,10 @@ import { test } from 'node:test';
 import { systemClock } from '../../../src/clock.ts';
 import { DueTimer } from '../../../src/node/due/due-timer.ts';
 
-/** A timer on a clock that the test moves. It reports when it notices that time was missed. */
-function timerAt() {
+/** Creates a timer with a manual clock, and records the stalls that it detects. */
+function createTimer() {
   const clock = { nowMs: 1_000_000, fire: () => {} };
-  const noticed: number[] = [];
+  const stalls: number[] = [];
   const timer = new DueTimer(
     {
       ...systemClock,
@@ -16,33 +16,33 @@ function timerAt() {
         return { cancel() {} };
       },
     },
-    { poll: () => {}, onStall: (nowMs) => noticed.push(nowMs) },
+    { poll: () => {}, onStall: (nowMs) => stalls.push(nowMs) },
   );
-  return { clock, noticed, timer };
+  return { clock, stalls, timer };
 }
 
-test('a timer that goes off an hour late was away, whoever looks first', () => {
-  for (const look of ['notice', 'set'] as const) {
-    const { clock, noticed, timer } = timerAt();
+test('the due timer reports a one-hour stall once, whether set() or checkStall() runs first', () => {
+  for (const firstCall of ['checkStall', 'set'] as const) {
+    const { clock, stalls, timer } = createTimer();
     timer.set(clock.nowMs + 60_000);
     clock.nowMs += 3_600_000;
-    if (look === 'set') timer.set(clock.nowMs + 1);
+    if (firstCall === 'set') timer.set(clock.nowMs + 1);
     timer.checkStall(clock.nowMs);
     timer.checkStall(clock.nowMs);
-    assert.deepEqual(noticed, [clock.nowMs]);
+    assert.deepEqual(stalls, [clock.nowMs]);
   }
 });
 
-test('so it was with nothing planned: what falls due later is not in memory yet', () => {
-  const { clock, noticed, timer } = timerAt();
+test('the due timer reports a stall even when no run is scheduled', () => {
+  const { clock, stalls, timer } = createTimer();
   timer.set(null);
   clock.nowMs += 3_600_000;
   timer.checkStall(clock.nowMs);
-  assert.deepEqual(noticed, [clock.nowMs]);
+  assert.deepEqual(stalls, [clock.nowMs]);
 });
 
-test('a little late, or while another node led, it was there', () => {
-  const { clock, noticed, timer } = timerAt();
+test('the due timer reports no stall for a short delay, or while the node is not the leader', () => {
+  const { clock, stalls, timer } = createTimer();
   timer.set(clock.nowMs + 100);
   clock.nowMs += 5_000;
   clock.fire();
@@ -50,5 +50,5 @@ test('a little late, or while another node led, it was there', () => {
   timer.stop();
   clock.nowMs += 3_600_000;
   timer.checkStall(clock.nowMs);
-  assert.deepEqual(noticed, []);
+  assert.deepEqual(stalls, []);
 });

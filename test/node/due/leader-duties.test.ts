@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../../src/clock.ts';
-import { LeaderDuties, type LeaderDutiesOptions } from '../../../src/node/due/leader-duties.ts';
+import { Leader, type LeaderOptions } from '../../../src/node/due/leader-duties.ts';
 import type { Scheduler } from '../../../src/node/due/scheduler.ts';
 import type { ProposeOutcome } from '../../../src/node/log/proposal-queue.ts';
 import type { Replica } from '../../../src/node/log/replica.ts';
@@ -14,24 +14,24 @@ import { openMemoryProjection } from '../../sim/memory/memory-projection.ts';
 import { Scenario } from '../../tasks/scenario.ts';
 import { until } from '../../whole/serving.ts';
 
-/** The duties of a leader that has no claims itself. `differs` replaces some of its parts. */
-function dutiesOf(differs: Pick<LeaderDutiesOptions, 'projection' | 'replica' | 'scheduler' | 'begun'>): LeaderDuties {
-  return new LeaderDuties({
-    expecting: { lookFirst: async () => {} },
-    identity: { nodeId: 'n1', instance: 'i1', incarnation: 1 } as unknown as LeaderDutiesOptions['identity'],
+/** Creates a leader that has no claims of its own. `overrides` supplies the remaining dependencies. */
+function createLeader(overrides: Pick<LeaderOptions, 'projection' | 'replica' | 'scheduler' | 'onStarted'>): Leader {
+  return new Leader({
+    successMonitor: { runInitialPoll: async () => {} },
+    identity: { nodeId: 'n1', instance: 'i1', incarnation: 1 } as unknown as LeaderOptions['identity'],
     planner: { tzdata: 'of this node' },
     clock: systemClock,
-    decideEnd: (task, execution, outcome) =>
+    decideResult: (task, execution, outcome) =>
       decideOutcome(task, execution, outcome, { nowMs: systemClock.nowMs(), random: 0.5 }),
-    others: [],
-    settled() {},
-    lost() {},
+    services: [],
+    onReclaimed() {},
+    onAttemptLost() {},
     failed: (error) => assert.fail(error),
-    ...differs,
+    ...overrides,
   });
 }
 
-test('what a node that is gone holds is settled by plan B where it was refused at the beginning, because leadership was to move and did not (I7)', async () => {
+test('the leader reclaims a lost node’s claims later if a failed leadership transfer rejected the first try (I7)', async () => {
   const scenario = new Scenario();
   scenario.sender = { nodeId: 'n9', incarnation: 1, instance: 'i9' };
   scenario.create();
@@ -41,75 +41,75 @@ test('what a node that is gone holds is settled by plan B where it was refused a
   for (const [at, entry] of scenario.entries.entries()) await applyToProjection(projection, at + 1, entry);
   const adopted: string[] = [];
   const proposed: string[] = [];
-  let isToMove = true;
+  let isTransferring = true;
   const core = { monotonicMs: 0, configuration: { members: [] } };
-  let isBegun = false;
-  const duties = dutiesOf({
+  let isStarted = false;
+  const leader = createLeader({
     projection,
     replica: {
       core,
       propose: ({ events }: LogDecision, settle: (outcome: ProposeOutcome) => void) => {
-        const isRefused = isToMove && events[0]?.type === 'AttemptLost';
+        const isRefused = isTransferring && events[0]?.type === 'AttemptLost';
         proposed.push(`${events[0]?.type} ${isRefused ? 'refused' : 'taken'}`);
         settle(isRefused ? { kind: 'refused', why: 'no_leader' } : { kind: 'applied', index: 1 });
       },
     } as unknown as Replica,
     scheduler: {
-      count() {},
-      begin() {},
-      end() {},
+      startCounting() {},
+      start() {},
+      stop() {},
       adopt: (_: Task, { attempts }: Execution) => adopted.push(attempts.at(-1)?.nodeId ?? ''),
       get holders() {
         return adopted.map((nodeId) => ({ nodeId, incarnation: 1, instance: 'i9' }));
       },
-      senders: { isOver: () => true, isLost: () => true },
+      senders: { isDeadIncarnation: () => true, isLost: () => true },
     } as unknown as Scheduler,
-    begun: () => {
-      isBegun = true;
+    onStarted: () => {
+      isStarted = true;
     },
   });
-  duties.begin();
+  leader.start();
   await until(
-    () => isBegun,
-    () => 'it never begins',
+    () => isStarted,
+    () => 'the leader never starts',
   );
   assert.deepEqual([adopted, proposed], [['n9'], ['NodeStarted taken', 'AttemptLost refused']]);
-  isToMove = false;
+  isTransferring = false;
   core.monotonicMs = 1_000;
-  duties.turned();
+  leader.afterTurn();
   await until(
     () => proposed.length === 3,
     () => proposed.join(),
   );
   assert.equal(proposed[2], 'AttemptLost taken');
-  duties.end();
+  leader.stop();
 });
 
-test('a leader whose beginning was refused, because leadership was to move and did not, begins all the same', async () => {
+test('the leader retries its startup if a failed leadership transfer rejected it', async () => {
   const outcomes: ProposeOutcome[] = [
     { kind: 'refused', why: 'no_leader' },
     { kind: 'applied', index: 2 },
   ];
-  const began: string[] = [];
-  const duties = dutiesOf({
+  const started: string[] = [];
+  const leader = createLeader({
     projection: openMemoryProjection(),
     replica: {
       core: { monotonicMs: 0, configuration: { members: [] } },
       propose: (_: unknown, settle: (outcome: ProposeOutcome) => void) => settle(outcomes.shift() as ProposeOutcome),
     } as unknown as Replica,
     scheduler: {
-      count: () => began.push('count'),
-      begin: () => began.push('firing'),
-      end() {},
+      startCounting: () => started.push('count'),
+      start: () => started.push('firing'),
+      stop() {},
       holders: [],
     } as unknown as Scheduler,
-    begun: () => began.push('node'),
+    onStarted: () => started.push('node'),
   });
-  duties.begin();
+  leader.start();
   await until(
-    () => began.includes('node'),
-    () => 'it never begins',
+    () => started.includes('node'),
+    () => 'the leader never starts',
   );
-  duties.end();
-  assert.deepEqual(began, ['count', 'firing', 'node']);
+  leader.stop();
+  assert.deepEqual(started, ['count', 'firing', 'node']);
 });

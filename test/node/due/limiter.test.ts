@@ -1,31 +1,31 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Limiter } from '../../../src/node/due/limiter.ts';
-import { SHARED_KEY, type SlotKey } from '../../../src/node/due/queue-key.ts';
+import { ConcurrencyLimiter } from '../../../src/node/due/limiter.ts';
+import { SHARED_QUEUE_KEY, type SlotKey } from '../../../src/node/due/queue-key.ts';
 import {
-  FAILED_LATELY_MS,
   LOOK_AHEAD_MS,
+  RECENT_FAILURE_WINDOW_MS,
   TARGET_CLAIMS_MAX,
-  TARGET_LINE_MAX,
-  TASK_PLACES_MIN,
+  TARGET_QUEUE_MAX,
+  TASK_SLOTS_MIN,
 } from '../../../src/node/limits.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 
 const id = (task: number) => String(task) as TaskId;
 const key = (target: string, more: Partial<SlotKey> = {}): SlotKey => ({
-  ...SHARED_KEY,
+  ...SHARED_QUEUE_KEY,
   kind: 'first_attempt',
   target,
   ...more,
 });
 const [a, b] = [key('http://a'), key('http://b')];
 const n1 = { nodeId: 'n1', incarnation: 1 };
-/** The concurrency of a target, and the local queue of the senders. */
-const FULL = TARGET_CLAIMS_MAX + TARGET_LINE_MAX;
+/** The claim limit of a target: its concurrency plus the senders' local queue. */
+const CLAIMS_MAX = TARGET_CLAIMS_MAX + TARGET_QUEUE_MAX;
 
 function setUp({ limits = {}, needsFreeSlot = false, ...capacity } = {}) {
   const freed: string[] = [];
-  const limiter = new Limiter({
+  const limiter = new ConcurrencyLimiter({
     limits: () => limits,
     workers: { of: () => 3, at: () => 3 },
     needsFreeSlot: () => needsFreeSlot,
@@ -41,12 +41,12 @@ function setUp({ limits = {}, needsFreeSlot = false, ...capacity } = {}) {
 
 test('all namespaces share the concurrency of a target, and other targets are unaffected', () => {
   const { limiter, acquire } = setUp();
-  acquire(key('http://a', { namespace: 'shop' }), FULL);
+  acquire(key('http://a', { namespace: 'shop' }), CLAIMS_MAX);
   assert.equal(limiter.blockerOf(a), 'target_concurrency');
-  assert.equal(limiter.free(b), FULL);
+  assert.equal(limiter.free(b), CLAIMS_MAX);
 });
 
-test('a namespace gets 3/4 of the slots for backlogs, more for targets on time, and never all', () => {
+test('a namespace gets 3/4 of all slots for backlogs, more for on-time runs, and never all of them', () => {
   const { limiter, acquire } = setUp();
   const held = (['backlog', 'on_time', 'responsive'] as const).map((priority) => {
     while (limiter.admits('shop', priority)) acquire(key(`http://${limiter.openClaims}`, { namespace: 'shop' }), 1);
@@ -56,9 +56,9 @@ test('a namespace gets 3/4 of the slots for backlogs, more for targets on time, 
   assert.equal(limiter.admits('mail', 'backlog'), true);
 });
 
-test('claims that wait at a sender hold no slots, and stop growing at the number of slots', () => {
+test('claims queued at senders hold no slots, and their total is capped at the number of slots', () => {
   const { limiter, acquire } = setUp();
-  for (const host of [1, 2, 3]) acquire(key(`http://${host}`), FULL);
+  for (const host of [1, 2, 3]) acquire(key(`http://${host}`), CLAIMS_MAX);
   assert.equal(limiter.admits(null, 'backlog'), true);
   assert.equal(limiter.free(a), TARGET_CLAIMS_MAX);
 });
@@ -69,19 +69,19 @@ test('the pools of one origin hold no more slots than its concurrency', () => {
   assert.equal(limiter.admits(null, 'backlog'), true);
 });
 
-test('a task gets half of the slots that the other tasks of its target leave', () => {
+test('a task gets half of the target slots that other tasks leave free', () => {
   const { limiter, acquire } = setUp();
   assert.equal(limiter.freeForTask(a, id(1)), TARGET_CLAIMS_MAX / 2);
   for (let run = 1; run <= 20; run += 1) limiter.acquire(a, n1, id(1), run);
   assert.equal(limiter.freeForTask(a, id(1)), TARGET_CLAIMS_MAX / 2 - 20);
   assert.equal(limiter.freeForTask(a, id(2)), (TARGET_CLAIMS_MAX - 20) / 2);
   acquire(a, 200);
-  assert.equal(limiter.freeForTask(a, id(2)), TASK_PLACES_MIN);
+  assert.equal(limiter.freeForTask(a, id(2)), TASK_SLOTS_MIN);
   assert.equal(limiter.blockerOf({ ...a, taskId: id(1) }), 'task_concurrency');
   assert.equal(limiter.freeForTask({ ...a, limit: 'mail' }, id(1)), Number.POSITIVE_INFINITY);
 });
 
-test('a claim is counted once, and its release wakes its pool once', () => {
+test('acquiring and releasing a claim are idempotent, and the release wakes its pool once', () => {
   const { limiter, freed } = setUp();
   for (const _ of [1, 2]) limiter.acquire(a, n1, id(1), 1);
   assert.equal(limiter.openClaims, 1);
@@ -89,7 +89,7 @@ test('a claim is counted once, and its release wakes its pool once', () => {
   assert.deepEqual([limiter.openClaims, freed], [0, ['http://a']]);
 });
 
-test('two claims that compete for a run number hold a slot each, and the loser frees its own', () => {
+test('two claims that race for a run number each hold a slot, and the loser frees only its own', () => {
   const { limiter } = setUp();
   for (const run of [-5, 5]) limiter.acquire(a, n1, id(1), run);
   for (const _ of [1, 2]) limiter.release(id(1), -5);
@@ -100,15 +100,15 @@ test('two claims that compete for a run number hold a slot each, and the loser f
   assert.equal(limiter.openClaims, 0);
 });
 
-test('claims made ahead count against further claims ahead, and against due runs once they are due', () => {
+test('preclaims count against further preclaims, and against due runs only once they are due', () => {
   const { limiter, acquire } = setUp();
-  acquire(a, FULL, 1_000);
-  assert.deepEqual([limiter.freeAhead(a), limiter.free(a)], [0, FULL]);
+  acquire(a, CLAIMS_MAX, 1_000);
+  assert.deepEqual([limiter.freeForPreclaims(a), limiter.free(a)], [0, CLAIMS_MAX]);
   limiter.advance(1_000, 1_000);
-  assert.deepEqual([limiter.freeAhead(a), limiter.free(a)], [0, 0]);
+  assert.deepEqual([limiter.freeForPreclaims(a), limiter.free(a)], [0, 0]);
 });
 
-test('a target gets as many more claims ahead as it has just completed', () => {
+test('a target gets one extra preclaim for each request that it has recently completed', () => {
   const { limiter, acquire } = setUp();
   acquire(a, 1, 60_000);
   for (let task = 1; task <= 100; task += 1) {
@@ -117,12 +117,12 @@ test('a target gets as many more claims ahead as it has just completed', () => {
   }
   const freeAt = (ms: number): number => {
     limiter.advance(ms, ms);
-    return limiter.freeAhead(a);
+    return limiter.freeForPreclaims(a);
   };
-  assert.deepEqual([freeAt(LOOK_AHEAD_MS), freeAt(2 * LOOK_AHEAD_MS)], [FULL - 1 + 100, FULL - 1]);
+  assert.deepEqual([freeAt(LOOK_AHEAD_MS), freeAt(2 * LOOK_AHEAD_MS)], [CLAIMS_MAX - 1 + 100, CLAIMS_MAX - 1]);
 });
 
-test('while a run needs a free slot, the local queues of its pool are not refilled', () => {
+test('while a run needs a free slot, the senders’ local queues for its pool are not refilled', () => {
   assert.equal(setUp().limiter.free({ ...a, needsFreeSlot: true }), TARGET_CLAIMS_MAX);
   assert.equal(setUp({ needsFreeSlot: true }).limiter.free(a), TARGET_CLAIMS_MAX);
 });
@@ -158,7 +158,7 @@ test('the failing lane gets half of the slots of a target, and leaves the rest t
   assert.equal(limiter.free(failing), TARGET_CLAIMS_MAX / 2);
   acquire(failing, TARGET_CLAIMS_MAX / 2 - 1);
   limiter.acquire(failing, n1, id(1), 1);
-  assert.deepEqual([limiter.blockerOf(failing), limiter.freeAhead(failing)], ['target_concurrency', 0]);
+  assert.deepEqual([limiter.blockerOf(failing), limiter.freeForPreclaims(failing)], ['target_concurrency', 0]);
   assert.ok(limiter.free({ ...a, needsFreeSlot: true }) >= TARGET_CLAIMS_MAX / 2);
   limiter.release(id(1), 1);
   assert.equal(limiter.free(failing), 1);
@@ -188,7 +188,7 @@ test('the failing lane gets every second token of a rate limit', () => {
   assert.equal(limiter.blockerOf(failing), null);
 });
 
-test('a node gets at most its part of a target, and is skipped after a request without a response', () => {
+test('a node gets at most its share of a target, and is skipped briefly after a request without a response', () => {
   const { limiter } = setUp({ nodes: 3, members: 30 });
   const direct = { ...a, needsFreeSlot: true };
   for (const [task, nodeId] of ['n1', 'n1', 'n2'].entries()) limiter.acquire(a, { ...n1, nodeId }, id(task + 1), 1);
@@ -196,11 +196,11 @@ test('a node gets at most its part of a target, and is skipped after a request w
   assert.equal(assignable(), 'n2 n3');
   limiter.release(id(3), 1, { nodeId: 'n2', didRespond: false });
   assert.equal(assignable(), 'n3');
-  limiter.advance(FAILED_LATELY_MS + 1, FAILED_LATELY_MS + 1);
+  limiter.advance(RECENT_FAILURE_WINDOW_MS + 1, RECENT_FAILURE_WINDOW_MS + 1);
   assert.deepEqual([assignable(), assignable(a)], ['n2 n3', 'n1 n2 n3']);
 });
 
-test('a target with its own concurrency gets it, less the share of unreachable nodes and of other lanes', () => {
+test('a target’s own concurrency applies, minus the shares of unreachable nodes and other lanes', () => {
   const targets = { 'http://a': { concurrency: 600 } };
   const free = (capacity: object, more = {}) => setUp(capacity).limiter.free({ ...a, needsFreeSlot: true, ...more });
   assert.equal(free({ targets }), 600);
@@ -208,7 +208,7 @@ test('a target with its own concurrency gets it, less the share of unreachable n
   assert.equal(free({ targets }, { lane: 'slow paths' }), 450);
 });
 
-test('cancelling a task frees all of its slots but those of this process, whose requests still end', () => {
+test('cancelling a task frees all of its slots except those of this process’s requests', () => {
   const { limiter } = setUp();
   const self = { nodeId: 'n1', instance: 'i1', incarnation: 3 };
   const others = [{ incarnation: 2 }, { instance: 'i0' }, { nodeId: 'n2' }].map((other) => ({ ...self, ...other }));

@@ -11,7 +11,7 @@ interface QueuedAttempt {
   readonly maySend: () => boolean;
   /** Sends the request, and calls `onEnd` when it has ended. */
   readonly start: (onEnd: () => void) => void;
-  /** `changed` is false if the attempt got no slot. */
+  /** Withholds the attempt. `changed` is false if the reason is that it got no slot. */
   readonly withhold: (changed: boolean) => void;
 }
 
@@ -20,7 +20,7 @@ interface Entry extends QueuedAttempt {
   lane: string | undefined;
 }
 
-/** The queueing of `dispatch/sender.ts` in virtual time, on the sender's own queues and lanes. */
+/** Simulates the queueing of the HTTP sender in virtual time, using its real fair queue and lanes. */
 export class LocalQueues {
   readonly #time: EventQueue;
   readonly #queues;
@@ -57,7 +57,7 @@ export class LocalQueues {
       const lane = this.#laneOf(entry.origin, entry.definition);
       if (lane === entry.lane) this.#start(entry);
       else {
-        // The path turned out to be slow, or fast, while the attempt was queued.
+        // The speed class of the path changed while the attempt was queued.
         this.#queues.release(entry.origin, entry.lane);
         entry.lane = lane;
         this.#queues.add(entry.origin, entry.key, entry, lane);

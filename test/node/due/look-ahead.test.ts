@@ -2,17 +2,17 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { schedulePlanner } from '../../../src/node/due/schedule-planner.ts';
 import { Scheduler } from '../../../src/node/due/scheduler.ts';
-import { Senders } from '../../../src/node/due/senders.ts';
+import { SenderPool } from '../../../src/node/due/senders.ts';
 import {
-  AHEAD_TOGETHER_MS,
   BASE_IN_FLIGHT,
-  CLAIM_BATCH,
+  CLAIM_BATCH_SIZE,
   DUE_AHEAD_MS,
   LOOK_AHEAD_MAX_MS,
+  PRECLAIM_BATCH_WINDOW_MS,
   SEND_LEASE_MS,
   TARGET_CLAIMS_MAX,
-  TARGET_LINE_MAX,
-  TARGET_LINE_SHORT,
+  TARGET_QUEUE_LOW_WATERMARK,
+  TARGET_QUEUE_MAX,
 } from '../../../src/node/limits.ts';
 import type { ProposeOutcome } from '../../../src/node/log/proposal-queue.ts';
 import type { Replica } from '../../../src/node/log/replica.ts';
@@ -24,27 +24,27 @@ import type { LogDecision } from '../../../src/tasks/entry.ts';
 import { LOOK_AHEAD_LEVEL } from '../../../src/tasks/entry-version.ts';
 import type { ExecutionClaimed, TaskEvent } from '../../../src/tasks/event.ts';
 import { responseOutcome, Scenario, START_MS } from '../../tasks/scenario.ts';
-import { steppedClock } from '../stepped-clock.ts';
-import { healthyTargets } from './healthy-targets.ts';
+import { createSteppedClock } from '../stepped-clock.ts';
+import { createHealthyTargetDeps } from './healthy-targets.ts';
 
-/** How long a claim ahead of its time waits for others. */
-const TOGETHER_MS = AHEAD_TOGETHER_MS;
+/** How long a preclaim is delayed to batch it with others. */
+const BATCH_DELAY_MS = PRECLAIM_BATCH_WINDOW_MS;
 
-interface Leading {
+interface LeaderFixture {
   readonly scenario: Scenario;
-  readonly clock: ReturnType<typeof steppedClock>;
+  readonly clock: ReturnType<typeof createSteppedClock>;
   readonly scheduler: Scheduler;
-  /** How often it has asked for a turn. */
+  /** How many turns the scheduler has requested. */
   wakes(): number;
   create(changes: Partial<TaskDraft>): void;
-  /** Runs one turn. Its claims are committed and announced. */
+  /** Runs one turn, then commits and applies its claims. */
   turn(): ExecutionClaimed[];
 }
 
-/** `n1` leads `n2` and `n3`, and claims runs ahead of their time. */
-function leading(t: TestContext, featureLevel = LOOK_AHEAD_LEVEL): Leading {
+/** Creates a scheduler with look-ahead on `n1`, the leader of `n2` and `n3`. */
+function createLeader(t: TestContext, featureLevel = LOOK_AHEAD_LEVEL): LeaderFixture {
   const scenario = new Scenario();
-  const clock = steppedClock(START_MS);
+  const clock = createSteppedClock(START_MS);
   const members = ['n1', 'n2', 'n3'].map((nodeId) => ({ nodeId, instance: 'i', kind: 'voter' }));
   for (const { nodeId, instance } of members) {
     const started = { type: 'NodeStarted', nodeId, instance, incarnation: 1 } as const;
@@ -85,24 +85,24 @@ function leading(t: TestContext, featureLevel = LOOK_AHEAD_LEVEL): Leading {
     clock,
     self: { nodeId: 'n1', instance: 'i', incarnation: 1 },
     lookAheadMs: LOOK_AHEAD_MAX_MS,
-    ...healthyTargets(),
-    senders: (openOf) =>
-      new Senders({
+    ...createHealthyTargetDeps(),
+    senders: (openClaimsOf) =>
+      new SenderPool({
         core,
         meta: () => scenario.state.meta(),
-        openOf,
-        isRetired: () => false,
-        startOf: () => undefined,
+        openClaimsOf,
+        isDraining: () => false,
+        reportedIncarnationOf: () => undefined,
       }),
     failed: (error) => assert.fail(error),
   });
-  t.after(() => scheduler.end());
-  scheduler.count();
-  scheduler.begin();
-  const tell = (pairs: readonly LogDecision[]) => {
+  t.after(() => scheduler.stop());
+  scheduler.startCounting();
+  scheduler.start();
+  const commit = (pairs: readonly LogDecision[]) => {
     scenario.at(clock.nowMs());
     const results = scenario.apply(...pairs);
-    scheduler.applied(scenario.entries.at(-1) as never, results);
+    scheduler.onApplied(scenario.entries.at(-1) as never, results);
     return results;
   };
   return {
@@ -112,13 +112,13 @@ function leading(t: TestContext, featureLevel = LOOK_AHEAD_LEVEL): Leading {
     wakes: () => wakes,
     create(changes) {
       scenario.create(changes);
-      scheduler.applied(scenario.entries.at(-1) as never, [{ applied: true }]);
+      scheduler.onApplied(scenario.entries.at(-1) as never, [{ applied: true }]);
     },
     turn() {
-      scheduler.gather(clock.nowMs());
+      scheduler.proposeClaims(clock.nowMs());
       const taken = proposed;
       proposed = [];
-      const results = tell(taken.map(({ pair }) => pair));
+      const results = commit(taken.map(({ pair }) => pair));
       for (const [at, { settle }] of taken.entries()) {
         assert.equal(results[at]?.applied, true);
         settle({ kind: 'applied', index: at });
@@ -128,19 +128,19 @@ function leading(t: TestContext, featureLevel = LOOK_AHEAD_LEVEL): Leading {
   };
 }
 
-const once = (atMs: number): string => new Date(atMs).toISOString();
+const oneShotAt = (atMs: number): string => new Date(atMs).toISOString();
 
-test('the look-ahead is no longer than a lease, and what it looks at is in memory by then', () => {
+test('the look-ahead is no longer than the send lease, and within the scanner’s horizon', () => {
   assert.ok(LOOK_AHEAD_MAX_MS <= SEND_LEASE_MS);
   assert.ok(LOOK_AHEAD_MAX_MS <= DUE_AHEAD_MS / 2);
 });
 
-test('what falls due within the look-ahead is claimed, in order, for others than the leader', async (t) => {
-  const { create, turn } = leading(t);
+test('runs due within the look-ahead are preclaimed in order and assigned to followers', async (t) => {
+  const { create, turn } = createLeader(t);
   await new Promise(setImmediate);
   create({ schedule: '* * * * * *' });
-  create({ schedule: once(START_MS + 1_500) });
-  create({ schedule: once(START_MS + 2_500) });
+  create({ schedule: oneShotAt(START_MS + 1_500) });
+  create({ schedule: oneShotAt(START_MS + 2_500) });
   const claims = turn();
   assert.deepEqual(
     claims.map(({ scheduledAtMs }) => scheduledAtMs - START_MS),
@@ -150,10 +150,10 @@ test('what falls due within the look-ahead is claimed, in order, for others than
   assert.deepEqual(turn(), []);
 });
 
-test('after clocks were set back, what log time has passed already is claimed when it is due, and does not leave before', async (t) => {
-  const { scenario, clock, create, turn } = leading(t);
+test('after a backward clock step, a run that log time has already passed is not preclaimed', async (t) => {
+  const { scenario, clock, create, turn } = createLeader(t);
   await new Promise(setImmediate);
-  create({ schedule: once(START_MS + 2_000) });
+  create({ schedule: oneShotAt(START_MS + 2_000) });
   const started = { type: 'NodeStarted', nodeId: 'n4', instance: 'i', incarnation: 1 } as const;
   scenario.at(START_MS + 60_000).apply({ requires: [], events: [started], by: 'test' });
   assert.deepEqual(turn(), []);
@@ -164,33 +164,33 @@ test('after clocks were set back, what log time has passed already is claimed wh
   );
 });
 
-test('while tasks are corrected after clocks were set back, nothing is claimed ahead: they may be set back again', async (t) => {
-  const { scenario, scheduler, create, turn, clock } = leading(t);
+test('no run is preclaimed while tasks are being corrected after a backward clock step', async (t) => {
+  const { scenario, scheduler, create, turn, clock } = createLeader(t);
   await new Promise(setImmediate);
-  const tell = (event: TaskEvent): void => {
+  const commit = (event: TaskEvent): void => {
     const results = scenario.apply({ requires: [], events: [event], by: 'clock' });
-    scheduler.applied(scenario.entries.at(-1) as never, results);
+    scheduler.onApplied(scenario.entries.at(-1) as never, results);
   };
-  tell({ type: 'ClockJumped', fromMs: START_MS + 3_600_000, toMs: START_MS });
+  commit({ type: 'ClockJumped', fromMs: START_MS + 3_600_000, toMs: START_MS });
   create({ schedule: '* * * * * *' });
   assert.deepEqual(turn(), []);
   clock.pass(1_000);
-  assert.equal(turn().length, 1, 'what is due is sent');
-  tell({ type: 'TasksLookedThrough', tzdata: schedulePlanner.tzdata, setBackToMs: START_MS });
+  assert.equal(turn().length, 1, 'due runs are still claimed');
+  commit({ type: 'TasksLookedThrough', tzdata: schedulePlanner.tzdata, setBackToMs: START_MS });
   assert.ok(turn().length > 0);
 });
 
-test('what is due goes first: a turn that is full of it claims nothing ahead', async (t) => {
-  const { create, turn, clock } = leading(t);
+test('due runs take priority: a turn that is full of due runs makes no preclaims', async (t) => {
+  const { create, turn, clock } = createLeader(t);
   await new Promise(setImmediate);
-  for (let count = 0; count < CLAIM_BATCH + 10; count += 1) {
-    create({ schedule: once(START_MS + 300), delivery: 'at_most_once', callback: callbackAt(count) });
+  for (let count = 0; count < CLAIM_BATCH_SIZE + 10; count += 1) {
+    create({ schedule: oneShotAt(START_MS + 300), delivery: 'at_most_once', callback: callbackAt(count) });
   }
   assert.deepEqual(turn(), [], 'at most once is never claimed ahead');
   clock.pass(300);
-  create({ schedule: once(START_MS + 700) });
+  create({ schedule: oneShotAt(START_MS + 700) });
   const first = turn();
-  assert.equal(first.length, CLAIM_BATCH);
+  assert.equal(first.length, CLAIM_BATCH_SIZE);
   assert.ok(first.every(({ scheduledAtMs }) => scheduledAtMs === START_MS + 300));
   assert.deepEqual(
     turn().map(({ scheduledAtMs }) => scheduledAtMs - START_MS),
@@ -198,13 +198,13 @@ test('what is due goes first: a turn that is full of it claims nothing ahead', a
   );
 });
 
-test('look-ahead leaves half of the slots to runs that are due', async (t) => {
-  const { create, turn, clock, scheduler } = leading(t);
+test('preclaims leave half of all slots for due runs', async (t) => {
+  const { create, turn, clock, scheduler } = createLeader(t);
   await new Promise(setImmediate);
   const half = (3 * BASE_IN_FLIGHT) / 2;
   const tasks = half + 100;
   for (let count = 0; count < tasks; count += 1) {
-    create({ schedule: once(START_MS + 1_000), callback: callbackAt(count) });
+    create({ schedule: oneShotAt(START_MS + 1_000), callback: callbackAt(count) });
   }
   let ahead = 0;
   for (let claimed = turn(); claimed.length > 0; claimed = turn()) ahead += claimed.length;
@@ -216,8 +216,8 @@ test('look-ahead leaves half of the slots to runs that are due', async (t) => {
   assert.equal(due, 100);
 });
 
-test('a cluster with a node that would send at once claims nothing ahead', async (t) => {
-  const { create, turn, clock } = leading(t, LOOK_AHEAD_LEVEL - 1);
+test('no run is preclaimed while a member is below the feature level for look-ahead', async (t) => {
+  const { create, turn, clock } = createLeader(t, LOOK_AHEAD_LEVEL - 1);
   await new Promise(setImmediate);
   create({ schedule: '* * * * * *' });
   assert.deepEqual(turn(), []);
@@ -225,25 +225,25 @@ test('a cluster with a node that would send at once claims nothing ahead', async
   assert.equal(turn().length, 1);
 });
 
-test('what falls due within a moment is claimed ahead in one turn', async (t) => {
-  const { create, turn, clock } = leading(t);
+test('runs that are due close together are preclaimed in a single turn', async (t) => {
+  const { create, turn, clock } = createLeader(t);
   await new Promise(setImmediate);
   const firstMs = START_MS + LOOK_AHEAD_MAX_MS;
-  for (let count = 0; count < 5; count += 1) create({ schedule: once(firstMs + (count * TOGETHER_MS) / 4) });
-  assert.deepEqual(turn(), [], 'the others would each take a turn');
-  clock.pass(TOGETHER_MS);
+  for (let count = 0; count < 5; count += 1) create({ schedule: oneShotAt(firstMs + (count * BATCH_DELAY_MS) / 4) });
+  assert.deepEqual(turn(), [], 'the first run waits for the batch');
+  clock.pass(BATCH_DELAY_MS);
   assert.equal(turn().length, 5);
 });
 
-test('nodes get equal parts of what is claimed ahead, whatever is due between', async (t) => {
-  const { create, turn, clock } = leading(t);
+test('preclaims are spread evenly over followers, even between runs that cannot be preclaimed', async (t) => {
+  const { create, turn, clock } = createLeader(t);
   await new Promise(setImmediate);
-  const schedule = once(START_MS + LOOK_AHEAD_MAX_MS);
+  const schedule = oneShotAt(START_MS + LOOK_AHEAD_MAX_MS);
   for (let count = 0; count < 4; count += 1) {
     create({ schedule, delivery: 'at_most_once' });
     create({ schedule });
   }
-  clock.pass(TOGETHER_MS);
+  clock.pass(BATCH_DELAY_MS);
   assert.deepEqual(
     turn()
       .map(({ nodeId }) => nodeId)
@@ -252,24 +252,24 @@ test('nodes get equal parts of what is claimed ahead, whatever is due between', 
   );
 });
 
-test('nodes take turns with tasks that are claimed ahead one at a time', async (t) => {
-  const { create, turn, clock } = leading(t);
+test('preclaims that arrive one at a time are assigned round robin', async (t) => {
+  const { create, turn, clock } = createLeader(t);
   await new Promise(setImmediate);
   const holders: string[] = [];
   for (let count = 0; count < 4; count += 1) {
-    create({ schedule: once(clock.nowMs() + LOOK_AHEAD_MAX_MS) });
-    clock.pass(TOGETHER_MS);
+    create({ schedule: oneShotAt(clock.nowMs() + LOOK_AHEAD_MAX_MS) });
+    clock.pass(BATCH_DELAY_MS);
     holders.push(...turn().map(({ nodeId }) => nodeId));
   }
   assert.deepEqual(holders.sort(), ['n2', 'n2', 'n3', 'n3']);
 });
 
-test('claims ahead count against their target, which gets more as its requests end', async (t) => {
-  const { create, turn, clock, scheduler, scenario } = leading(t);
+test('preclaims count against their target’s limit, and more follow as its requests finish', async (t) => {
+  const { create, turn, clock, scheduler, scenario } = createLeader(t);
   await new Promise(setImmediate);
-  const full = 3 * Math.floor(TARGET_CLAIMS_MAX / 3) + TARGET_LINE_MAX;
-  for (let count = 0; count < full; count += 1) create({ schedule: once(START_MS + 1_000) });
-  for (let count = 0; count < 10; count += 1) create({ schedule: once(START_MS + 2_000) });
+  const full = 3 * Math.floor(TARGET_CLAIMS_MAX / 3) + TARGET_QUEUE_MAX;
+  for (let count = 0; count < full; count += 1) create({ schedule: oneShotAt(START_MS + 1_000) });
+  for (let count = 0; count < 10; count += 1) create({ schedule: oneShotAt(START_MS + 2_000) });
   const first = [turn(), turn(), turn()].flat();
   assert.equal(first.length, full);
   clock.pass(1_000);
@@ -277,7 +277,7 @@ test('claims ahead count against their target, which gets more as its requests e
   for (const { taskId, run } of first.slice(0, 3)) {
     scenario.taskId = taskId;
     const results = scenario.outcome(run, responseOutcome(200));
-    scheduler.applied(scenario.entries.at(-1) as never, results);
+    scheduler.onApplied(scenario.entries.at(-1) as never, results);
   }
   assert.deepEqual(
     turn().map(({ scheduledAtMs }) => scheduledAtMs - START_MS),
@@ -285,26 +285,26 @@ test('claims ahead count against their target, which gets more as its requests e
   );
 });
 
-test('what a lost node held goes before what waits for the same target and was never claimed', async (t) => {
-  const { create, turn, clock, scheduler, scenario } = leading(t, LOOK_AHEAD_LEVEL - 1);
+test('a run reclaimed from a lost node goes before unclaimed runs for the same target', async (t) => {
+  const { create, turn, clock, scheduler, scenario } = createLeader(t, LOOK_AHEAD_LEVEL - 1);
   await new Promise(setImmediate);
-  const full = 3 * Math.floor(TARGET_CLAIMS_MAX / 3) + TARGET_LINE_MAX;
-  for (let count = 0; count < full + 10; count += 1) create({ schedule: once(START_MS + 100) });
+  const full = 3 * Math.floor(TARGET_CLAIMS_MAX / 3) + TARGET_QUEUE_MAX;
+  for (let count = 0; count < full + 10; count += 1) create({ schedule: oneShotAt(START_MS + 100) });
   clock.pass(100);
-  assert.equal(turn().length + turn().length, full, 'a share for each node, and the line');
-  const [held] = [...scenario.state.executions.values()];
-  const ends = (execution: typeof held, outcome: Parameters<Scenario['outcome']>[1]): void => {
+  assert.equal(turn().length + turn().length, full, 'a share for each node, plus the local queue');
+  const [claimed] = [...scenario.state.executions.values()];
+  const finish = (execution: typeof claimed, outcome: Parameters<Scenario['outcome']>[1]): void => {
     scenario.taskId = execution?.taskId ?? scenario.taskId;
     const results = scenario.outcome(execution?.run ?? 0, outcome);
-    scheduler.applied(scenario.entries.at(-1) as never, results);
+    scheduler.onApplied(scenario.entries.at(-1) as never, results);
   };
-  const stateOfHeld = () => scenario.state.execution(held?.taskId as never, held?.run ?? 0)?.state;
-  ends(held, { kind: 'lost' });
+  const stateOfClaimed = () => scenario.state.execution(claimed?.taskId as never, claimed?.run ?? 0)?.state;
+  finish(claimed, { kind: 'lost' });
   assert.deepEqual(turn(), []);
-  assert.equal(stateOfHeld(), 'attempting');
+  assert.equal(stateOfClaimed(), 'attempting');
 });
 
-/** A target of its own for each task, so that none of them is full. */
+/** Gives each task its own target, so that no target reaches its limit. */
 const callbackAt = (count: number) => ({
   url: `http://127.0.0.1:${10_000 + count}/`,
   method: 'POST' as const,
@@ -312,11 +312,11 @@ const callbackAt = (count: number) => ({
   body: '{}',
 });
 
-/** A thousand tasks of one target fall due at one instant, and after them one of another target. */
-async function inBurst(t: TestContext) {
-  const node = leading(t);
+/** Makes a thousand tasks of one target due at the same instant, followed by one task of another target. */
+async function createBurst(t: TestContext) {
+  const node = createLeader(t);
   await new Promise(setImmediate);
-  const schedule = once(START_MS + 1_000);
+  const schedule = oneShotAt(START_MS + 1_000);
   for (let count = 0; count < 1_000; count += 1) node.create({ schedule });
   node.create({ schedule, callback: { url: 'https://other.example/', method: 'POST', headers: {}, body: null } });
   node.clock.pass(1_000);
@@ -324,21 +324,21 @@ async function inBurst(t: TestContext) {
 }
 
 test('a task of another target is claimed in the first turn of a burst', async (t) => {
-  const { turn, last, scheduler } = await inBurst(t);
+  const { turn, last, scheduler } = await createBurst(t);
   const first = turn();
   assert.ok(first.some(({ taskId }) => taskId === last));
   const claims = [first, turn(), turn()].flat();
   assert.equal(scheduler.parked, 1_001 - claims.length);
 });
 
-test('a line at the nodes gets a turn of its own only when it has become short', async (t) => {
-  const { turn, scheduler, wakes, last } = await inBurst(t);
+test('a finished request wakes the scheduler only once the senders’ local queue is short', async (t) => {
+  const { turn, scheduler, wakes, last } = await createBurst(t);
   const claims = [turn(), turn(), turn()].flat().filter(({ taskId }) => taskId !== last);
   const before = wakes();
   const ended = claims.findIndex(({ taskId, run, nodeId }) => {
-    scheduler.ended(taskId, run, true, nodeId);
+    scheduler.onRequestEnded(taskId, run, true, nodeId);
     return wakes() > before;
   });
-  assert.equal(ended + 1, TARGET_LINE_MAX - TARGET_LINE_SHORT);
+  assert.equal(ended + 1, TARGET_QUEUE_MAX - TARGET_QUEUE_LOW_WATERMARK);
   assert.equal(turn().length, ended + 1);
 });

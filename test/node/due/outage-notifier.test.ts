@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createTaskIds } from '../../../src/node/deciding-ends.ts';
+import { createTaskIdGenerator } from '../../../src/node/deciding-ends.ts';
 import { OutageNotifier } from '../../../src/node/due/outage-notifier.ts';
 import type { ProposeOutcome } from '../../../src/node/log/proposal-queue.ts';
 import type { TaskDraft } from '../../../src/tasks/command.ts';
@@ -9,8 +9,13 @@ import { ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
 import { START_MS } from '../../tasks/scenario.ts';
 import { until } from '../../whole/serving.ts';
 import { openSink } from '../../whole/sink.ts';
-import { by, create, shiftedClock, withNode } from '../running-node.ts';
-import { type Answer, type Request, TargetWorld, type TargetWorldOptions } from './target-world.ts';
+import { by, createShiftableClock, createTaskOn, withNode } from '../running-node.ts';
+import {
+  SchedulerSimulator,
+  type SchedulerSimulatorOptions,
+  type SimulatedRequest,
+  type SimulatedResponse,
+} from './target-world.ts';
 
 const SECOND_MS = 1_000;
 const MINUTE_MS = 60 * SECOND_MS;
@@ -25,17 +30,17 @@ interface Notification {
   readonly waiting?: number;
 }
 
-/** A `TargetWorld` whose leader has a notifier. Its notifications are recorded instead of sent. */
-class NotifyingWorld extends TargetWorld {
+/** A `SchedulerSimulator` whose leader runs an outage notifier. Notifications are recorded instead of sent. */
+class NotifierSimulator extends SchedulerSimulator {
   readonly notifications: Notification[] = [];
   #notifier: OutageNotifier;
 
-  constructor(options: TargetWorldOptions) {
+  constructor(options: SchedulerSimulatorOptions) {
     super({ tickMs: SECOND_MS, ...options });
     this.#notifier = this.#startNotifier();
   }
 
-  /** One line for each notification of the operator. */
+  /** One summary string for each operator notification. */
   get changes(): readonly string[] {
     const describe = (kind: string, targets: Notification['down'] = []) =>
       targets.map(({ target }) => `${kind} ${target.replace('http://', '')}`).sort();
@@ -45,15 +50,15 @@ class NotifyingWorld extends TargetWorld {
   }
 
   elect(at: number): void {
-    this.#notifier.end();
+    this.#notifier.stop();
     this.lead(at);
     this.#notifier = this.#startNotifier();
   }
 
   async runUntil(atMs: number): Promise<void> {
     while (this.passedMs < atMs) {
-      this.pass(SECOND_MS);
-      this.#notifier.turned();
+      this.advance(SECOND_MS);
+      this.#notifier.afterTurn();
       await Promise.resolve();
     }
   }
@@ -82,15 +87,15 @@ class NotifyingWorld extends TargetWorld {
       identity: { nodeId: 'n' },
       meta,
       onTargetUrl: 'http://operator.test/',
-      health: this.leading?.health,
-      retries: this.leading?.scheduler.retries,
+      health: this.leaderNode?.health,
+      retries: this.leaderNode?.scheduler.retries,
       replica: {
         core,
         propose: (pair: LogDecision, settle: (outcome: ProposeOutcome) => void) => settle(this.#commit(pair)),
       },
-      taskIdAt: createTaskIds({ meta, group: 0 }),
+      taskIdAt: createTaskIdGenerator({ meta, group: 0 }),
     } as unknown as ConstructorParameters<typeof OutageNotifier>[0]);
-    notifier.begin();
+    notifier.start();
     return notifier;
   }
 
@@ -106,18 +111,18 @@ class NotifyingWorld extends TargetWorld {
 }
 
 const downBetween =
-  (fromMs: number, toMs: number, how: Answer = 502) =>
-  ({ atMs }: Request): Answer =>
-    atMs >= fromMs && atMs < toMs ? how : 200;
+  (fromMs: number, toMs: number, failure: SimulatedResponse = 502) =>
+  ({ atMs }: SimulatedRequest): SimulatedResponse =>
+    atMs >= fromMs && atMs < toMs ? failure : 200;
 
-for (const [how, target] of [
+for (const [failure, target] of [
   [502, 'app.test/orders/*'],
   ['hangs', 'app.test/orders/*'],
   ['refused', 'app.test'],
 ] as const)
   for (const electionMs of [null, 70 * SECOND_MS, 5 * MINUTE_MS, 9 * MINUTE_MS + 20 * SECOND_MS])
-    test(`five namespaces get one down and one back notification (${how}, election at ${electionMs})`, async () => {
-      const world = new NotifyingWorld({ nodes: 2, answer: downBetween(MINUTE_MS, 9 * MINUTE_MS, how) });
+    test(`an outage across five namespaces causes one outage and one recovery notification (${failure}, election at ${electionMs})`, async () => {
+      const world = new NotifierSimulator({ nodes: 2, respond: downBetween(MINUTE_MS, 9 * MINUTE_MS, failure) });
       for (const namespace of ['a', 'b', 'c', 'd', 'e']) {
         world.createTasks(3, 'app.test/orders/N', '*/20 * * * * *', { namespace });
         world.createTasks(3, 'app.test/orders/N', 2 * MINUTE_MS, { namespace });
@@ -130,10 +135,10 @@ for (const [how, target] of [
 for (const hasElections of [false, true])
   test(`the routes of an origin are reported down at most once in ten minutes${hasElections ? ', across elections' : ''}`, async () => {
     const paths = [...'abcdefgh'];
-    const fromMs = ({ url }: Request): number => (1 + 3 * paths.indexOf(url.slice(-1))) * MINUTE_MS;
-    const world = new NotifyingWorld({
+    const fromMs = ({ url }: SimulatedRequest): number => (1 + 3 * paths.indexOf(url.slice(-1))) * MINUTE_MS;
+    const world = new NotifierSimulator({
       nodes: 2,
-      answer: (request) => downBetween(fromMs(request), 40 * MINUTE_MS)(request),
+      respond: (request) => downBetween(fromMs(request), 40 * MINUTE_MS)(request),
     });
     for (const path of paths) world.createTasks(2, `app.test/${path}`, '*/20 * * * * *');
     for (let at = 1; hasElections && at < 8; at += 1) world.at(at * 5 * MINUTE_MS, () => world.elect(at % 2));
@@ -148,7 +153,7 @@ for (const hasElections of [false, true])
   });
 
 test('a flapping route is reported down at most once in ten minutes', async () => {
-  const world = new NotifyingWorld({ answer: ({ atMs }) => (atMs % (4 * MINUTE_MS) < 2 * MINUTE_MS ? 502 : 200) });
+  const world = new NotifierSimulator({ respond: ({ atMs }) => (atMs % (4 * MINUTE_MS) < 2 * MINUTE_MS ? 502 : 200) });
   world.createTasks(3, 'app.test/x', '*/10 * * * * *');
   await world.runUntil(30 * MINUTE_MS);
   assert.deepEqual(
@@ -157,44 +162,50 @@ test('a flapping route is reported down at most once in ten minutes', async () =
   );
 });
 
-for (const how of [502, 504, 'hangs'] as const)
+for (const failure of [502, 504, 'hangs'] as const)
   for (const schedule of ['*/10 * * * * *', '* * * * *', '*/15 * * * *'])
-    test(`failing tasks cause no notification on a route where others succeed (${how}, ${schedule})`, async () => {
-      const world = new NotifyingWorld({ answer: ({ url }) => (Number(url.split('/')[4]) % 2 === 0 ? how : 200) });
+    test(`failing tasks cause no notification on a route where others succeed (${failure}, ${schedule})`, async () => {
+      const world = new NotifierSimulator({
+        respond: ({ url }) => (Number(url.split('/')[4]) % 2 === 0 ? failure : 200),
+      });
       world.createTasks(24, 'app.test/tenants/N/sync', schedule);
       await world.runUntil(schedule.startsWith('*/15') ? HOUR_MS : 10 * MINUTE_MS);
       assert.deepEqual(world.changes, []);
     });
 
 test('a failing namespace causes no notification on a route where another one succeeds', async () => {
-  const world = new NotifyingWorld({ answer: ({ namespace }) => (namespace === 'broken' ? 502 : 200) });
+  const world = new NotifierSimulator({ respond: ({ namespace }) => (namespace === 'broken' ? 502 : 200) });
   world.createTasks(20, 'app.test/orders/N', '* * * * *', { namespace: 'broken' });
   world.createTasks(1, 'app.test/orders/N', '* * * * *', { namespace: 'healthy' });
   await world.runUntil(20 * MINUTE_MS);
   assert.deepEqual(world.changes, []);
 });
 
-test('a route is reported back although its origin refused connections for a moment during the outage', async () => {
+test('a route’s recovery is reported although its origin briefly refused connections during the outage', async () => {
   const restart = downBetween(4 * MINUTE_MS, 4 * MINUTE_MS + 8 * SECOND_MS, 'refused');
   const deploy = downBetween(MINUTE_MS, 4 * MINUTE_MS);
-  const world = new NotifyingWorld({ answer: (request) => (request.atMs < 4 * MINUTE_MS ? deploy : restart)(request) });
+  const world = new NotifierSimulator({
+    respond: (request) => (request.atMs < 4 * MINUTE_MS ? deploy : restart)(request),
+  });
   world.createTasks(3, 'app.test/x', '*/5 * * * * *');
   await world.runUntil(20 * MINUTE_MS);
   assert.deepEqual(world.changes, ['down app.test/x', 'back app.test/x']);
 });
 
-test('a route that still fails after its origin refused connections for a moment is not reported again', async () => {
+test('a route that still fails after its origin briefly refused connections is not reported again', async () => {
   const restart = downBetween(15 * MINUTE_MS, 15 * MINUTE_MS + 8 * SECOND_MS, 'refused');
   const deploy = downBetween(MINUTE_MS, 30 * MINUTE_MS);
-  const world = new NotifyingWorld({ answer: (request) => (restart(request) === 200 ? deploy : restart)(request) });
+  const world = new NotifierSimulator({ respond: (request) => (restart(request) === 200 ? deploy : restart)(request) });
   world.createTasks(1, 'app.test/x', '* * * * *');
   await world.runUntil(45 * MINUTE_MS);
   assert.deepEqual(world.changes, ['down app.test/x', 'back app.test/x']);
 });
 
-test('the outage of an origin replaces that of its route', async () => {
+test('the outage of an origin supersedes the outage of its route', async () => {
   const [gateway, host] = [downBetween(MINUTE_MS, HOUR_MS), downBetween(0, 8 * MINUTE_MS, 'refused')];
-  const world = new NotifyingWorld({ answer: (request) => (request.atMs < 4 * MINUTE_MS ? gateway : host)(request) });
+  const world = new NotifierSimulator({
+    respond: (request) => (request.atMs < 4 * MINUTE_MS ? gateway : host)(request),
+  });
   world.createTasks(3, 'app.test/x', '*/5 * * * * *');
   await world.runUntil(25 * MINUTE_MS);
   assert.deepEqual(world.changes, ['down app.test/x', 'down app.test', 'back app.test']);
@@ -202,14 +213,16 @@ test('the outage of an origin replaces that of its route', async () => {
 
 test('a route that is down does not hide the outage of a route below it', async () => {
   const nested = downBetween(15 * MINUTE_MS, 20 * MINUTE_MS);
-  const world = new NotifyingWorld({ answer: (request) => (request.url.endsWith('/jobs') ? 502 : nested(request)) });
+  const world = new NotifierSimulator({
+    respond: (request) => (request.url.endsWith('/jobs') ? 502 : nested(request)),
+  });
   for (const path of ['jobs', 'jobs/billing']) world.createTasks(3, `app.test/${path}`, '*/20 * * * * *');
   await world.runUntil(30 * MINUTE_MS);
   assert.deepEqual(world.changes, ['down app.test/jobs', 'down app.test/jobs/billing', 'back app.test/jobs/billing']);
 });
 
 test('a failing health check is reported once, instead of its routes', async () => {
-  const world = new NotifyingWorld({ answer: downBetween(MINUTE_MS, 9 * MINUTE_MS) });
+  const world = new NotifierSimulator({ respond: downBetween(MINUTE_MS, 9 * MINUTE_MS) });
   world.setHealthCheck('http://app.test/api', 'http://app.test/health');
   for (const path of ['a', 'b']) world.createTasks(10, `app.test/api/${path}`, '*/20 * * * * *');
   await world.runUntil(25 * MINUTE_MS);
@@ -222,8 +235,8 @@ for (const [name, hasNeighbour, electionMs] of [
   ['with an election before', false, 50 * MINUTE_MS],
   ['with an election after', false, 70 * MINUTE_MS],
 ] as const)
-  test(`waiting: true reports a one-shot behind 502 once, after an hour (${name})`, async () => {
-    const world = new NotifyingWorld({ nodes: 2, answer: ({ url }) => (url.endsWith('/0') ? 502 : 200) });
+  test(`on_failure.waiting notifies once, after an hour, about a one-shot task that gets 502 (${name})`, async () => {
+    const world = new NotifierSimulator({ nodes: 2, respond: ({ url }) => (url.endsWith('/0') ? 502 : 200) });
     const onFailure = { url: 'http://owner.test/', waiting: true };
     world.createTasks(1, 'app.test/orders/0', SECOND_MS, { onFailure });
     if (hasNeighbour) world.createTasks(1, 'app.test/orders/1', '*/10 * * * * *');
@@ -236,17 +249,17 @@ for (const [name, hasNeighbour, electionMs] of [
     );
   });
 
-test('a node reports an outage once after half a minute, its waiting runs after an hour, and its end when they are sent', async (t) => {
-  const clock = shiftedClock();
+test('a node notifies once each about an outage (30 s), its waiting runs (1 h) and the recovery', async (t) => {
+  const clock = createShiftableClock();
   let isDown = true;
   const sink = await openSink(({ path }) => ({ status: isDown && path.startsWith('/app') ? 502 : 200, delayMs: 0 }));
   t.after(() => sink.close());
   const notified = () => sink.received.filter(({ path }) => path !== '/app/1').map(({ body }) => JSON.parse(body));
-  const passUntilNotified = (count: number, eachMs: number) =>
+  const passUntilNotified = (count: number, stepMs: number) =>
     until(
       () => {
         if (notified().length >= count) return true;
-        clock.pass(eachMs);
+        clock.pass(stepMs);
         return false;
       },
       () => `${notified().length} calls, ${sink.received.length} attempts`,
@@ -258,7 +271,12 @@ test('a node reports an outage once after half a minute, its waiting runs after 
       const onFailure = { url: `${sink.url}/owner`, waiting: true };
       const schedule = String(Math.floor(clock.nowMs() / 1_000));
       for (let at = 0; at < 12; at += 1)
-        await create(node, { schedule, callback, tags: ['shop', `task-${at}`], ...(at < 7 ? { onFailure } : {}) });
+        await createTaskOn(node, {
+          schedule,
+          callback,
+          tags: ['shop', `task-${at}`],
+          ...(at < 7 ? { onFailure } : {}),
+        });
 
       await passUntilNotified(1, 1_000);
       const target = `${sink.url}/app/*`;
@@ -282,10 +300,10 @@ test('a node reports an outage once after half a minute, its waiting runs after 
 
       isDown = false;
       await passUntilNotified(3, 1_000);
-      const [returned] = notified()[2].back;
-      assert.deepEqual([returned.target, returned.waiting], [target, 0]);
+      const [recovery] = notified()[2].back;
+      assert.deepEqual([recovery.target, recovery.waiting], [target, 0]);
       // The clock jumps, so the recovery may end while the last requests are in flight.
-      assert.ok(returned.delivered > 0 && returned.delivered <= 12);
+      assert.ok(recovery.delivered > 0 && recovery.delivered <= 12);
       // No notification is repeated.
       for (let at = 0; at < 30; at += 1) {
         clock.pass(10_000);
@@ -298,8 +316,8 @@ test('a node reports an outage once after half a minute, its waiting runs after 
   );
 });
 
-test('a target that nothing calls any more is forgotten without a notification, and reported again when it is down again', async (t) => {
-  const clock = shiftedClock();
+test('an outage of a target without tasks is dropped silently, and a new outage is reported again', async (t) => {
+  const clock = createShiftableClock();
   const sink = await openSink(({ path }) => ({ status: path === '/operator' ? 200 : 502, delayMs: 0 }));
   t.after(() => sink.close());
   const notified = () => sink.received.filter(({ path }) => path === '/operator').map(({ body }) => JSON.parse(body));
@@ -309,12 +327,12 @@ test('a target that nothing calls any more is forgotten without a notification, 
       for (const count of [1, 2]) {
         const schedule = String(Math.floor(clock.nowMs() / 1_000));
         const taskIds = [];
-        for (let at = 0; at < 12; at += 1) taskIds.push(await create(node, { schedule, callback }));
-        const passUntil = (isSo: () => boolean | Promise<boolean>) =>
+        for (let at = 0; at < 12; at += 1) taskIds.push(await createTaskOn(node, { schedule, callback }));
+        const passUntil = (condition: () => boolean | Promise<boolean>) =>
           until(
             async () => {
               clock.pass(5_000);
-              return isSo();
+              return condition();
             },
             () => `${notified().length} calls`,
           );
@@ -322,8 +340,8 @@ test('a target that nothing calls any more is forgotten without a notification, 
         assert.deepEqual([notified()[count - 1].down.length, notified()[count - 1].back], [1, []]);
         for (const taskId of taskIds) await node.submit({ type: 'CancelTask', taskId, version: null }, by);
         await passUntil(async () => {
-          const seen = await node.targets();
-          return seen.ok && seen.value.targets.length === 0;
+          const result = await node.targets();
+          return result.ok && result.value.targets.length === 0;
         });
       }
     },

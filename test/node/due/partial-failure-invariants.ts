@@ -18,9 +18,9 @@ import {
   simulateAll,
   simulateHealthy,
 } from './partial-failures.ts';
-import type { Answer, Sent } from './target-world.ts';
+import type { SentRequest, SimulatedResponse } from './target-world.ts';
 
-/** Checks what users can observe, which is the requests at the targets and the states of runs. */
+/** Checks the invariants that users can observe: the requests that targets receive, and the states of runs. */
 
 const EXAMPLES_MAX = 3;
 
@@ -44,7 +44,7 @@ export function findViolations(scenario: FailureScenario): string[] {
 const formatTime = (ms: number): string => `${(ms / SECOND_MS).toFixed(3)} s`;
 const isDefault = ({ retry }: TaskPlan): boolean => isDeepStrictEqual(retry, DEFAULT_RETRY);
 const isDeadLetter = ({ state }: Execution): boolean => state === 'failed' || state === 'unknown';
-const runKeyOf = ({ taskId, run }: Sent): string => `${taskId}/${run}`;
+const runKeyOf = ({ taskId, run }: SentRequest): string => `${taskId}/${run}`;
 const planOf = ({ plans }: Simulation, taskId: TaskId) => plans.get(taskId) as TaskPlan;
 
 function describe(taskId: TaskId, task: TaskPlan): string {
@@ -60,7 +60,10 @@ function describe(taskId: TaskId, task: TaskPlan): string {
   return `task ${taskId} (${details.filter(Boolean).join(', ')})`;
 }
 
-/** A run that waits for a slot this long before an outage or an election may be affected in only one simulation. */
+/**
+ * A run that is due this long before an outage or an election may still be queued, and so be affected in only one
+ * simulation.
+ */
 const QUEUED_MS_MAX = 60 * SECOND_MS;
 /** After an outage, requests may still hang, and a circuit breaker has to close and finish its slow start. */
 const RECOVERING_MS = 90 * SECOND_MS;
@@ -91,40 +94,41 @@ function isExempt({ tasks }: FailureScenario, task: TaskPlan): boolean {
 function* checkIsolation(scenario: FailureScenario, all: Simulation, alone: Simulation): Iterable<string> {
   const deliveriesOf = (simulation: Simulation) =>
     Map.groupBy(
-      simulation.world.sent.filter(({ answer }) => answer === 200),
+      simulation.world.sent.filter(({ response }) => response === 200),
       ({ taskId }) => planOf(simulation, taskId),
     );
   const [actual, expected] = [deliveriesOf(all), deliveriesOf(alone)];
   for (const [taskId, task] of all.plans) {
     if (task.isPoison || isExempt(scenario, task)) continue;
-    const byDueTime = (sent: readonly Sent[] = []) =>
+    const byDueTime = (sent: readonly SentRequest[] = []) =>
       Map.groupBy(sent, ({ scheduledAtMs }) => scheduledAtMs - START_MS);
     const [got, wanted] = [byDueTime(actual.get(task)), byDueTime(expected.get(task))];
     for (const dueMs of new Set([...wanted.keys(), ...got.keys()])) {
       if (!isComparable(scenario, task, dueMs)) continue;
-      const [beside, without] = [got.get(dueMs) ?? [], wanted.get(dueMs) ?? []];
-      const delayMs = (beside[0]?.atMs ?? 0) - (without[0]?.atMs ?? 0);
+      const [withPoison, baseline] = [got.get(dueMs) ?? [], wanted.get(dueMs) ?? []];
+      const delayMs = (withPoison[0]?.atMs ?? 0) - (baseline[0]?.atMs ?? 0);
       const hasRate = task.limit === 'fast' || task.limit === 'scarce';
-      if (beside.length === without.length && !(hasRate && delayMs > RATE_DELAY_MS_MAX)) continue;
-      const when = (sent: readonly Sent[]) => sent.map(({ atMs }) => `at ${formatTime(atMs)}`).join(' and ') || 'never';
-      yield `${describe(taskId, task)}: the run due at ${formatTime(dueMs)} is delivered ${when(beside)}, but alone ${when(without)}`;
+      if (withPoison.length === baseline.length && !(hasRate && delayMs > RATE_DELAY_MS_MAX)) continue;
+      const when = (sent: readonly SentRequest[]) =>
+        sent.map(({ atMs }) => `at ${formatTime(atMs)}`).join(' and ') || 'never';
+      yield `${describe(taskId, task)}: the run due at ${formatTime(dueMs)} is delivered ${when(withPoison)}, but alone ${when(baseline)}`;
     }
   }
 }
 
 const DEFAULT_OTHER_REQUESTS_MAX = 16;
-/** Clocks show whole milliseconds. */
+/** Clocks have a resolution of one millisecond. */
 const ROUNDING_MS = 2;
 
-/** Whether a gateway says that the application is unavailable. 524 is a timeout. */
-const isUnavailable = (response: Answer | null): boolean =>
+/** Whether the status is a gateway's "application unavailable". 524 is a timeout. */
+const isUnavailable = (response: SimulatedResponse | null): boolean =>
   typeof response === 'number' &&
   (response === 502 || response === 503 || (response >= 520 && response <= 530 && response !== 524));
 
 function* checkRequests({ jitterMin }: FailureScenario, all: Simulation): Iterable<string> {
-  const counted = all.world.sent.filter(({ answer }) => answer !== 'refused' && answer !== null);
+  const counted = all.world.sent.filter(({ response }) => response !== 'refused' && response !== null);
   for (const requests of Map.groupBy(counted, runKeyOf).values()) {
-    const { taskId, run, atMs } = requests[0] as Sent;
+    const { taskId, run, atMs } = requests[0] as SentRequest;
     const task = planOf(all, taskId);
     const subject = () => `${describe(taskId, task)}: run ${run}`;
     const span = `from ${formatTime(atMs)} to ${formatTime(requests.at(-1)?.atMs ?? 0)}`;
@@ -133,13 +137,13 @@ function* checkRequests({ jitterMin }: FailureScenario, all: Simulation): Iterab
     if (requests.length > allowed)
       yield `${subject()} gets ${requests.length} requests ${span}; ${allowed} are allowed`;
     else if (isDefault(task)) {
-      const others = requests.filter(({ answer }) => !isUnavailable(answer)).length;
+      const others = requests.filter(({ response }) => !isUnavailable(response)).length;
       if (others > DEFAULT_OTHER_REQUESTS_MAX)
         yield `${subject()} gets ${others} requests that do not end in "unavailable" ${span}`;
     }
     if (isDefault(task)) continue;
     for (const [failures, next] of requests.slice(1).entries()) {
-      const { endedAtMs } = requests[failures] as Sent;
+      const { endedAtMs } = requests[failures] as SentRequest;
       const minMs = jitterMin * Math.min(task.retry.backoffMaxMs, task.retry.backoffMs * 2 ** failures);
       if (next.atMs - endedAtMs >= minMs - ROUNDING_MS) continue;
       yield `${subject()} fails at ${formatTime(endedAtMs)} and is retried at ${formatTime(next.atMs)}, before its backoff of at least ${formatTime(minMs)}`;
@@ -169,9 +173,9 @@ function* checkRecurringFailures({ outages }: FailureScenario, { world, plans }:
   const failed = Map.groupBy([...world.state.executions.values()].filter(isDeadLetter), ({ taskId }) => taskId);
   for (const [taskId, task] of plans) {
     if (!task.isPoison || task.recurs === null) continue;
-    // The hour starts with the first run, and ends with a run.
+    // The hour starts with the first run, and is only checked at a run, hence the two periods.
     let deadlineMs = task.fromMs + 2 * task.recurs.periodMs + RECURRING_FAILS_WITHIN_MS;
-    // The application's own errors use the plain backoff, whose 16 attempts take up to two hours.
+    // Application errors use the ordinary backoff, whose 16 attempts take up to two hours.
     if (task.response === 500 || typeof task.response === 'object') deadlineMs += HOUR_MS;
     // An outage may restart the hour.
     if (outages.some(({ prefix, fromMs }) => task.url.startsWith(prefix) && fromMs < deadlineMs)) deadlineMs += HOUR_MS;
@@ -193,14 +197,14 @@ function* checkRecovery({ world, plans, isComplete }: Simulation): Iterable<stri
 }
 
 const RETRIES_PER_SECOND_MAX = 10;
-/** A second, less the variation of the time that a claim takes to commit. */
+/** One second, minus the variation in the commit latency of claims. */
 const LOAD_WINDOW_MS = 980;
 /** For this long after a success or the end of an outage, a retry may have been woken instead of driven by its timer. */
 const WAKING_MS = 2 * MINUTE_MS;
 
 function* checkLoad({ outages }: FailureScenario, all: Simulation): Iterable<string> {
   const { sent, state, events } = all.world;
-  // The attempt after a withheld one is the same retry, so it keeps the planned time and that of the claim.
+  // The attempt after a withheld one is the same retry, so it keeps the planned time and the claim time.
   const plannedMs = new Map<string, number>();
   const claimedMs = new Map<string, number>();
   for (const { event, atMs: appliedMs } of events) {
@@ -215,22 +219,22 @@ function* checkLoad({ outages }: FailureScenario, all: Simulation): Iterable<str
     const firstClaimMs = event.type === 'AttemptWithheld' ? claimedMs.get(keyOf(event.attempt)) : undefined;
     if (firstClaimMs !== undefined) claimedMs.set(keyOf(event.attempt + 1), firstClaimMs);
   }
-  const isWoken = ({ taskId, run, attempt, wallMs }: Sent) =>
+  const isWoken = ({ taskId, run, attempt, wallMs }: SentRequest) =>
     wallMs < (plannedMs.get(`${taskId}/${run}/${attempt}`) ?? 0);
   const runs = [...Map.groupBy(sent, runKeyOf).values()];
-  // A run's last attempt is exempt, because the cap must never cost it.
+  // A run's last attempt is exempt, because the retry budget must never make a run lose it.
   const retries = runs.flatMap((requests) => {
-    const { taskId, run } = requests[0] as Sent;
+    const { taskId, run } = requests[0] as SentRequest;
     return requests.slice(1, state.execution(taskId, run)?.state === 'failed' ? -1 : undefined);
   });
-  // The leader limits claims. Those that wait at a sender for the slots of slow requests may start together.
-  const atClaim = (retry: Sent): Sent => ({
+  // The leader limits the rate of claims. Claims that queue at a sender behind slow requests may start together.
+  const atClaim = (retry: SentRequest): SentRequest => ({
     ...retry,
     atMs: claimedMs.get(`${retry.taskId}/${retry.run}/${retry.attempt}`) ?? retry.atMs,
   });
-  const routeOf = ({ taskId }: Sent) => planOf(all, taskId).route;
-  const successes = sent.filter(({ answer }) => answer === 200);
-  const recoveries = retries.filter(({ answer }) => answer === 200);
+  const routeOf = ({ taskId }: SentRequest) => planOf(all, taskId).route;
+  const successes = sent.filter(({ response }) => response === 200);
+  const recoveries = retries.filter(({ response }) => response === 200);
   for (const [route, requests] of Map.groupBy(retries.filter((retry) => !isWoken(retry)).map(atClaim), routeOf)) {
     if (requests.length <= RETRIES_PER_SECOND_MAX) continue;
     const origin = originOf({ url: route });

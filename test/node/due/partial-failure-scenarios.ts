@@ -3,13 +3,14 @@ import type { TaskDraft } from '../../../src/tasks/command.ts';
 import { DEFAULT_RETRY } from '../../../src/tasks/limits.ts';
 import type { RetryPolicy } from '../../../src/tasks/task.ts';
 import { START_MS } from '../../tasks/scenario.ts';
-import type { Answer } from './target-world.ts';
+import type { SimulatedResponse } from './target-world.ts';
 
 /**
- * Draws healthy tasks, poison tasks, outages and elections from a seed. All times count from the start of the scenario.
+ * Generates healthy tasks, poison tasks (which always fail), outages and elections from a seed. All times are relative
+ * to the start of the scenario.
  *
- * The healthy load fits into a quarter of the slots and rate that it shares. The first attempts of poison tasks fit into
- * a rate limit too: otherwise they would cost healthy tasks runs even if they succeeded.
+ * The healthy load fits into a quarter of the slots and rate that it shares. The first attempts of poison tasks fit
+ * into a rate limit too; otherwise healthy tasks would lose runs even if the poison tasks succeeded.
  */
 
 export const SECOND_MS = 1_000;
@@ -18,23 +19,23 @@ export const HOUR_MS = 60 * MINUTE_MS;
 export const DAY_MS = 24 * HOUR_MS;
 
 export interface Behavior {
-  readonly response: Answer;
+  readonly response: SimulatedResponse;
   readonly tookMs: number;
 }
 
 export interface TaskPlan extends Behavior {
   readonly isPoison: boolean;
   readonly url: string;
-  /** The origin and the path, with ids folded together. */
+  /** The origin and the path, with ids normalized. */
   readonly route: string;
   readonly namespace: string;
   readonly limit: LimitName | undefined;
   readonly retry: RetryPolicy;
   readonly isAtMostOnce: boolean;
   readonly timeoutMs: number | undefined;
-  /** A one-shot is due then. A recurring task starts then. */
+  /** The due time of a one-shot task, or the start of a recurring task. */
   readonly fromMs: number;
-  /** Null for a one-shot. */
+  /** The recurrence. Null for a one-shot task. */
   readonly recurs: { readonly periodMs: number; readonly untilMs: number } | null;
 }
 
@@ -81,11 +82,11 @@ const SHARES = {
 } as const;
 
 const ORIGINS = ['http://a.test', 'http://a.test', 'http://a.test', 'http://b.test'];
-/** The empty name stands for tasks outside of all namespaces. */
+/** The empty name stands for tasks without a namespace. */
 const NAMESPACES = ['', '', 'alpha', 'beta'];
 const SEGMENTS = ['tenants', 'orders', 'mail', 'hook'] as const;
 
-const fast = (response: Answer): Behavior => ({ response, tookMs: 20 });
+const fast = (response: SimulatedResponse): Behavior => ({ response, tookMs: 20 });
 const OUTAGES: readonly Behavior[] = [
   ...([502, 502, 503, 521, 522, 530, 'hangs', 'closed'] as const).map(fast),
   { response: 504, tookMs: 10 * SECOND_MS },
@@ -98,7 +99,7 @@ const POISONS: readonly Behavior[] = [
   { response: { status: 503, retryAfterMs: 20 * SECOND_MS }, tookMs: 20 },
 ];
 
-/** These use up their attempts well within an hour. */
+/** Retry policies that use up their attempts well within an hour. */
 const SHORT_POLICIES: readonly RetryPolicy[] = [
   { ...DEFAULT_RETRY, attempts: 1 },
   { ...DEFAULT_RETRY, attempts: 3 },
@@ -112,7 +113,7 @@ const POLICIES: readonly RetryPolicy[] = [
   { ...DEFAULT_RETRY, backoffMaxMs: MINUTE_MS },
 ];
 
-/** These bound the processor time of a seed. */
+/** Limits on the size of a scenario, which bound the CPU time per seed. */
 const HEALTHY_RUNS_MAX = 600;
 const POISON_RUNS_MAX = 300;
 const POISON_RECURS_MS_MAX = 150 * MINUTE_MS;
@@ -144,7 +145,10 @@ const wholeSeconds = (ms: number): number => Math.ceil(ms / SECOND_MS) * SECOND_
 export const originOf = ({ url }: { readonly url: string }): string => url.split('/', 3).join('/');
 const segmentOf = ({ url }: TaskPlan): string => url.split('/')[3] as string;
 
-/** Tasks share a route by id, share one URL, or have a route each. */
+/**
+ * Builds a URL and its route. Depending on the segment, tasks share a route with ids, share one URL, or have a route
+ * each.
+ */
 function locate(origin: string, segment: string, id: number): Pick<TaskPlan, 'url' | 'route'> {
   const word = [...String(id)].map((digit) => 'abcdefghij'[Number(digit)]).join('');
   const rest = { tenants: `/${id}/sync`, mail: `/${word}`, hook: '' }[segment] ?? `/${id}`;
@@ -224,7 +228,7 @@ function drawOutage(random: Random, activeMs: number, victim: TaskPlan): OutageP
   return { ...random.pick(OUTAGES), ...times, prefix };
 }
 
-/** Each election has its own part of the time, so that none overlap. */
+/** Gives each election its own time slice, so that none overlap. */
 function drawElections(random: Random, activeMs: number): ElectionPlan[] {
   const count = random.pick([0, 0, 1, 2]);
   return repeat(count, (index) => {

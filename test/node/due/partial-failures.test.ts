@@ -11,7 +11,7 @@ const [FROM = 1, THROUGH = FROM] = (process.env.FAILURES ?? (isThorough ? '60' :
   .map(Number);
 
 for (let seed = FROM; seed <= THROUGH; seed += 1)
-  test(`poison tasks cost healthy ones no run, and retry policies hold (FAILURES=${seed}-${seed})`, () => {
+  test(`healthy tasks lose no run to poison tasks, and retry policies are enforced (FAILURES=${seed}-${seed})`, () => {
     const violations = findViolations(drawScenario(seed));
     assert.ok(violations.length === 0, violations.join('\n'));
   });

@@ -10,19 +10,22 @@ import {
   type TaskPlan,
   toDraft,
 } from './partial-failure-scenarios.ts';
-import { LONG_TICK_MS, type Request, TargetWorld } from './target-world.ts';
+import { LONG_TICK_MS, SchedulerSimulator, type SimulatedRequest } from './target-world.ts';
 
 /** Runs a scenario of partial failures on the real scheduler, in virtual time. */
 
 export interface Simulation {
-  readonly world: TargetWorld;
+  readonly world: SchedulerSimulator;
   readonly plans: ReadonlyMap<TaskId, TaskPlan>;
   /** False if the simulation was stopped early, because a run got more requests than any policy allows. */
   readonly isComplete: boolean;
 }
 
 export const DEFAULT_REQUESTS_MAX = 48;
-/** The last attempts of hundreds of hanging runs take a while after their deadline. */
+/**
+ * The time by which a run must be a dead letter. The last attempts of hundreds of hanging runs extend past their
+ * deadline.
+ */
 export const DEAD_LETTER_WITHIN_MS = DAY_MS + 2 * HOUR_MS;
 const STEP_MS = 10 * MINUTE_MS;
 
@@ -32,7 +35,7 @@ export function simulateAll(scenario: FailureScenario): Simulation {
   const oneShots = [...plans].filter(([, { recurs }]) => recurs === null).map(([taskId]) => taskId);
   const isPending = () => oneShots.some((taskId) => world.state.task(taskId)?.state === 'scheduled');
   while (world.passedMs < scenario.activeMs + DEAD_LETTER_WITHIN_MS && isPending() && !hasRunaway())
-    world.pass(STEP_MS);
+    world.advance(STEP_MS);
   return { world, plans, isComplete: !isPending() || !hasRunaway() };
 }
 
@@ -52,16 +55,16 @@ function start(
   const counts = new Map<string, number>();
   let hasRunaway = false;
   // A probe belongs to no task, so it fails only in an outage.
-  const behaviorOf = ({ url, atMs, taskId }: Request): Behavior =>
+  const behaviorOf = ({ url, atMs, taskId }: SimulatedRequest): Behavior =>
     outages.find(({ prefix, fromMs, toMs }) => atMs >= fromMs && atMs < toMs && url.startsWith(prefix)) ??
     plans.get(taskId) ?? { response: 200, tookMs: 20 };
-  const world = new TargetWorld({
+  const world = new SchedulerSimulator({
     seed,
     jitterMin,
     nodes: NODES,
     hasLocalQueues: true,
     tickMs: LONG_TICK_MS,
-    answer: (request) => {
+    respond: (request) => {
       const { response } = behaviorOf(request);
       if (request.attempt === 0 || response === 'refused') return response;
       const key = `${request.taskId}/${request.run}`;
@@ -82,6 +85,6 @@ function start(
     });
     world.at(toMs, () => world.lead(node));
   }
-  world.pass(activeMs + STEP_MS);
+  world.advance(activeMs + STEP_MS);
   return { world, plans, hasRunaway: () => hasRunaway };
 }

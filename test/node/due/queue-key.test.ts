@@ -4,8 +4,8 @@ import { parseCallbackUrl } from '../../../src/dispatch/callback-url.ts';
 import { PathSpeeds } from '../../../src/dispatch/target-places.ts';
 import { QueueRouter, targetOf } from '../../../src/node/due/queue-key.ts';
 
-test('the target of a task is the origin that its requests go to, in any spelling', () => {
-  const spellings = [
+test('targetOf returns the same origin as the sender’s URL parser, for any URL notation', () => {
+  const urls = [
     'http://a/b',
     'HTTP://A:80/b?c=//d',
     'https://a:443',
@@ -21,17 +21,17 @@ test('the target of a task is the origin that its requests go to, in any spellin
     'http://0x7f.1/b',
     'http://ä.example/b',
   ];
-  for (const url of [...spellings, ...spellings]) {
+  for (const url of [...urls, ...urls]) {
     const parsed = parseCallbackUrl(url);
     assert.ok(parsed.ok, url);
     assert.equal(targetOf({ callback: { url } }), parsed.value.origin, url);
   }
 });
 
-test('only a plain first attempt waits for a slot unchecked (Q5)', () => {
+test('only a simple first attempt may queue for a slot without a policy check (Q5)', () => {
   const router = new QueueRouter(new PathSpeeds(), () => 0);
-  const plain = { callback: { url: 'http://a/' }, overlap: 'allow', delivery: 'at_least_once' } as const;
-  const kindOf = (changes: object, run = 0) => router.initialKey({ ...plain, ...changes }, run).kind;
+  const simple = { callback: { url: 'http://a/' }, overlap: 'allow', delivery: 'at_least_once' } as const;
+  const kindOf = (changes: object, run = 0) => router.initialKey({ ...simple, ...changes }, run).kind;
   assert.deepEqual(
     [kindOf({}), kindOf({ limit: 'mail' }), kindOf({}, 1)],
     ['first_attempt', 'first_attempt', 'unchecked'],

@@ -1,15 +1,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isThorough } from '../../thorough.ts';
-import { faultsIn } from './judging-lives.ts';
-import { live } from './random-lives.ts';
+import { findViolations } from './judging-lives.ts';
+import { runRandomScenario } from './random-lives.ts';
 
-/** `LIVES=500` says how many; `LIVES=37-37` repeats one. */
+/** `LIVES=500` sets the number of seeds; `LIVES=37-37` repeats one. */
 const [FROM = 1, THROUGH = FROM] = (process.env.LIVES ?? (isThorough ? '200' : '12'))
   .replace(/^(\d+)$/, '1-$1')
   .split('-')
   .map(Number);
 
-test('whatever targets, owners and leaders do, tasks get what the manual promises', () => {
-  for (let seed = FROM; seed <= THROUGH; seed += 1) assert.deepEqual(faultsIn(live(seed)), [], `LIVES=${seed}-${seed}`);
+test('the scheduler keeps its documented guarantees under random outages, task changes and failovers', () => {
+  for (let seed = FROM; seed <= THROUGH; seed += 1)
+    assert.deepEqual(findViolations(runRandomScenario(seed)), [], `LIVES=${seed}-${seed}`);
 });

@@ -2,61 +2,63 @@ import { createRandom } from '../../../src/sim/random.ts';
 import type { TaskDraft } from '../../../src/tasks/command.ts';
 import { START_MS } from '../../tasks/scenario.ts';
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from './partial-failure-scenarios.ts';
-import { type Answer, LONG_TICK_MS, TargetWorld } from './target-world.ts';
+import { LONG_TICK_MS, SchedulerSimulator, type SimulatedResponse } from './target-world.ts';
 
-/** Measures how soon waiting runs arrive after an outage, on the real scheduler in virtual time. */
+/** Measures how soon waiting runs are delivered after an outage, on the real scheduler in virtual time. */
 
 const ORIGIN = 'http://app.test';
 
 interface Outage {
-  readonly response: Answer;
+  readonly response: SimulatedResponse;
   readonly lastsMs: number;
   readonly hasHealthCheck?: boolean;
 }
 
-export const oneShot = (path: string, dueMs: number): Partial<TaskDraft> => ({
+export const createOneShotDraft = (path: string, dueMs: number): Partial<TaskDraft> => ({
   schedule: new Date(START_MS + Math.round(dueMs)).toISOString(),
   callback: { url: `${ORIGIN}${path}`, method: 'POST', headers: {}, body: null },
 });
 
-/** The whole origin is down from `fromMs` on. */
-export function createOutageWorld(
+/** Creates a simulator in which the whole origin goes down at `fromMs`. */
+export function createOutageSimulator(
   { response, lastsMs, hasHealthCheck }: Outage,
   seed: number,
   fromMs = 0,
-): TargetWorld {
-  const world = new TargetWorld({
+): SchedulerSimulator {
+  const world = new SchedulerSimulator({
     seed,
     hasLocalQueues: true,
     tickMs: LONG_TICK_MS,
-    answer: ({ atMs }) => (atMs >= fromMs && atMs < fromMs + lastsMs ? response : 200),
+    respond: ({ atMs }) => (atMs >= fromMs && atMs < fromMs + lastsMs ? response : 200),
     tookMs: () => 20,
   });
   if (hasHealthCheck) world.setHealthCheck(ORIGIN, `${ORIGIN}/health`);
   return world;
 }
 
-/** Lets time pass until all tasks have finished, but not beyond `untilMs`. */
-export function passUntilFinished(world: TargetWorld, untilMs: number): void {
+/** Advances the time until all tasks have finished, but not beyond `untilMs`. */
+export function runUntilFinished(world: SchedulerSimulator, untilMs: number): void {
   const isPending = () => [...world.state.tasks.values()].some(({ state }) => state === 'scheduled');
-  while (world.passedMs < untilMs && isPending()) world.pass(MINUTE_MS);
+  while (world.passedMs < untilMs && isPending()) world.advance(MINUTE_MS);
 }
 
 interface Recovery {
-  /** From the target's return to the last delivery. */
+  /** The time from the target's recovery to the last delivery. */
   readonly tookMs: number;
   readonly lost: number;
 }
 
-/** All runs become due in the first seconds of the outage, and the target has no other traffic. */
+/**
+ * Measures one recovery. All runs become due in the first seconds of the outage, and the target has no other traffic.
+ */
 export function measureRecovery(outage: Outage, runs: number, seed: number): Recovery {
-  // The target must not return in step with a periodic probe.
+  // Add jitter, so that the recovery does not coincide with a periodic probe.
   const lastsMs = outage.lastsMs + createRandom(seed, 'recovery').between(0, 10 * SECOND_MS);
-  const world = createOutageWorld({ ...outage, lastsMs }, seed);
+  const world = createOutageSimulator({ ...outage, lastsMs }, seed);
   for (let run = 0; run < runs; run += 1)
-    world.create(oneShot(`/remind/${run}`, SECOND_MS + (run * 10 * SECOND_MS) / runs));
-  passUntilFinished(world, DAY_MS + HOUR_MS);
-  const delivered = world.sent.filter(({ answer }) => answer === 200);
+    world.create(createOneShotDraft(`/remind/${run}`, SECOND_MS + (run * 10 * SECOND_MS) / runs));
+  runUntilFinished(world, DAY_MS + HOUR_MS);
+  const delivered = world.sent.filter(({ response }) => response === 200);
   return {
     tookMs: Math.max(lastsMs, ...delivered.map(({ endedAtMs }) => endedAtMs)) - lastsMs,
     lost: runs - new Set(delivered.map(({ taskId }) => taskId)).size,
@@ -88,7 +90,7 @@ export const RECOVERY_ROWS: readonly RecoveryRow[] = [
 interface RecoveryCell {
   readonly medianMs: number;
   readonly goalMs: number;
-  /** The sum over all seeds. */
+  /** The number of lost runs, summed over all seeds. */
   readonly lost: number;
 }
 

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type QueueKey, SHARED_KEY } from '../../../src/node/due/queue-key.ts';
+import { type QueueKey, SHARED_QUEUE_KEY } from '../../../src/node/due/queue-key.ts';
 import { type QueuePolicy, RunQueues } from '../../../src/node/due/run-queues.ts';
 import { createRandom } from '../../../src/sim/random.ts';
 import { compareDue, type DuePosition } from '../../../src/store/state/projection.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 
 const key = (target: string, more: Partial<QueueKey> = {}): QueueKey => ({
-  ...SHARED_KEY,
+  ...SHARED_QUEUE_KEY,
   kind: 'first_attempt',
   target,
   ...more,
@@ -20,14 +20,14 @@ function createQueues(gates: Partial<QueuePolicy> = {}, queuesMax = 100) {
     priorityOf: () => 'backlog',
     admits: () => true,
     reservedPerSecond: () => 1,
-    hasSlotAhead: () => true,
+    hasPreclaimSlot: () => true,
     isLoaded: () => true,
     load: () => assert.fail('all rows are loaded'),
   };
   return new RunQueues({ ...open, ...gates }, queuesMax);
 }
 
-/** One turn. Returns the tasks in the order in which they are served. */
+/** Runs one turn, and returns the tasks in the order in which they are served. */
 function drain(queues: RunQueues, nowMs = 0, onTaken = () => {}): readonly number[] {
   queues.advance(nowMs);
   const taken: number[] = [];
@@ -68,14 +68,14 @@ test('after any puts, moves and removals, a queue behaves like a sorted list (Q2
   assert.deepEqual([queues.size, queues.queueCount], [0, 0]);
 });
 
-test('a run is not served before it is due, also after the clock was set back', () => {
+test('a queued run is not served before it is due, even after a backward clock step', () => {
   const queues = createQueues();
   queues.put(key('http://a'), due(1, 500));
   queues.advance(600);
   assert.deepEqual([drain(queues, 499), queues.nextDueAtMs, drain(queues, 500)], [[], 500, [1]]);
 });
 
-test('namespaces take turns, and then the queues within one', () => {
+test('namespaces are served round robin, and so are the queues within a namespace', () => {
   const queues = createQueues();
   for (const task of [11, 12]) queues.put(key('http://a'), due(task));
   for (const task of [21, 22]) queues.put(key('http://b'), due(task));
@@ -87,7 +87,7 @@ for (const [blocker, keyOf] of [
   ['target_concurrency', (namespace: string) => key('http://a', { namespace })],
   ['rate_limit', (namespace: string, task: number) => key(`http://${task}`, { namespace, limit: 'mail' })],
 ] as const)
-  test(`namespaces take turns at single slots behind ${blocker} (Q4)`, () => {
+  test(`namespaces get single free slots round robin when blocked by ${blocker} (Q4)`, () => {
     let free = 0;
     const queues = createQueues({ blockerOf: () => (free > 0 ? null : blocker) });
     for (let task = 100; task < 150; task += 1) queues.put(keyOf('large', task), due(task));
@@ -108,7 +108,7 @@ for (const [blocker, keyOf] of [
     );
   });
 
-test('a run stays queued until its rows are loaded, and is loaded alone after a miss (Q3)', () => {
+test('a run stays queued until its rows are loaded, and is loaded alone after a second cache miss (Q3)', () => {
   const loads: { positions: readonly DuePosition[]; done: () => void }[] = [];
   let isLoaded = false;
   const queues = createQueues({ isLoaded: () => isLoaded, load: (positions, done) => loads.push({ positions, done }) });
@@ -137,14 +137,14 @@ test('the number of queues is bounded, and a scanned backlog leaves queues to ot
   assert.equal(new Set(drain(queues)).size, 201);
 });
 
-test('a full target is skipped by look-ahead until it frees a slot', () => {
+test('preclaiming skips a full target until it frees a slot', () => {
   let isFull = true;
-  const queues = createQueues({ hasSlotAhead: ({ target }) => target !== 'http://a' || !isFull });
+  const queues = createQueues({ hasPreclaimSlot: ({ target }) => target !== 'http://a' || !isFull });
   queues.put(key('http://a'), due(1, 100));
   queues.put(key('http://b'), due(2, 200));
-  assert.deepEqual([queues.takeAhead(300)?.position.taskId, queues.takeAhead(300)], ['2', null]);
+  assert.deepEqual([queues.takeForPreclaim(300)?.position.taskId, queues.takeForPreclaim(300)], ['2', null]);
   isFull = false;
   queues.wake('http://a');
   queues.advance(0);
-  assert.equal(queues.takeAhead(300)?.position.taskId, '1');
+  assert.equal(queues.takeForPreclaim(300)?.position.taskId, '1');
 });

@@ -3,16 +3,16 @@ import { type TestContext, test } from 'node:test';
 import { systemClock } from '../../../src/clock.ts';
 import { schedulePlanner } from '../../../src/node/due/schedule-planner.ts';
 import { Scheduler } from '../../../src/node/due/scheduler.ts';
-import type { Senders } from '../../../src/node/due/senders.ts';
-import { SEND_LEASE_OVER_MS } from '../../../src/node/limits.ts';
+import type { SenderPool } from '../../../src/node/due/senders.ts';
+import { SEND_LEASE_EXPIRY_WAIT_MS } from '../../../src/node/limits.ts';
 import type { Replica } from '../../../src/node/log/replica.ts';
 import type { Projection } from '../../../src/store/state/projection.ts';
 import type { EntryContent } from '../../../src/tasks/entry.ts';
 import { responseOutcome, Scenario } from '../../tasks/scenario.ts';
-import { healthyTargets } from './healthy-targets.ts';
+import { createHealthyTargetDeps } from './healthy-targets.ts';
 
-/** The scheduler of a leader, with the state of a scenario. Another node sends the claims. */
-function schedulerOver(
+/** Creates a leader's scheduler on the state of a scenario. Another node sends the claims. */
+function createScheduler(
   t: TestContext,
   { state }: Scenario,
   passedMs = (): number => 0,
@@ -30,16 +30,16 @@ function schedulerOver(
     clock: { ...systemClock, monotonicMs: passedMs, nowMs },
     self: { nodeId: 'n2', instance: 'i', incarnation: 1 },
     lookAheadMs: 0,
-    ...healthyTargets(),
-    senders: () => ({}) as unknown as Senders,
+    ...createHealthyTargetDeps(),
+    senders: () => ({}) as unknown as SenderPool,
     failed: (error) => assert.fail(error),
   });
   // Otherwise its timer would keep the process alive.
-  t.after(() => scheduler.end());
+  t.after(() => scheduler.stop());
   return scheduler;
 }
 
-const claimed = (changes: Parameters<Scenario['create']>[0] = {}): Scenario => {
+const createClaimedScenario = (changes: Parameters<Scenario['create']>[0] = {}): Scenario => {
   const scenario = new Scenario().create(changes);
   scenario.at(scenario.task.nextAtMs ?? 0);
   assert.ok(scenario.claim() !== null);
@@ -52,98 +52,98 @@ function lastEntry(scenario: Scenario): EntryContent {
   return entry;
 }
 
-test('a claim that ends while a new leader still counts what is open leaves no place taken', (t) => {
-  const scenario = claimed();
-  const scheduler = schedulerOver(t, scenario);
-  scheduler.count();
+test('a claim that ends while a new leader is still counting open claims leaks no slot', (t) => {
+  const scenario = createClaimedScenario();
+  const scheduler = createScheduler(t, scenario);
+  scheduler.startCounting();
   scheduler.adopt(scenario.task, scenario.run(1));
   assert.equal(scheduler.openClaims, 1);
   const results = scenario.outcome(1, responseOutcome(200));
-  scheduler.applied(lastEntry(scenario), results);
-  scheduler.begin();
+  scheduler.onApplied(lastEntry(scenario), results);
+  scheduler.start();
   assert.equal(scheduler.openClaims, 0);
 });
 
-test('so does the end of its request, which the leader hears before it is in the log', (t) => {
-  const scenario = claimed();
-  const scheduler = schedulerOver(t, scenario);
-  scheduler.count();
+test('a request that ends before its result is committed leaks no slot while a new leader counts claims', (t) => {
+  const scenario = createClaimedScenario();
+  const scheduler = createScheduler(t, scenario);
+  scheduler.startCounting();
   scheduler.adopt(scenario.task, scenario.run(1));
-  scheduler.ended(scenario.taskId, 1, true, 'n1');
-  scheduler.begin();
+  scheduler.onRequestEnded(scenario.taskId, 1, true, 'n1');
+  scheduler.start();
   assert.equal(scheduler.openClaims, 0);
 });
 
-test('of a term that is over nothing is counted in', (t) => {
-  const scenario = claimed();
-  const scheduler = schedulerOver(t, scenario);
-  scheduler.count();
-  scheduler.end();
+test('the scheduler ignores a claim that is adopted after its term has ended', (t) => {
+  const scenario = createClaimedScenario();
+  const scheduler = createScheduler(t, scenario);
+  scheduler.startCounting();
+  scheduler.stop();
   scheduler.adopt(scenario.task, scenario.run(1));
-  scheduler.count();
-  scheduler.begin();
+  scheduler.startCounting();
+  scheduler.start();
   assert.equal(scheduler.openClaims, 0);
 });
 
-test('a leader that has only begun cannot tell who may still send (I6)', (t) => {
-  const scenario = claimed();
+test('a new leader does not know which nodes may still send until one lease has passed (I6)', (t) => {
+  const scenario = createClaimedScenario();
   let nowMs = 0;
-  const scheduler = schedulerOver(t, scenario, () => nowMs);
-  scheduler.count();
+  const scheduler = createScheduler(t, scenario, () => nowMs);
+  scheduler.startCounting();
   assert.equal(scheduler.holdersOf(scenario.taskId), null, 'nothing is counted yet');
-  scheduler.begin();
-  nowMs = SEND_LEASE_OVER_MS - 1;
-  assert.equal(scheduler.holdersOf(scenario.taskId), null, 'what earlier leaders took for lost is not known');
-  nowMs = SEND_LEASE_OVER_MS;
+  scheduler.start();
+  nowMs = SEND_LEASE_EXPIRY_WAIT_MS - 1;
+  assert.equal(scheduler.holdersOf(scenario.taskId), null, 'nodes that earlier leaders declared lost are unknown');
+  nowMs = SEND_LEASE_EXPIRY_WAIT_MS;
   assert.deepEqual(scheduler.holdersOf(scenario.taskId), []);
 });
 
-test('an attempt of this node that ends late frees no place of the next one, which another node holds (I6)', (t) => {
-  const scenario = claimed();
+test('a late result from this node does not free the slot of the next attempt on another node (I6)', (t) => {
+  const scenario = createClaimedScenario();
   let nowMs = 0;
-  const scheduler = schedulerOver(t, scenario, () => nowMs);
-  scheduler.count();
+  const scheduler = createScheduler(t, scenario, () => nowMs);
+  scheduler.startCounting();
   scheduler.adopt(scenario.task, scenario.run(1));
-  scheduler.begin();
-  nowMs = SEND_LEASE_OVER_MS;
-  scheduler.ended(scenario.taskId, 1, true);
+  scheduler.start();
+  nowMs = SEND_LEASE_EXPIRY_WAIT_MS;
+  scheduler.onRequestEnded(scenario.taskId, 1, true);
   assert.equal(scheduler.openClaims, 1);
   assert.equal(scenario.when({ type: 'CancelTask', version: null }), null);
-  scheduler.applied(lastEntry(scenario), [{ applied: true }]);
-  assert.deepEqual(scheduler.holdersOf(scenario.taskId), ['n1'], 'it is waited for');
+  scheduler.onApplied(lastEntry(scenario), [{ applied: true }]);
+  assert.deepEqual(scheduler.holdersOf(scenario.taskId), ['n1'], 'the other node may still send');
 });
 
 for (const completion of ['response', 'report'] as const)
-  test(`who was taken for lost may still send what it held, for as long as its lease can run (I6): ${completion}`, (t) => {
-    const scenario = claimed({ completion });
+  test(`a lost node counts as a claim holder until its lease has expired (I6): ${completion}`, (t) => {
+    const scenario = createClaimedScenario({ completion });
     let nowMs = 0;
-    const scheduler = schedulerOver(t, scenario, () => nowMs);
-    scheduler.count();
+    const scheduler = createScheduler(t, scenario, () => nowMs);
+    scheduler.startCounting();
     scheduler.adopt(scenario.task, scenario.run(1));
-    scheduler.begin();
+    scheduler.start();
     nowMs = 10_000;
     const results = scenario.outcome(1, { kind: 'lost' });
-    scheduler.applied(lastEntry(scenario), results);
+    scheduler.onApplied(lastEntry(scenario), results);
     assert.equal(scheduler.openClaims, 0);
     assert.deepEqual(scheduler.holdersOf(scenario.taskId), ['n1']);
-    nowMs += SEND_LEASE_OVER_MS + 1;
+    nowMs += SEND_LEASE_EXPIRY_WAIT_MS + 1;
     assert.deepEqual(scheduler.holdersOf(scenario.taskId), []);
   });
 
-test('a run that waited for its next attempt while its task was paused goes on with it (I7)', (t) => {
-  const scenario = claimed();
+test('a run that waits for a retry is queued again when its paused task is resumed (I7)', (t) => {
+  const scenario = createClaimedScenario();
   scenario.outcome(1, responseOutcome(500));
-  const scheduler = schedulerOver(
+  const scheduler = createScheduler(
     t,
     scenario,
     () => 0,
     () => scenario.nowMs,
   );
-  scheduler.count();
-  scheduler.begin();
+  scheduler.startCounting();
+  scheduler.start();
   assert.equal(scenario.when({ type: 'PauseTask', version: null }), null);
-  scheduler.applied(lastEntry(scenario), [{ applied: true }]);
+  scheduler.onApplied(lastEntry(scenario), [{ applied: true }]);
   assert.equal(scenario.when({ type: 'ResumeTask', version: null }), null);
-  scheduler.applied(lastEntry(scenario), [{ applied: true }]);
+  scheduler.onApplied(lastEntry(scenario), [{ applied: true }]);
   assert.equal(scheduler.dueInMemory, 1, 'the next attempt; the task is due later');
 });

@@ -2,15 +2,19 @@ import assert from 'node:assert/strict';
 import type { Clock } from '../../../src/clock.ts';
 import type { CallbackOutcome } from '../../../src/dispatch/callback.ts';
 import type { Sender } from '../../../src/dispatch/sender.ts';
-import { createDecideEnd, createTaskIds, createWithNotices } from '../../../src/node/deciding-ends.ts';
+import {
+  createNotificationAppender,
+  createOutcomeDecider,
+  createTaskIdGenerator,
+} from '../../../src/node/deciding-ends.ts';
 import { schedulePlanner } from '../../../src/node/due/schedule-planner.ts';
 import { Scheduler } from '../../../src/node/due/scheduler.ts';
-import type { Senders } from '../../../src/node/due/senders.ts';
+import type { SenderPool } from '../../../src/node/due/senders.ts';
 import { TargetHealth } from '../../../src/node/due/target-health.ts';
 import { QUEUE_LIMITS, type QueueLimits } from '../../../src/node/limits.ts';
 import type { ProposeOutcome } from '../../../src/node/log/proposal-queue.ts';
 import type { Replica } from '../../../src/node/log/replica.ts';
-import { endsRequest } from '../../../src/node/sending/reporting.ts';
+import { outcomeFreesSlot } from '../../../src/node/sending/reporting.ts';
 import type { RaftCore } from '../../../src/raft/core.ts';
 import { createEventQueue } from '../../../src/sim/event-queue.ts';
 import { createRandom } from '../../../src/sim/random.ts';
@@ -31,45 +35,48 @@ import { IndexedEntities } from './indexed-entities.ts';
 import { LocalQueues } from './local-queues.ts';
 
 /**
- * Nodes that claim what is due, and the targets that they call, in virtual time. Consensus, the disk and the network are
- * only delays. What decides about runs is the code of a node.
+ * Simulates scheduler nodes and their targets in virtual time. Consensus, the disk and the network are modelled as
+ * delays. All decisions about runs are made by the production code.
  */
 
-/** A task that calls this URL, as `TargetHealth` sees it. */
-export const called = (url: string) =>
+/** Returns a task that calls this URL, in the form that `TargetHealth` takes. */
+export const taskCalling = (url: string) =>
   ({ callback: { url, method: 'POST', headers: {}, body: null }, tags: [], delivery: 'at_least_once' }) as const;
 
-export interface Request {
+export interface SimulatedRequest {
   readonly url: string;
   readonly taskId: TaskId;
-  /** Absent for probes, and for tasks outside of all namespaces. */
+  /** Absent for probes, and for tasks without a namespace. */
   readonly namespace?: string;
   readonly run: number;
   readonly attempt: number;
   readonly scheduledAtMs: number;
-  /** Milliseconds since the world began, whatever the clocks show. */
+  /** Milliseconds since the start of the simulation, unaffected by clock steps. */
   readonly atMs: number;
-  /** What the clocks show then. */
+  /** The wall-clock time of the request. */
   readonly wallMs: number;
-  /** How many requests its origin works on. */
-  readonly atOnce: number;
+  /** The number of concurrent requests at the origin, including this one. */
+  readonly concurrency: number;
 }
 
 /** A status, optionally with `Retry-After`, or an error. 'closed' breaks the connection after the request was sent. */
-export type Answer = number | { readonly status: number; readonly retryAfterMs: number } | keyof typeof ERRORS;
+export type SimulatedResponse =
+  | number
+  | { readonly status: number; readonly retryAfterMs: number }
+  | keyof typeof ERRORS;
 
 const ERRORS = { refused: 'connect_refused', hangs: 'total_timeout', closed: 'connection_closed' } as const;
 
-export interface Sent extends Request {
-  answer: Answer | null;
+export interface SentRequest extends SimulatedRequest {
+  response: SimulatedResponse | null;
   endedAtMs: number;
 }
 
-export interface TargetWorldOptions {
-  readonly answer: (request: Request) => Answer;
-  readonly tookMs?: (request: Request) => number;
-  /** How long a target works on a run that it has accepted, and how it ends. */
-  readonly job?: (request: Request) => { readonly tookMs: number; readonly status: 'succeeded' | 'failed' };
+export interface SchedulerSimulatorOptions {
+  readonly respond: (request: SimulatedRequest) => SimulatedResponse;
+  readonly tookMs?: (request: SimulatedRequest) => number;
+  /** The duration and the result of a job that the target has accepted. */
+  readonly job?: (request: SimulatedRequest) => { readonly tookMs: number; readonly status: 'succeeded' | 'failed' };
   readonly nodes?: number;
   readonly seed?: number;
   readonly featureLevel?: number;
@@ -78,30 +85,38 @@ export interface TargetWorldOptions {
   readonly queueLimits?: QueueLimits;
   /** Requests pass through the sender's local queues, and the default timeout also ends slow responses. */
   readonly hasLocalQueues?: boolean;
-  /** The interval of idle turns. Up to LONG_TICK_MS, it changes no decision, and makes a virtual day affordable. */
+  /**
+   * The interval of idle turns. Values up to `LONG_TICK_MS` change no decision, and make a virtual day fast to
+   * simulate.
+   */
   readonly tickMs?: number;
-  /** The lowest random number that nodes draw. Above 0, a backoff with full jitter has a minimum to test. */
+  /**
+   * The lowest random number that nodes draw. Above 0, a backoff with full jitter has a minimum that tests can check.
+   */
   readonly jitterMin?: number;
 }
 
-interface WorldNode {
+interface SimulatedNode {
   readonly scheduler: Scheduler;
   readonly health: TargetHealth;
-  readonly decideEnd: ReturnType<typeof createDecideEnd>;
+  readonly decideResult: ReturnType<typeof createOutcomeDecider>;
 }
 
-/** How long it takes to commit a decision, at least and at most. */
+/** The minimum and maximum commit latency. */
 const COMMIT_MS = [1, 4] as const;
 const READ_MS_MAX = 3;
 const TIMEOUT_MS = 30_000;
-const REPORT_AGAIN_MS = 100;
+const REPORT_RETRY_MS = 100;
 const TURN_MS = 200;
 /** A leader without a turn for MISFIRE_AFTER_MS assumes that it was suspended. */
 export const LONG_TICK_MS = 5_000;
 const UNBLOCKED_MS_MAX = 1_000;
-/** A pause can end so little later than now that rounding hides it. Without any time between turns, it would never end. */
-const WAKING_MS = 0.01;
-/** In a second. */
+/**
+ * The delay before each turn. A rate limit's pause can end within a rounding error of now, and would never end if no
+ * time passed between turns.
+ */
+const TURN_DELAY_MS = 0.01;
+/** More turns than this in one second mean that the node is spinning. */
 const TURNS_MAX = 800;
 
 type Proposed = {
@@ -110,31 +125,31 @@ type Proposed = {
   readonly term: number;
 };
 
-export class TargetWorld {
+export class SchedulerSimulator {
   readonly state = new IndexedEntities();
-  readonly sent: Sent[] = [];
+  readonly sent: SentRequest[] = [];
   /** Connection attempts and health checks. */
-  readonly probes: Pick<Sent, 'url' | 'atMs' | 'answer' | 'endedAtMs'>[] = [];
+  readonly probes: Pick<SentRequest, 'url' | 'atMs' | 'response' | 'endedAtMs'>[] = [];
   readonly events: { readonly event: TaskEvent; readonly atMs: number; readonly wallMs: number }[] = [];
-  /** How many decisions came too late. */
-  refusals = 0;
-  readonly nodes: WorldNode[];
+  /** The number of decisions that were rejected because the state had changed. */
+  rejectedCount = 0;
+  readonly nodes: SimulatedNode[];
   readonly random;
-  readonly #options: TargetWorldOptions;
+  readonly #options: SchedulerSimulatorOptions;
   readonly #queue = createEventQueue();
   readonly #reads: Pick<IndexedEntities, 'scanDue'> = this.state;
   readonly #localQueues: LocalQueues | null;
-  readonly #atOnce = new Map<string, number>();
-  readonly #taskIdAt = createTaskIds({ meta: () => this.state.meta(), group: 0 });
+  readonly #concurrency = new Map<string, number>();
+  readonly #taskIdAt = createTaskIdGenerator({ meta: () => this.state.meta(), group: 0 });
   #proposed: Proposed[] = [];
   #unblockedSinceMs = new Map<string, number>();
   #leader = -1;
   #term = 0;
-  #isTurnPlanned = false;
+  #isTurnScheduled = false;
   #turns = { count: 0, sinceMs: 0 };
   #wallOffsetMs = START_MS;
 
-  constructor(options: TargetWorldOptions) {
+  constructor(options: SchedulerSimulatorOptions) {
     this.#options = options;
     const { seed = 1, jitterMin = 0, slots = 512, hasLocalQueues = false } = options;
     const random = createRandom(seed, 'targets');
@@ -152,11 +167,11 @@ export class TargetWorld {
   get passedMs(): number {
     return this.#queue.nowMs;
   }
-  get leading(): WorldNode | null {
+  get leaderNode(): SimulatedNode | null {
     return this.nodes[this.#leader] ?? null;
   }
 
-  #createNode(at: number): WorldNode {
+  #createNode(at: number): SimulatedNode {
     const clock: Clock = {
       nowMs: () => this.wallMs,
       monotonicMs: () => this.#queue.nowMs,
@@ -184,22 +199,22 @@ export class TargetWorld {
       group: 0,
       health,
     };
-    const withNotices = createWithNotices(deciding, this.#taskIdAt);
-    const decideEnd = createDecideEnd(deciding, withNotices);
+    const appendNotifications = createNotificationAppender(deciding, this.#taskIdAt);
+    const decideResult = createOutcomeDecider(deciding, appendNotifications);
     const self = { nodeId: `n${at}`, instance: 'i', incarnation: 1 };
     const { slots = 512, queueLimits = QUEUE_LIMITS } = this.#options;
     const scheduler = new Scheduler({
       queueLimits,
-      isAlone: () => this.nodes.length === 1,
+      isSingleNode: () => this.nodes.length === 1,
       projection: {
         entities: this.state,
         findMissing: () => [],
-        load: () => this.#later(undefined),
-        scanDue: (...range: Parameters<Projection['scanDue']>) => this.#later(this.#reads.scanDue(...range)),
+        load: () => this.#resolveLater(undefined),
+        scanDue: (...range: Parameters<Projection['scanDue']>) => this.#resolveLater(this.#reads.scanDue(...range)),
       } as unknown as Projection,
       replica: {
         core,
-        wake: () => this.#planTurn(),
+        wake: () => this.#scheduleTurn(),
         propose: (pair: LogDecision, settle: Proposed['settle']) => this.#propose(pair, settle),
       } as unknown as Replica,
       planner: schedulePlanner,
@@ -207,50 +222,57 @@ export class TargetWorld {
       self,
       lookAheadMs: 0,
       health,
-      withNotices,
-      decideEnd,
+      appendNotifications,
+      decideResult,
       sender: this.#prober,
       senders: () =>
-        ({ look() {}, next: () => self, steady: () => self, there: 1, count: 1, slots }) as unknown as Senders,
+        ({
+          refresh() {},
+          next: () => self,
+          chooseForRateLimit: () => self,
+          eligibleCount: 1,
+          memberCount: 1,
+          slots,
+        }) as unknown as SenderPool,
       failed: (error) => assert.fail(error),
     });
-    return { scheduler, health, decideEnd };
+    return { scheduler, health, decideResult };
   }
 
-  /** Like a promise, but it resolves in virtual time. */
-  #later<T>(answer: T): { then(read: (answer: T) => void): void } {
-    // biome-ignore lint/suspicious/noThenProperty: a promise would resolve at no time of this world
-    return { then: (read) => this.#queue.after(this.random.next() * READ_MS_MAX, () => read(answer)) };
+  /** Returns a thenable that resolves in virtual time. */
+  #resolveLater<T>(value: T): { then(read: (value: T) => void): void } {
+    // biome-ignore lint/suspicious/noThenProperty: a real promise would not resolve in virtual time
+    return { then: (read) => this.#queue.after(this.random.next() * READ_MS_MAX, () => read(value)) };
   }
 
-  /** A node has forgotten what only it knew. It must not lead. */
+  /** Restarts a follower, which loses its in-memory state. */
   restart(at: number): void {
     assert.notEqual(at, this.#leader);
     this.nodes[at] = this.#createNode(at);
   }
 
-  /** Another node leads from now on. Null if none does. */
+  /** Makes the node at this index the leader. Null leaves the cluster without one. */
   lead(at: number | null): void {
-    this.leading?.scheduler.end();
+    this.leaderNode?.scheduler.stop();
     this.#term += 1;
     const left = this.#proposed;
     this.#proposed = [];
     for (const { settle } of left) settle({ kind: 'refused', why: 'no_leader' });
     this.#leader = at ?? -1;
-    const { leading } = this;
-    if (leading === null) return;
-    const { scheduler } = leading;
-    scheduler.count();
+    const { leaderNode } = this;
+    if (leaderNode === null) return;
+    const { scheduler } = leaderNode;
+    scheduler.startCounting();
     for (const execution of this.state.executions.values()) {
       const task = this.state.task(execution.taskId);
       if (task !== undefined && (hasOpenAttempt(execution) || execution.state === 'running'))
         scheduler.adopt(task, execution);
     }
-    scheduler.begin();
+    scheduler.start();
   }
 
-  /** Somebody sets the clocks of all nodes. */
-  setClocks(byMs: number): void {
+  /** Steps the wall clocks of all nodes. */
+  stepClocks(byMs: number): void {
     const fromMs = this.wallMs;
     this.#wallOffsetMs += byMs;
     const { tzdata } = schedulePlanner;
@@ -284,8 +306,8 @@ export class TargetWorld {
 
   change(command: ChangeCommand): boolean {
     const task = this.state.task(command.taskId);
-    const meant = command.type === 'RetryRun' ? [command.run] : (task?.openRuns ?? []);
-    const runs = meant.flatMap((run) => this.state.execution(command.taskId, run) ?? []);
+    const runNumbers = command.type === 'RetryRun' ? [command.run] : (task?.openRuns ?? []);
+    const runs = runNumbers.flatMap((run) => this.state.execution(command.taskId, run) ?? []);
     const decided = decideChange(command, task, runs, this.#context);
     if (decided.ok) this.#apply([decided.value]);
     return decided.ok;
@@ -300,14 +322,14 @@ export class TargetWorld {
     return this.#options.featureLevel ?? ENTRY_VERSION;
   }
 
-  /** Lets time pass. */
-  pass(ms: number): void {
+  /** Advances the virtual time. */
+  advance(ms: number): void {
     const untilMs = this.#queue.nowMs + ms;
-    let isOver = false;
+    let isDone = false;
     this.#queue.after(ms, () => {
-      isOver = true;
+      isDone = true;
     });
-    while (!isOver) this.#queue.step();
+    while (!isDone) this.#queue.step();
     assert.equal(this.#queue.nowMs, untilMs);
   }
 
@@ -315,10 +337,10 @@ export class TargetWorld {
     this.#queue.after(delayMs, run);
   }
 
-  /** Q4: a queue that nothing blocks is served, so its head does not stay the same for long. */
+  /** Checks Q4: an unblocked queue is served, so its head must change within a bounded time. */
   #checkWakeUps(): void {
     const unblocked = new Map<string, number>();
-    for (const queue of this.leading?.scheduler.queueStats() ?? []) {
+    for (const queue of this.leaderNode?.scheduler.queueStats() ?? []) {
       if (queue.blockedBy !== null) continue;
       const id = JSON.stringify(queue);
       const sinceMs = this.#unblockedSinceMs.get(id) ?? this.passedMs;
@@ -329,23 +351,23 @@ export class TargetWorld {
   }
 
   #tick(): void {
-    // The statistics of a circuit breaker take time for each of its runs.
-    if ((this.leading?.scheduler.oldestQueuedAtMs ?? this.wallMs) < this.wallMs) this.#checkWakeUps();
+    // Skip the check if no run is overdue, because the statistics cost time for each run behind a circuit breaker.
+    if ((this.leaderNode?.scheduler.oldestQueuedAtMs ?? this.wallMs) < this.wallMs) this.#checkWakeUps();
     else this.#unblockedSinceMs.clear();
-    this.#planTurn();
+    this.#scheduleTurn();
     this.#queue.after(this.#options.tickMs ?? TURN_MS, () => this.#tick());
   }
 
-  #planTurn(): void {
-    if (this.#isTurnPlanned) return;
-    this.#isTurnPlanned = true;
-    this.#queue.after(WAKING_MS, () => {
-      this.#isTurnPlanned = false;
-      // A node that looks again and again at something that cannot go on uses a whole processor.
+  #scheduleTurn(): void {
+    if (this.#isTurnScheduled) return;
+    this.#isTurnScheduled = true;
+    this.#queue.after(TURN_DELAY_MS, () => {
+      this.#isTurnScheduled = false;
+      // Detect a busy loop: a node that keeps polling a blocked run uses a whole CPU.
       if (this.passedMs - this.#turns.sinceMs > 1_000) this.#turns = { count: 0, sinceMs: this.passedMs };
       this.#turns.count += 1;
       assert.ok(this.#turns.count < TURNS_MAX, `the node spins at ${this.passedMs}`);
-      this.leading?.scheduler.gather(this.wallMs);
+      this.leaderNode?.scheduler.proposeClaims(this.wallMs);
     });
   }
 
@@ -357,10 +379,10 @@ export class TargetWorld {
       this.#proposed = [];
       if (committed.length === 0) return;
       const results = this.#apply(committed.map(({ pair: one }) => one));
-      for (const [at, { settle: told }] of committed.entries()) {
+      for (const [at, { settle: notify }] of committed.entries()) {
         const result = results[at];
-        if (result === undefined || result.applied) told({ kind: 'applied', index: 1 });
-        else told({ kind: 'not-applied', failed: result.failed });
+        if (result === undefined || result.applied) notify({ kind: 'applied', index: 1 });
+        else notify({ kind: 'not-applied', failed: result.failed });
       }
     });
   }
@@ -370,10 +392,10 @@ export class TargetWorld {
     const decoded = decodeEntry(encodeEntry({ v: this.#level, atMs, pairs }));
     assert.ok(decoded.ok);
     const results = applyEntry(this.state, decoded.value);
-    for (const { scheduler } of this.nodes) scheduler.applied(decoded.value, results);
+    for (const { scheduler } of this.nodes) scheduler.onApplied(decoded.value, results);
     for (const [at, { events }] of decoded.value.pairs.entries()) {
       if (results[at]?.applied !== true) {
-        this.refusals += 1;
+        this.rejectedCount += 1;
         continue;
       }
       for (const event of events) {
@@ -384,7 +406,7 @@ export class TargetWorld {
           this.#dispatch(event.taskId, event.run);
       }
     }
-    this.#planTurn();
+    this.#scheduleTurn();
     return results;
   }
 
@@ -403,7 +425,7 @@ export class TargetWorld {
       start: (onEnd) => this.#send(taskId, run, onEnd),
       withhold: (changed) => {
         if (isOpen()) this.#report(taskId, run, attempt, nodeId, { kind: 'withheld', changed });
-        else this.leading?.scheduler.ended(taskId, run, false, nodeId);
+        else this.leaderNode?.scheduler.onRequestEnded(taskId, run, false, nodeId);
       },
     });
   }
@@ -415,62 +437,63 @@ export class TargetWorld {
     const { callback, completion, namespace, timeoutMs } = task.definition;
     const { url } = callback;
     const { origin } = new URL(url);
-    const atOnce = (this.#atOnce.get(origin) ?? 0) + 1;
+    const concurrency = (this.#concurrency.get(origin) ?? 0) + 1;
     const { passedMs: atMs, wallMs } = this;
     const scope = namespace === undefined ? {} : { namespace };
-    const request: Request = { url, taskId, ...scope, run, attempt, scheduledAtMs, atMs, wallMs, atOnce };
-    const sent: Sent = { ...request, answer: null, endedAtMs: Number.POSITIVE_INFINITY };
+    const request: SimulatedRequest = { url, taskId, ...scope, run, attempt, scheduledAtMs, atMs, wallMs, concurrency };
+    const sent: SentRequest = { ...request, response: null, endedAtMs: Number.POSITIVE_INFINITY };
     this.sent.push(sent);
-    this.#atOnce.set(origin, atOnce);
-    const { answer, tookMs } = this.#respond(request, timeoutMs);
+    this.#concurrency.set(origin, concurrency);
+    const { response, tookMs } = this.#respond(request, timeoutMs);
     this.#queue.after(tookMs, () => {
-      this.#atOnce.set(origin, (this.#atOnce.get(origin) ?? 1) - 1);
+      this.#concurrency.set(origin, (this.#concurrency.get(origin) ?? 1) - 1);
       onEnd?.();
-      // Its task was cancelled meanwhile.
+      // The task was cancelled in the meantime.
       if (!hasOpenAttempt(this.state.execution(taskId, run)))
-        this.leading?.scheduler.ended(taskId, run, typeof answer !== 'string', nodeId);
-      Object.assign(sent, { answer, endedAtMs: this.passedMs });
-      const outcome = outcomeOf(answer, wallMs, this.wallMs);
+        this.leaderNode?.scheduler.onRequestEnded(taskId, run, typeof response !== 'string', nodeId);
+      Object.assign(sent, { response, endedAtMs: this.passedMs });
+      const outcome = outcomeOf(response, wallMs, this.wallMs);
       const isAccepted = completion === 'report' && outcome.kind === 'response' && outcome.status < 300;
       this.#report(taskId, run, attempt, nodeId, isAccepted ? { ...outcome, isAccepted } : outcome);
       if (!isAccepted) return;
       const { tookMs: workedMs, status } = this.#options.job?.(request) ?? { tookMs: 0, status: 'succeeded' };
-      const said = { kind: 'job', status, progress: null, message: null } as const;
-      this.#queue.after(workedMs, () => this.#report(taskId, run, attempt, nodeId, said));
+      const jobReport = { kind: 'job', status, progress: null, message: null } as const;
+      this.#queue.after(workedMs, () => this.#report(taskId, run, attempt, nodeId, jobReport));
     });
   }
 
-  #respond(request: Request, timeoutMs: number | undefined): { answer: Answer; tookMs: number } {
-    const answer = this.#options.answer(request);
-    if (answer === 'refused') return { answer, tookMs: 2 };
-    const timedOut = { answer: 'hangs', tookMs: timeoutMs ?? TIMEOUT_MS } as const;
-    if (answer === 'hangs') return timedOut;
+  #respond(request: SimulatedRequest, timeoutMs: number | undefined): { response: SimulatedResponse; tookMs: number } {
+    const response = this.#options.respond(request);
+    if (response === 'refused') return { response, tookMs: 2 };
+    const timedOut = { response: 'hangs', tookMs: timeoutMs ?? TIMEOUT_MS } as const;
+    if (response === 'hangs') return timedOut;
     const tookMs = this.#options.tookMs?.(request) ?? 100;
     const hasTimeout = timeoutMs !== undefined || this.#localQueues !== null;
-    return hasTimeout && tookMs > timedOut.tookMs ? timedOut : { answer, tookMs };
+    return hasTimeout && tookMs > timedOut.tookMs ? timedOut : { response, tookMs };
   }
 
-  /** Reports it until the state shows that the attempt is over, as a node does. */
+  /** Repeats the report until the state shows that the attempt has ended, as a real node does. */
   #report(taskId: TaskId, run: number, attempt: number, nodeId: string, outcome: AttemptOutcome | JobReport): void {
     const task = this.state.task(taskId);
     const execution = this.state.execution(taskId, run);
     if (task === undefined || execution?.attempts.at(-1)?.number !== attempt) return;
     if (!hasOpenAttempt(execution) && !(execution.state === 'running' && outcome.kind === 'job')) return;
-    const { leading } = this;
-    if (endsRequest(outcome)) leading?.scheduler.ended(taskId, run, outcome.kind === 'response', nodeId);
-    for (const pair of leading?.decideEnd(task, execution, outcome) ?? []) this.#propose(pair, () => {});
-    this.#queue.after(REPORT_AGAIN_MS, () => this.#report(taskId, run, attempt, nodeId, outcome));
+    const { leaderNode } = this;
+    if (outcomeFreesSlot(outcome))
+      leaderNode?.scheduler.onRequestEnded(taskId, run, outcome.kind === 'response', nodeId);
+    for (const pair of leaderNode?.decideResult(task, execution, outcome) ?? []) this.#propose(pair, () => {});
+    this.#queue.after(REPORT_RETRY_MS, () => this.#report(taskId, run, attempt, nodeId, outcome));
   }
 
   get #prober(): Pick<Sender, 'connect' | 'send'> {
     return {
-      connect: (url, done) => this.#probe(url, true, (answer) => done(answer !== 'refused')),
+      connect: (url, done) => this.#probe(url, true, (response) => done(response !== 'refused')),
       send: ({ url }, _, done) =>
-        this.#probe(url, false, (answer) => done(outcomeOf(answer, this.wallMs, this.wallMs) as CallbackOutcome)),
+        this.#probe(url, false, (response) => done(outcomeOf(response, this.wallMs, this.wallMs) as CallbackOutcome)),
     };
   }
 
-  #probe(url: string, isBare: boolean, done: (answer: Answer) => void): void {
+  #probe(url: string, isBare: boolean, done: (response: SimulatedResponse) => void): void {
     const request = {
       url,
       taskId: '0' as TaskId,
@@ -479,23 +502,23 @@ export class TargetWorld {
       scheduledAtMs: 0,
       atMs: this.passedMs,
       wallMs: this.wallMs,
-      atOnce: 1,
+      concurrency: 1,
     };
-    const answer = this.#options.answer(request);
-    const tookMs = answer === 'hangs' && !isBare ? 5_000 : 2;
-    this.probes.push({ url, atMs: this.passedMs, answer, endedAtMs: this.passedMs + tookMs });
+    const response = this.#options.respond(request);
+    const tookMs = response === 'hangs' && !isBare ? 5_000 : 2;
+    this.probes.push({ url, atMs: this.passedMs, response, endedAtMs: this.passedMs + tookMs });
     this.#queue.after(tookMs, () => {
-      done(answer);
-      this.#planTurn();
+      done(response);
+      this.#scheduleTurn();
     });
   }
 }
 
-function outcomeOf(answer: Answer, startedAtMs: number, endedAtMs: number): AttemptOutcome {
+function outcomeOf(response: SimulatedResponse, startedAtMs: number, endedAtMs: number): AttemptOutcome {
   const times = { startedAtMs, endedAtMs };
-  if (typeof answer !== 'string') {
-    const { status, retryAfterMs } = typeof answer === 'number' ? { status: answer, retryAfterMs: null } : answer;
+  if (typeof response !== 'string') {
+    const { status, retryAfterMs } = typeof response === 'number' ? { status: response, retryAfterMs: null } : response;
     return { kind: 'response', status, retryAfterMs, excerpt: status < 300 ? null : 'no', ...times };
   }
-  return { kind: 'error', error: ERRORS[answer], detail: 'no answer', sent: answer !== 'refused', ...times };
+  return { kind: 'error', error: ERRORS[response], detail: 'no answer', sent: response !== 'refused', ...times };
 }

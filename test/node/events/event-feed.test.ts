@@ -5,16 +5,16 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { removeOwn } from '../../../ops/scripts/remove-own.mjs';
 import type { SchedulerNode } from '../../../src/node/api.ts';
-import type { EventsAfter } from '../../../src/node/events/event-feed.ts';
+import type { EventStartPosition } from '../../../src/node/events/event-feed.ts';
 import type { EventGap, EventSubscription } from '../../../src/node/events/event-reader.ts';
 import type { FeedEvent } from '../../../src/node/events/feed-event.ts';
 import { FEED_RECENT_EVENTS_MAX, SUBSCRIBERS_MAX } from '../../../src/node/limits.ts';
-import { restrictedNode } from '../../../src/node/restricted-node.ts';
+import { createScopedNode } from '../../../src/node/restricted-node.ts';
 import type { NodeId } from '../../../src/raft/types.ts';
 import { openDataDirectory } from '../../../src/store/data-directory.ts';
 import { openLogStore } from '../../../src/store/log/sqlite-log-store.ts';
 import { until } from '../../whole/serving.ts';
-import { by, create, nodeOn } from '../running-node.ts';
+import { by, createTaskOn, startReadyNode } from '../running-node.ts';
 
 /** One node, which some tests restart on the same directory. */
 
@@ -22,7 +22,7 @@ let directory: string;
 let node: SchedulerNode;
 before(async () => {
   directory = mkdtempSync(join(tmpdir(), 'xcron-feed-'));
-  node = await nodeOn(directory);
+  node = await startReadyNode(directory);
 });
 after(async () => {
   await node.stop();
@@ -31,13 +31,13 @@ after(async () => {
 
 async function restart(): Promise<void> {
   await node.stop();
-  node = await nodeOn(directory);
+  node = await startReadyNode(directory);
 }
 
-/** This task does not fire during a test. Otherwise its executions could add events at the turn of a minute. */
-const createQuiet = () => create(node, { schedule: '0 0 1 1 *' });
+/** Creates a task that does not fire during a test. Otherwise its executions could add events at a minute boundary. */
+const createIdleTask = () => createTaskOn(node, { schedule: '0 0 1 1 *' });
 
-interface Reading {
+interface Recording {
   readonly subscription: EventSubscription;
   readonly events: FeedEvent[];
   readonly gaps: EventGap[];
@@ -46,15 +46,19 @@ interface Reading {
   kinds(): readonly string[];
 }
 
-function read(after: EventsAfter, wants: (event: FeedEvent) => boolean = () => true, takesAtOnce = Infinity): Reading {
+function subscribe(
+  after: EventStartPosition,
+  wants: (event: FeedEvent) => boolean = () => true,
+  pauseAfter = Infinity,
+): Recording {
   const events: FeedEvent[] = [];
   const gaps: EventGap[] = [];
   const ended: string[] = [];
   const subscribed = node.feed.subscribe(after, {
     wants,
-    events(told) {
-      events.push(...told);
-      if (events.length >= takesAtOnce) subscription.pause();
+    events(batch) {
+      events.push(...batch);
+      if (events.length >= pauseAfter) subscription.pause();
     },
     gap: (gap) => void gaps.push(gap),
     ended: (why) => void ended.push(why),
@@ -64,18 +68,18 @@ function read(after: EventsAfter, wants: (event: FeedEvent) => boolean = () => t
   return { subscription, events, gaps, ended, kinds: () => events.map(({ kind }) => kind) };
 }
 
-const arrived = (reading: Reading, count: number): Promise<void> =>
+const waitForEvents = (recording: Recording, count: number): Promise<void> =>
   until(
-    () => reading.events.length >= count,
-    () => `told ${reading.kinds().join(' ')}, and ${reading.gaps.length} gaps`,
+    () => recording.events.length >= count,
+    () => `received ${recording.kinds().join(' ')}, and ${recording.gaps.length} gaps`,
   );
-const ofTask =
+const matchTask =
   (taskId: string) =>
   (event: FeedEvent): boolean =>
     event.taskId === taskId;
 
 /** Repeats the newest decision in the log of a stopped node. It must have no effect the second time (I5). */
-function decideAgain(): void {
+function duplicateLastEntry(): void {
   const opened = openDataDirectory(directory, 'n1' as NodeId);
   const log = openLogStore(opened);
   const last = log.lastOfKind('events', log.lastIndex) ?? assert.fail();
@@ -84,22 +88,22 @@ function decideAgain(): void {
   opened.close();
 }
 
-test('what came to nothing is not told, at once and after a restart', async () => {
-  const now = read('now');
-  const taskId = await createQuiet();
-  await arrived(now, 1);
+test('the event feed omits decisions that had no effect, before and after a restart', async () => {
+  const now = subscribe('now');
+  const taskId = await createIdleTask();
+  await waitForEvents(now, 1);
   const [created] = now.events;
   await node.stop();
-  decideAgain();
-  node = await nodeOn(directory);
+  duplicateLastEntry();
+  node = await startReadyNode(directory);
   await node.submit({ type: 'PauseTask', taskId, version: null }, by);
   await node.submit({ type: 'ResumeTask', taskId, version: null }, by);
-  // After the restart, the feed can only know this from what was stored beside the state.
+  // After a restart, the feed can know this only from what was persisted with the state.
   for (const restarts of [false, true]) {
     if (restarts) await restart();
     for (const after of ['oldest', { id: created?.id ?? '' }] as const) {
-      const again = read(after, ofTask(taskId));
-      await arrived(again, after === 'oldest' ? 3 : 2);
+      const again = subscribe(after, matchTask(taskId));
+      await waitForEvents(again, after === 'oldest' ? 3 : 2);
       const all = ['TaskCreated', 'TaskPaused', 'TaskResumed'];
       assert.deepEqual(again.kinds(), after === 'oldest' ? all : all.slice(1));
       if (after === 'oldest') assert.equal(again.events[0]?.text, created?.text);
@@ -109,12 +113,12 @@ test('what came to nothing is not told, at once and after a restart', async () =
   }
 });
 
-test('a new task is told with its namespace, if it has one', async () => {
-  const now = read('now');
-  const mail = restrictedNode(node, { namespace: 'mail' }, 'mail');
-  await create(mail, { schedule: '0 0 1 1 *' });
-  await createQuiet();
-  await arrived(now, 2);
+test('the TaskCreated event includes the namespace if the task has one', async () => {
+  const now = subscribe('now');
+  const mail = createScopedNode(node, { namespace: 'mail' }, 'mail');
+  await createTaskOn(mail, { schedule: '0 0 1 1 *' });
+  await createIdleTask();
+  await waitForEvents(now, 2);
   assert.deepEqual(
     now.events.map(({ text }) => JSON.parse(text).namespace),
     ['mail', undefined],
@@ -122,17 +126,17 @@ test('a new task is told with its namespace, if it has one', async () => {
   now.subscription.close('done');
 });
 
-test('a reader goes on in the middle of an entry, and misses nothing that came while it took nothing', async () => {
-  const slow = read('now', ({ kind }) => kind === 'TaskCreated', 100);
+test('a paused subscriber resumes in the middle of an entry without missing events', async () => {
+  const slow = subscribe('now', ({ kind }) => kind === 'TaskCreated', 100);
   const count = FEED_RECENT_EVENTS_MAX + 1_000;
-  const taskIds = await Promise.all(Array.from({ length: count }, () => createQuiet()));
-  await arrived(slow, 100);
+  const taskIds = await Promise.all(Array.from({ length: count }, () => createIdleTask()));
+  await waitForEvents(slow, 100);
   const seen = slow.events.length;
-  assert.ok(seen < 300, 'it was told no more than one batch after it had enough');
+  assert.ok(seen < 300, 'at most one batch arrives after the pause');
   const { id } = slow.subscription;
   slow.subscription.close('done');
-  const rest = read({ id }, ({ kind }) => kind === 'TaskCreated');
-  await arrived(rest, count - seen);
+  const rest = subscribe({ id }, ({ kind }) => kind === 'TaskCreated');
+  await waitForEvents(rest, count - seen);
   const all = [...slow.events, ...rest.events].map(({ taskId }) => taskId);
   assert.deepEqual(
     all,
@@ -142,28 +146,28 @@ test('a reader goes on in the middle of an entry, and misses nothing that came w
   rest.subscription.close('done');
 });
 
-test('a reader that wants nothing of it moves on all the same', async () => {
-  const none = read('now', () => false);
+test('the position of a subscription advances even if it filters out every event', async () => {
+  const none = subscribe('now', () => false);
   const { id } = none.subscription;
-  await createQuiet();
+  await createIdleTask();
   await until(
     () => none.subscription.id !== id,
-    () => 'it stands where it was',
+    () => 'the position has not advanced',
   );
   none.subscription.close('done');
 });
 
-test('what the log has forgotten is a gap, and all behind it is told', async () => {
-  const oldest = read('oldest');
-  await arrived(oldest, 1);
+test('the event feed reports compacted events as a gap and delivers all later events', async () => {
+  const oldest = subscribe('oldest');
+  await waitForEvents(oldest, 1);
   const id = oldest.events[0]?.id ?? '';
   oldest.subscription.close('done');
   assert.equal(await node.compactLog(), null);
-  const behind = read({ id });
-  const taskId = await createQuiet();
+  const behind = subscribe({ id });
+  const taskId = await createIdleTask();
   await until(
     () => behind.events.some((event) => event.taskId === taskId),
-    () => `told ${behind.kinds().join(' ')}`,
+    () => `received ${behind.kinds().join(' ')}`,
   );
   assert.deepEqual(
     behind.gaps.map(({ reason }) => reason),
@@ -173,16 +177,16 @@ test('what the log has forgotten is a gap, and all behind it is told', async () 
   behind.subscription.close('done');
 });
 
-test('an id of an entry that the log does not have is a gap; one of another cluster, or none, is refused', async () => {
-  const now = read('now');
+test('the event feed reports a gap for an unknown event id, and refuses foreign or malformed ids', async () => {
+  const now = subscribe('now');
   const [cluster = '', term = '', index = ''] = now.subscription.id.split('-');
   now.subscription.close('done');
-  const replaced = read({ id: `${cluster}-${(Number.parseInt(term, 36) + 1).toString(36)}-${index}` });
-  await createQuiet();
-  await arrived(replaced, 0);
+  const replaced = subscribe({ id: `${cluster}-${(Number.parseInt(term, 36) + 1).toString(36)}-${index}` });
+  await createIdleTask();
+  await waitForEvents(replaced, 0);
   await until(
     () => replaced.gaps.length === 1,
-    () => 'no gap was told',
+    () => 'no gap was reported',
   );
   assert.equal(replaced.gaps[0]?.reason, 'replaced');
   replaced.subscription.close('done');
@@ -197,13 +201,13 @@ test('an id of an entry that the log does not have is a gap; one of another clus
   }
 });
 
-test('readers are bounded, and all are ended before the log is closed', async () => {
-  const readers = Array.from({ length: SUBSCRIBERS_MAX }, () => read('now'));
-  assert.throws(() => read('now'), /too_many_subscribers/);
-  readers.pop()?.subscription.close('done');
-  readers.push(read('oldest'));
+test('the event feed limits its subscribers and ends all of them before the log is closed', async () => {
+  const subscribers = Array.from({ length: SUBSCRIBERS_MAX }, () => subscribe('now'));
+  assert.throws(() => subscribe('now'), /too_many_subscribers/);
+  subscribers.pop()?.subscription.close('done');
+  subscribers.push(subscribe('oldest'));
   assert.equal(node.feed.counters.subscribers, SUBSCRIBERS_MAX);
   await restart();
-  for (const { ended } of readers) assert.deepEqual(ended, ['stopping']);
+  for (const { ended } of subscribers) assert.deepEqual(ended, ['stopping']);
   assert.equal(node.feed.counters.subscribers, 0);
 });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { eventsOf, toldEntry } from '../../../src/node/events/feed-event.ts';
+import { decodeFeedEntry, toFeedEvents } from '../../../src/node/events/feed-event.ts';
 import type { ClusterId } from '../../../src/raft/types.ts';
 import { encodeEntry } from '../../../src/tasks/entry-text.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
@@ -11,9 +11,9 @@ test('the TargetSet event has a health_check field only if a health check change
   const event = { type: 'TargetSet', ...settings } as const;
   const pairs = [{ requires: [], events: [event, { ...event, healthCheck }], by: 'test' }];
   const data = encodeEntry({ v: ENTRY_VERSION, atMs: 0, pairs });
-  const entry = toldEntry({ index: 1, term: 1, kind: 'command', data }, []);
+  const entry = decodeFeedEntry({ index: 1, term: 1, kind: 'command', data }, []);
   assert.ok(entry !== null);
-  const details = eventsOf('c' as ClusterId, entry).map(({ text }) => {
+  const details = toFeedEvents('c' as ClusterId, entry).map(({ text }) => {
     const { id: _id, at: _at, by: _by, ...rest } = JSON.parse(text) as Readonly<Record<string, unknown>>;
     return rest;
   });

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ToldEntries, type ToldEntriesOptions } from '../../../src/node/events/event-reader.ts';
+import { EntryEventCache, type EntryEventCacheOptions } from '../../../src/node/events/event-reader.ts';
 
-test('what a compaction took from the log is forgotten before consensus has heard of it', () => {
+test('the event cache treats compacted entries as unavailable before the Raft core learns of the compaction', () => {
   const log = { base: { index: 0 } };
-  const told = new ToldEntries({
+  const cache = new EntryEventCache({
     core: { log: { base: { index: 3 } } },
     log,
     projection: { rejectedDecisions: { knownAfter: 1 } },
-  } as unknown as ToldEntriesOptions);
-  assert.equal(told.forgottenThrough, 3);
+  } as unknown as EntryEventCacheOptions);
+  assert.equal(cache.compactedThrough, 3);
   log.base = { index: 9 };
-  assert.equal(told.forgottenThrough, 9);
+  assert.equal(cache.compactedThrough, 9);
 });

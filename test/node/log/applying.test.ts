@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../../src/clock.ts';
-import { APPLY_AHEAD_REFS_MAX } from '../../../src/node/limits.ts';
-import { Applying } from '../../../src/node/log/applying.ts';
+import { APPLY_PREFETCH_REFS_MAX } from '../../../src/node/limits.ts';
+import { Applier } from '../../../src/node/log/applying.ts';
 import { ProposalQueue } from '../../../src/node/log/proposal-queue.ts';
 import type { RaftCore } from '../../../src/raft/core.ts';
 import type { Entry } from '../../../src/raft/types.ts';
@@ -19,15 +19,15 @@ import {
 } from '../../sim/memory/memory-projection.ts';
 import { responseOutcome, Scenario } from '../../tasks/scenario.ts';
 
-/** A member that replays its log. Neither the log nor the state has anything in memory yet. */
+/** A member that replays its log, with nothing of the log or the state in memory yet. */
 interface Replay {
   readonly loads: EntityRef[][];
   readonly projection: Projection;
-  readonly applying: Applying;
-  /** Commits up to this index. Applies until it has to wait for the disk, and resolves when the data is there. */
-  begin(index: number): Promise<void>;
-  /** Applies up to this index, and resolves when that is done. */
-  through(index: number): Promise<void>;
+  readonly applier: Applier;
+  /** Commits up to `index` and applies until the applier blocks on the disk. Resolves when the rows are loaded. */
+  startApplying(index: number): Promise<void>;
+  /** Commits and applies all entries up to `index`. */
+  applyThrough(index: number): Promise<void>;
 }
 
 interface ReplayOptions {
@@ -35,10 +35,13 @@ interface ReplayOptions {
   readonly loaded?: (projection: Projection) => Promise<void>;
 }
 
-function replayOf(entries: readonly Entry[], { disk = createMemoryStateDisk(), loaded }: ReplayOptions = {}): Replay {
+function createReplay(
+  entries: readonly Entry[],
+  { disk = createMemoryStateDisk(), loaded }: ReplayOptions = {},
+): Replay {
   const projection = openMemoryProjection({ disk, evictsOnFlush: true });
   const loads: EntityRef[][] = [];
-  const counting: Projection = Object.create(projection, {
+  const countingProjection: Projection = Object.create(projection, {
     load: {
       value: async (refs: readonly EntityRef[]) => {
         loads.push([...refs]);
@@ -65,23 +68,23 @@ function replayOf(entries: readonly Entry[], { disk = createMemoryStateDisk(), l
     },
   };
   let stepped = Promise.withResolvers<void>();
-  const applying = new Applying({
+  const applier = new Applier({
     core: core as unknown as RaftCore,
     log: log as unknown as LogStore,
-    projection: counting,
+    projection: countingProjection,
     proposals: new ProposalQueue(() => ENTRY_VERSION),
     clock: systemClock,
-    reached: () => {},
+    onApplied: () => {},
     termStarted: () => {},
-    replaced: () => {},
-    goOn: () => stepped.resolve(),
+    onReplaced: () => {},
+    onUnblocked: () => stepped.resolve(),
     failed: (error) => stepped.reject(error),
   });
-  async function begin(index: number): Promise<void> {
+  async function startApplying(index: number): Promise<void> {
     core.reportedCommitIndex = index;
     stepped = Promise.withResolvers<void>();
-    applying.apply((entry) => applying.answer(entry));
-    while (applying.isWaiting) {
+    applier.apply((entry) => applier.resolveProposals(entry));
+    while (applier.isBlocked) {
       await stepped.promise;
       stepped = Promise.withResolvers<void>();
     }
@@ -89,17 +92,17 @@ function replayOf(entries: readonly Entry[], { disk = createMemoryStateDisk(), l
   return {
     loads,
     projection,
-    applying,
-    begin,
-    async through(index) {
-      do await begin(index);
-      while (applying.isBehind);
+    applier,
+    startApplying,
+    async applyThrough(index) {
+      do await startApplying(index);
+      while (applier.isBehind);
     },
   };
 }
 
-/** Creates this many tasks and then fires each of them, with one decision in each entry. */
-function historyOf(tasks: number): { readonly entries: readonly Entry[]; readonly created: number } {
+/** Builds a log that creates this many tasks and then fires each, with one decision per entry. */
+function createHistory(tasks: number): { readonly entries: readonly Entry[]; readonly created: number } {
   const scenario = new Scenario();
   const ids: TaskId[] = [];
   for (let made = 0; made < tasks; made += 1) {
@@ -113,44 +116,44 @@ function historyOf(tasks: number): { readonly entries: readonly Entry[]; readonl
     scenario.claim();
     scenario.outcome(scenario.task.runCount, responseOutcome(200));
   }
-  return { entries: asLog(scenario), created };
+  return { entries: toLogEntries(scenario), created };
 }
 
-const asLog = (scenario: Scenario): readonly Entry[] =>
+const toLogEntries = (scenario: Scenario): readonly Entry[] =>
   scenario.entries.map((content, at) => ({ index: at + 1, term: 1, kind: 'events', data: encodeEntry(content) }));
 
 async function hashOf(entries: readonly Entry[]): Promise<string> {
-  const { projection, through } = replayOf(entries);
-  await through(entries.length);
+  const { projection, applyThrough } = createReplay(entries);
+  await applyThrough(entries.length);
   return (await projection.stateHash()).hash;
 }
 
-/** A disk with the state after this entry. */
-async function diskAt(entries: readonly Entry[], index: number): Promise<MemoryStateDisk> {
+/** Creates a disk that holds the state at `index`. */
+async function createDiskAt(entries: readonly Entry[], index: number): Promise<MemoryStateDisk> {
   const disk = createMemoryStateDisk();
-  const { projection, through } = replayOf(entries, { disk });
-  await through(index);
+  const { projection, applyThrough } = createReplay(entries, { disk });
+  await applyThrough(index);
   await projection.flush();
   return disk;
 }
 
-test('many entries of tasks that are not in memory ask the worker once, and no more at once than the cache holds', async () => {
+test('the applier prefetches the rows of many entries in one load, within the prefetch limit', async () => {
   const tasks = 600;
-  const { entries, created } = historyOf(tasks);
-  const { loads, projection, through } = replayOf(entries, { disk: await diskAt(entries, created) });
-  await through(entries.length);
+  const { entries, created } = createHistory(tasks);
+  const { loads, projection, applyThrough } = createReplay(entries, { disk: await createDiskAt(entries, created) });
+  await applyThrough(entries.length);
   const loadsMax = (entries.length - created) / 64;
   assert.ok(loads.length <= loadsMax, `${loads.length} loads for ${entries.length - created} entries`);
-  assert.ok(loads.every((refs) => refs.length <= APPLY_AHEAD_REFS_MAX + 2));
+  assert.ok(loads.every((refs) => refs.length <= APPLY_PREFETCH_REFS_MAX + 2));
   assert.equal((await projection.stateHash()).hash, await hashOf(entries));
 });
 
-test('what earlier entries make of what later ones need is what these find', async () => {
+test('the applier gives prefetched entries the changes made by earlier entries', async () => {
   const scenario = new Scenario().create({ schedule: '* * * * * *' });
   const onDisk = scenario.entries.length;
   scenario.after(1_000).claim();
   const first = scenario.taskId;
-  // This task is created, changed, fired and removed in entries behind the one that waits.
+  // This task is created, changed, fired and cancelled in entries after the blocked one.
   scenario.create({ schedule: '* * * * * *' }).after(1_000);
   scenario.claim();
   scenario.when({ type: 'PauseTask', version: null });
@@ -161,75 +164,72 @@ test('what earlier entries make of what later ones need is what these find', asy
   scenario.taskId = first;
   scenario.claim();
   scenario.when({ type: 'CancelTask', version: null });
-  const entries = asLog(scenario);
-  const disk = await diskAt(entries, onDisk);
-  const { loads, projection, through } = replayOf(entries, { disk });
-  await through(entries.length);
+  const entries = toLogEntries(scenario);
+  const disk = await createDiskAt(entries, onDisk);
+  const { loads, projection, applyThrough } = createReplay(entries, { disk });
+  await applyThrough(entries.length);
   assert.equal((await projection.stateHash()).hash, await hashOf(entries));
   assert.ok(loads.length <= 2, `${loads.length} loads for ${entries.length - onDisk} entries`);
 });
 
-test('a memory that holds nothing of what was loaded ahead costs a load an entry, and not one of all that is ahead', async () => {
-  const { entries, created } = historyOf(100);
-  let isForgetting = false;
-  const { loads, projection, through } = replayOf(entries, {
-    disk: await diskAt(entries, created),
+test('the applier loads rows per entry, without prefetching again, when prefetched rows are evicted', async () => {
+  const { entries, created } = createHistory(100);
+  let isEvicting = false;
+  const { loads, projection, applyThrough } = createReplay(entries, {
+    disk: await createDiskAt(entries, created),
     loaded: async (projection) => {
-      if (isForgetting || loads.length === 0) return;
-      isForgetting = true;
-      // Everything leaves the memory. Then what the waiting entry needs is read again, because it must stay in memory.
+      if (isEvicting || loads.length === 0) return;
+      isEvicting = true;
+      // Evict everything, then reload the rows of the blocked entry, which must stay in memory.
       await projection.flush();
       await projection.load(loads.at(-1)?.slice(0, 2) ?? []);
-      isForgetting = false;
+      isEvicting = false;
     },
   });
-  await through(entries.length);
-  const asked = loads.reduce((sum, refs) => sum + refs.length, 0);
-  const ahead = 4 * (entries.length - created);
-  assert.ok(asked <= ahead, `${asked} entities asked for, ${ahead} would do`);
+  await applyThrough(entries.length);
+  const requested = loads.reduce((sum, refs) => sum + refs.length, 0);
+  const limit = 4 * (entries.length - created);
+  assert.ok(requested <= limit, `${requested} entities requested, ${limit} allowed`);
   assert.equal((await projection.stateHash()).hash, await hashOf(entries));
 });
 
-test('an entry ahead that this build does not know stops the node when it is its turn, and not before', async () => {
-  const { entries, created } = historyOf(3);
+test('the applier fails on an entry of a newer version when it reaches it, and not during prefetch', async () => {
+  const { entries, created } = createHistory(3);
   const unknown: Entry = {
     index: entries.length + 1,
     term: 1,
     kind: 'events',
     data: JSON.stringify({ v: ENTRY_VERSION + 1, atMs: 0, pairs: [] }),
   };
-  const { applying, through } = replayOf([...entries, unknown], { disk: await diskAt(entries, created) });
-  await assert.rejects(through(unknown.index), { message: /^entry \d+ is .* Run the newer xcron/ });
-  assert.equal(applying.index, entries.length);
+  const { applier, applyThrough } = createReplay([...entries, unknown], { disk: await createDiskAt(entries, created) });
+  await assert.rejects(applyThrough(unknown.index), { message: /^entry \d+ is .* Run the newer xcron/ });
+  assert.equal(applier.index, entries.length);
 });
 
-test('after a snapshot took the place of the state, what was looked at before counts for nothing', async () => {
-  const { entries, created } = historyOf(300);
+test('the applier discards its prefetch position after a snapshot replaces the state', async () => {
+  const { entries, created } = createHistory(300);
   const middle = created + 40;
-  const disk = await diskAt(entries, created);
-  const { applying, loads, projection, begin, through } = replayOf(entries, { disk });
-  await begin(entries.length);
+  const disk = await createDiskAt(entries, created);
+  const { applier, loads, projection, startApplying, applyThrough } = createReplay(entries, { disk });
+  await startApplying(entries.length);
   assert.equal(loads.length, 1);
-  assert.ok(
-    (loads[0]?.length ?? 0) > 2 * (middle - created),
-    'the snapshot is to end among the entries that were looked at',
-  );
-  disk.copies.set('snapshot', await diskAt(entries, middle));
+  assert.ok((loads[0]?.length ?? 0) > 2 * (middle - created), 'the snapshot must end within the prefetched entries');
+  disk.copies.set('snapshot', await createDiskAt(entries, middle));
   await projection.replaceWith('snapshot');
-  applying.replaced(middle);
-  await through(entries.length);
+  applier.onStateReplaced(middle);
+  await applyThrough(entries.length);
   const loadsMax = (entries.length - middle) / 64;
   assert.ok(loads.length <= loadsMax, `${loads.length} loads for ${entries.length - middle} entries`);
   assert.equal((await projection.stateHash()).hash, await hashOf(entries));
 });
 
-test('what is not committed is not taken from the log ahead: something else may come in its place', async () => {
-  const { entries } = historyOf(20);
+test('the applier does not buffer uncommitted entries, which may still be overwritten', async () => {
+  const { entries } = createHistory(20);
   const changed = [...entries];
-  const { projection, through } = replayOf(changed);
-  await through(10);
-  const other = historyOf(15).entries;
+  const { projection, applyThrough } = createReplay(changed);
+  await applyThrough(10);
+  const other = createHistory(15).entries;
   changed.splice(10, changed.length, ...other.slice(10));
-  await through(other.length);
+  await applyThrough(other.length);
   assert.equal((await projection.stateHash()).hash, await hashOf(other));
 });

@@ -5,15 +5,21 @@ import { systemClock } from '../../../src/clock.ts';
 import { CALLBACK_BODY_BYTES_MAX } from '../../../src/http/limits.ts';
 import { schedulePlanner } from '../../../src/node/due/schedule-planner.ts';
 import {
-  ASKS_BYTES_MAX,
+  DECISION_CHARS_MAX,
   ENTRY_BYTES_MAX,
-  NOTES_WAITING_BYTES_MAX,
-  PAIR_CHARS_MAX,
-  PROPOSALS_WAITING_CHARS_MAX,
+  PROPOSALS_PENDING_CHARS_MAX,
+  RPC_OUTBOX_BYTES_MAX,
+  RPCS_PENDING_BYTES_MAX,
 } from '../../../src/node/limits.ts';
-import { AnsweringAsks, AskingLeader } from '../../../src/node/log/asking.ts';
+import { LeaderClient, LeaderRpcServer } from '../../../src/node/log/asking.ts';
 import { Leadership } from '../../../src/node/log/leadership.ts';
-import { type Ask, batchesOf, type MeasuredNote, measured, type PeerNote } from '../../../src/node/log/peer-notes.ts';
+import {
+  type RpcMessage,
+  type RpcRequest,
+  type SizedRpcMessage,
+  splitIntoBatches,
+  withSize,
+} from '../../../src/node/log/peer-notes.ts';
 import { ProposalQueue } from '../../../src/node/log/proposal-queue.ts';
 import { Peers } from '../../../src/node/members/peers.ts';
 import { APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, READS_WAITING_MAX } from '../../../src/raft/limits.ts';
@@ -27,7 +33,7 @@ import type { TaskId } from '../../../src/tasks/task.ts';
 import { BATCH_BYTES_MAX } from '../../../src/transport/limits.ts';
 import { noopTransport, type PeerBatch } from '../../../src/transport/transport.ts';
 import { draft, Scenario } from '../../tasks/scenario.ts';
-import { create, withNode } from '../running-node.ts';
+import { createTaskOn, withNode } from '../running-node.ts';
 
 const n1 = 'n1/i1' as MemberId;
 const n2 = 'n2/i2' as MemberId;
@@ -40,10 +46,10 @@ const encode = (batch: unknown): string =>
   );
 const wireBytes = (batch: unknown): number => Buffer.byteLength(encode(batch));
 
-const say = (body: MessageBody): Message => ({ from: n1, to: n2, term: NUMBER, ...body });
+const createMessage = (body: MessageBody): Message => ({ from: n1, to: n2, term: NUMBER, ...body });
 const entry = (data: string, kind: EntryKind = 'events') => ({ index: NUMBER, term: NUMBER, kind, data });
 const append = (...data: string[]): Message =>
-  say({
+  createMessage({
     type: 'append',
     prevIndex: NUMBER,
     prevTerm: NUMBER,
@@ -51,27 +57,35 @@ const append = (...data: string[]): Message =>
     commitIndex: NUMBER,
   });
 
-/** Texts that become as long as possible in JSON: quotes, backslashes, letters of three bytes, lone surrogates. */
-const weighty = fc
+/** Strings that expand the most in JSON: quotes, backslashes, three-byte characters and lone surrogates. */
+const heavyText = fc
   .tuple(fc.constantFrom('a', '"', '\\', '字', '\ud800', '😀', '\u0001', 'é'), fc.nat(120_000))
   .map(([one, count]) => JSON.stringify(one.repeat(count)).slice(0, APPEND_BYTES_MAX));
 const message: fc.Arbitrary<Message> = fc.oneof(
-  weighty.map((text) => append(text)),
+  heavyText.map((text) => append(text)),
   fc.nat(APPEND_ENTRIES_MAX).map((count) => append(...new Array<string>(count).fill('{"\\":字}'))),
-  fc.nat(READS_WAITING_MAX).map((count) => say({ type: 'read-index', readIds: new Array<number>(count).fill(NUMBER) })),
+  fc
+    .nat(READS_WAITING_MAX)
+    .map((count) => createMessage({ type: 'read-index', readIds: new Array<number>(count).fill(NUMBER) })),
   fc.nat(256 * 1_024).map((length) => {
     const configuration = { members: [] };
     const head = { snapshotId: 's'.repeat(64), index: NUMBER, term: NUMBER, configuration, bytes: NUMBER };
-    return say({ type: 'snapshot-chunk', head, offset: NUMBER, data: new Uint8Array(length), checksum: NUMBER });
+    return createMessage({
+      type: 'snapshot-chunk',
+      head,
+      offset: NUMBER,
+      data: new Uint8Array(length),
+      checksum: NUMBER,
+    });
   }),
   fc.constant(
-    say({
+    createMessage({
       ...{ type: 'heartbeat', round: NUMBER, commitIndex: NUMBER, lastIndex: NUMBER, logLost: false },
       ...{ matchIndex: NUMBER, matchTerm: NUMBER },
     }),
   ),
 );
-const noteOf = (text: string): PeerNote => ({
+const createRpcMessage = (text: string): RpcMessage => ({
   kind: 'ask',
   askId: 'n1/i1/1/1' as CommandId,
   ask: {
@@ -81,12 +95,12 @@ const noteOf = (text: string): PeerNote => ({
   },
   term: NUMBER,
 });
-const note = weighty.map((text) => noteOf(text.slice(0, 40_000)));
+const rpcMessage = heavyText.map((text) => createRpcMessage(text.slice(0, 40_000)));
 
-test('whatever is to be sent to a peer, no batch of it is larger than what is carried at once, and none of it is lost', () => {
+test('batching keeps every batch within the transport limit and loses no message', () => {
   fc.assert(
-    fc.property(fc.array(message, { maxLength: 6 }), fc.array(note, { maxLength: 6 }), (raft, notes) => {
-      const batches = [...batchesOf(raft, notes.map(measured), assert.fail)];
+    fc.property(fc.array(message, { maxLength: 6 }), fc.array(rpcMessage, { maxLength: 6 }), (raft, notes) => {
+      const batches = [...splitIntoBatches(raft, notes.map(withSize), assert.fail)];
       for (const batch of batches) {
         assert.ok(wireBytes({ ...batch, clockMs: NUMBER, clusterMs: NUMBER }) <= BATCH_BYTES_MAX);
       }
@@ -103,17 +117,18 @@ test('whatever is to be sent to a peer, no batch of it is larger than what is ca
   );
 });
 
-test('the largest append, of whatever letters, is one batch', () => {
+test('the largest append fits in one batch, whatever characters it contains', () => {
   for (const letter of ['"', '字', '\\']) {
     const half = append(JSON.stringify(letter.repeat(APPEND_BYTES_MAX / 2)).slice(0, APPEND_BYTES_MAX / 2));
-    for (const batch of batchesOf([half, half, half], [], assert.fail)) assert.ok(wireBytes(batch) <= BATCH_BYTES_MAX);
+    for (const batch of splitIntoBatches([half, half, half], [], assert.fail))
+      assert.ok(wireBytes(batch) <= BATCH_BYTES_MAX);
     const large = append(JSON.stringify(letter.repeat(APPEND_BYTES_MAX)).slice(0, APPEND_BYTES_MAX));
-    assert.equal([...batchesOf([large], [], assert.fail)].length, 1);
+    assert.equal([...splitIntoBatches([large], [], assert.fail)].length, 1);
     assert.ok(wireBytes([large]) <= BATCH_BYTES_MAX);
   }
 });
 
-test('the largest task that is taken fits an entry, a question and its answer', () => {
+test('the largest accepted task fits in a log entry and in an RPC message', () => {
   const scenario = new Scenario();
   const body = `"${'\\'.repeat(CALLBACK_BODY_BYTES_MAX - 2)}"`;
   const largest = draft({
@@ -132,111 +147,111 @@ test('the largest task that is taken fits an entry, a question and its answer', 
     idempotency: { key: '"'.repeat(255), fingerprint: 'f'.repeat(64) },
   } as const;
   scenario.when(command);
-  const [made] = scenario.entries;
-  assert.ok(made !== undefined);
-  const pair = JSON.stringify(made.pairs[0]);
-  assert.ok(pair.length + 256 <= PAIR_CHARS_MAX, `${pair.length}`);
-  const asked: PeerNote = {
+  const [content] = scenario.entries;
+  assert.ok(content !== undefined);
+  const pair = JSON.stringify(content.pairs[0]);
+  assert.ok(pair.length + 256 <= DECISION_CHARS_MAX, `${pair.length}`);
+  const request: RpcMessage = {
     kind: 'ask',
     askId: 'a'.repeat(128) as CommandId,
     ask: { type: 'submit', by: 'token', command },
     term: NUMBER,
   };
-  const batches = [...batchesOf([append(encodeEntry(made))], [measured(asked)], assert.fail)];
+  const batches = [...splitIntoBatches([append(encodeEntry(content))], [withSize(request)], assert.fail)];
   assert.equal(batches.length, 2);
   for (const batch of batches) assert.ok(wireBytes(batch) <= BATCH_BYTES_MAX);
 });
 
-test('a change that would fit no message between nodes is refused, and the node goes on', () =>
+test('a node refuses a write that fits in no message as task_too_large and keeps working', () =>
   withNode(async (node) => {
-    const callback = { ...draft().callback, body: JSON.stringify('x'.repeat(PAIR_CHARS_MAX)) };
+    const callback = { ...draft().callback, body: JSON.stringify('x'.repeat(DECISION_CHARS_MAX)) };
     const outcome = await node.submit(
       { type: 'CreateTask', draft: draft({ callback }), idempotency: null },
       { by: 'test' },
     );
     assert.equal(outcome.outcome === 'refused' ? outcome.refusal.code : outcome.outcome, 'task_too_large');
-    await create(node, {});
+    await createTaskOn(node, {});
   }));
 
-const largeNote = (): MeasuredNote => measured(noteOf('x'.repeat(200_000)));
+const createLargeMessage = (): SizedRpcMessage => withSize(createRpcMessage('x'.repeat(200_000)));
 
-function peersTo(sent: PeerBatch[], dropped: string[]): Peers {
+function createPeers(sent: PeerBatch[], dropped: string[]): Peers {
   const transport = { ...noopTransport, send: (_to: MemberId, batch: PeerBatch) => void sent.push(batch) };
   return new Peers({
     transport,
-    clock: { ...systemClock, heard: () => true, ownMs: () => 0, impossibleMs: null },
+    clock: { ...systemClock, addSample: () => true, ownMs: () => 0, implausibleMs: null },
     take() {},
-    noted() {},
-    hailed() {},
+    onMessage() {},
+    onDiscovery() {},
     dropped: (_from, cause) => dropped.push(cause),
   });
 }
 
-test('notes that wait for a peer are bounded by their bytes; one that fits nowhere is dropped and said so', async () => {
+test('the RPC outbox of a peer is bounded by bytes, and an oversized message is dropped and reported', async () => {
   const sent: PeerBatch[] = [];
   const dropped: string[] = [];
-  const peers = peersTo(sent, dropped);
-  const one = largeNote();
-  const fitting = Math.floor(NOTES_WAITING_BYTES_MAX / one.bytes);
-  for (let count = 0; count < fitting + 10; count += 1) peers.sendNote(n2, one);
+  const peers = createPeers(sent, dropped);
+  const one = createLargeMessage();
+  const fitting = Math.floor(RPC_OUTBOX_BYTES_MAX / one.bytes);
+  for (let count = 0; count < fitting + 10; count += 1) peers.sendRpc(n2, one);
   await new Promise((resolve) => systemClock.nextTurn(() => systemClock.nextTurn(() => resolve(null))));
   assert.equal(sent.flatMap(({ notes }) => notes).length, fitting);
   assert.ok(sent.every((batch) => wireBytes(batch) <= BATCH_BYTES_MAX));
-  peers.sendNote(n2, measured(noteOf('x'.repeat(BATCH_BYTES_MAX))));
+  peers.sendRpc(n2, withSize(createRpcMessage('x'.repeat(BATCH_BYTES_MAX))));
   await new Promise((resolve) => systemClock.nextTurn(() => systemClock.nextTurn(() => resolve(null))));
   assert.deepEqual(dropped, ['a note to it that fits no message']);
 });
 
-const asksThatFit = Math.floor(ASKS_BYTES_MAX / largeNote().bytes);
-const large: Ask = (largeNote().note as Extract<PeerNote, { kind: 'ask' }>).ask;
+const rpcsThatFit = Math.floor(RPCS_PENDING_BYTES_MAX / createLargeMessage().bytes);
+const large: RpcRequest = (createLargeMessage().note as Extract<RpcMessage, { kind: 'ask' }>).ask;
 const askId = (at: number): CommandId => `n1/i1/1/${at}` as CommandId;
 
-test('questions that wait for an answer are bounded by their bytes', async () => {
+test('the leader client bounds its pending RPCs by bytes', async () => {
   const leadership = new Leadership(systemClock, n1);
-  const asking = new AskingLeader(systemClock, leadership, () => {});
-  const outcomes = Array.from({ length: asksThatFit + 1 }, (_, at) => asking.ask(askId(at), large, 60_000));
+  const leaderClient = new LeaderClient(systemClock, leadership, () => {});
+  const outcomes = Array.from({ length: rpcsThatFit + 1 }, (_, at) => leaderClient.call(askId(at), large, 60_000));
   assert.equal((await outcomes.at(-1))?.kind, 'overloaded');
-  asking.stop();
-  assert.ok((await Promise.all(outcomes.slice(0, asksThatFit))).every(({ kind }) => kind === 'late'));
-  const again = asking.ask(askId(0), large, 60_000);
-  asking.stop();
-  assert.equal((await again).kind, 'late', 'what was given up weighs no more');
+  leaderClient.stop();
+  assert.ok((await Promise.all(outcomes.slice(0, rpcsThatFit))).every(({ kind }) => kind === 'late'));
+  const again = leaderClient.call(askId(0), large, 60_000);
+  leaderClient.stop();
+  assert.equal((await again).kind, 'late', 'cancelled RPCs no longer count towards the limit');
 });
 
-test('so are those that a leader works on', async () => {
-  let begun = 0;
+test('the leader RPC server bounds its deferred and in-flight requests by bytes', async () => {
+  let started = 0;
   const release: (() => void)[] = [];
   const leadership = new Leadership(systemClock, n1);
-  leadership.changed(n1, 1);
-  const answering = new AnsweringAsks({
+  leadership.setLeader(n1, 1);
+  const server = new LeaderRpcServer({
     leadership,
     clock: systemClock,
-    answer: () => {
-      begun += 1;
-      return new Promise((answer) => release.push(() => answer({ type: 'taken' })));
+    handle: () => {
+      started += 1;
+      return new Promise((resolve) => release.push(() => resolve({ type: 'taken' })));
     },
     send: () => {},
     failed: assert.fail,
   });
   const ask = (at: number) => ({ kind: 'ask', askId: askId(at), ask: large, term: 1 }) as const;
-  for (let at = 0; at < asksThatFit + 10; at += 1) answering.take(n2, ask(at));
-  assert.equal(begun, 0, 'its term has not begun: they wait, within the same bounds');
-  leadership.termBegun();
+  for (let at = 0; at < rpcsThatFit + 10; at += 1) server.handleRequest(n2, ask(at));
+  assert.equal(started, 0, 'requests are deferred until the term has started');
+  leadership.onTermStarted();
   await new Promise((resolve) => setImmediate(resolve));
-  assert.ok(begun >= asksThatFit && begun < asksThatFit + 10, `${begun} of those that waited`);
+  assert.ok(started >= rpcsThatFit && started < rpcsThatFit + 10, `${started} deferred requests started`);
   for (const one of release.splice(0)) one();
   await new Promise((resolve) => setImmediate(resolve));
-  begun = 0;
-  for (let at = 0; at < asksThatFit + 10; at += 1) answering.take(n2, ask(at));
-  assert.ok(begun >= asksThatFit && begun < asksThatFit + 10, `${begun}`);
+  started = 0;
+  for (let at = 0; at < rpcsThatFit + 10; at += 1) server.handleRequest(n2, ask(at));
+  assert.ok(started >= rpcsThatFit && started < rpcsThatFit + 10, `${started}`);
   for (const one of release) one();
   await new Promise((resolve) => setImmediate(resolve));
-  const before = begun;
-  answering.take(n2, ask(99_999));
-  assert.equal(begun, before + 1);
+  const before = started;
+  server.handleRequest(n2, ask(99_999));
+  assert.equal(started, before + 1);
 });
 
-test('what waits for the log is bounded by its characters too, until it is taken', () => {
+test('the proposal queue is full at its character limit until a batch is taken', () => {
   const queue = new ProposalQueue(() => ENTRY_VERSION);
   const callback = { ...draft().callback, body: 'x'.repeat(250_000) };
   const decided = decideCreate({ type: 'CreateTask', draft: draft({ callback }), idempotency: null }, '1' as TaskId, {
@@ -247,17 +262,17 @@ test('what waits for the log is bounded by its characters too, until it is taken
     level: ENTRY_VERSION,
   });
   assert.ok(decided.ok);
-  const fitting = Math.ceil(PROPOSALS_WAITING_CHARS_MAX / encodeDecision(decided.value, ENTRY_VERSION).length);
+  const fitting = Math.ceil(PROPOSALS_PENDING_CHARS_MAX / encodeDecision(decided.value, ENTRY_VERSION).length);
   for (let count = 0; count < fitting; count += 1) {
     assert.ok(!queue.isFull, `${count} of ${fitting}`);
     queue.add(decided.value, () => {}, 'client');
   }
   assert.ok(queue.isFull);
-  queue.gather(0);
+  queue.takeBatch(0);
   assert.ok(!queue.isFull);
 });
 
-test('what waits when an election takes a level back is written again, for all that are there', () => {
+test('the proposal queue re-encodes pending decisions when an election lowers the feature level', () => {
   let level = ENTRY_VERSION;
   const queue = new ProposalQueue(() => level);
   const context = { nowMs: 0, logTimeMs: 0, planner: schedulePlanner, by: 'test', level: ENTRY_VERSION };
@@ -266,7 +281,7 @@ test('what waits when an election takes a level back is written again, for all t
   const pairs = Array.from({ length: 1_500 }, () => decided.value);
   for (const pair of pairs) queue.add(pair, () => {}, 'client');
   level = FIRST_RELEASED_ENTRY_VERSION;
-  const { proposals } = queue.gather(0);
+  const { proposals } = queue.takeBatch(0);
   assert.ok(proposals.length > 1 && proposals.every(({ data }) => data.length <= ENTRY_BYTES_MAX + 1_024 + 64));
   assert.deepEqual(
     proposals.flatMap(({ data }) => {

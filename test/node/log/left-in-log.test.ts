@@ -1,77 +1,77 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { NO_LEADER_WAIT_MS } from '../../../src/node/limits.ts';
-import { LeftInLog } from '../../../src/node/log/proposal-queue.ts';
+import { OrphanedProposals } from '../../../src/node/log/proposal-queue.ts';
 import type { ApplyResult } from '../../../src/tasks/entry.ts';
 import { decodeCreatedTasks } from '../../../src/tasks/entry-text.ts';
 import { until } from '../../whole/serving.ts';
-import { create, leaderOf, taskIdOf, withCluster } from '../cluster-steps.ts';
+import { committedTaskIdOf, leaderOf, submitCreateTask, withCluster } from '../cluster-steps.ts';
 import type { ClusterNode, MemoryCluster } from '../memory-cluster.ts';
 
 const APPLIED: ApplyResult = { applied: true };
 const FAILED: ApplyResult = { applied: false, failed: { type: 'key-is-free', key: 'k' } };
 
-/** Two pairs in entry 7 of term 3, and one in entry 8. */
-function threeLeft(): { readonly left: LeftInLog; readonly told: string[] } {
-  const left = new LeftInLog();
-  const told: string[] = [];
+/** Two decisions in entry 7 of term 3, and one in entry 8. */
+function createOrphans(): { readonly orphans: OrphanedProposals; readonly outcomes: string[] } {
+  const orphans = new OrphanedProposals();
+  const outcomes: string[] = [];
   for (const [index, at] of [
     [7, 0],
     [7, 1],
     [8, 0],
   ] as const) {
     const name = `${index}.${at}`;
-    left.add({
+    orphans.add({
       index,
       term: 3,
       at,
-      done: ({ applied }) => told.push(`${name} ${applied ? 'done' : 'a no-op'}`),
-      neverDone: () => told.push(`${name} never`),
-      doubt: () => told.push(`${name} unknown`),
+      onApplied: ({ applied }) => outcomes.push(`${name} ${applied ? 'done' : 'a no-op'}`),
+      onDiscarded: () => outcomes.push(`${name} never`),
+      onUnknown: () => outcomes.push(`${name} unknown`),
     });
   }
-  return { left, told };
+  return { orphans, outcomes };
 }
 
-test('what commits at its index in its term was done, each pair as it was applied', () => {
-  const { left, told } = threeLeft();
-  left.committed(6, 3, []);
-  assert.deepEqual(told, []);
-  left.committed(7, 3, [APPLIED, FAILED]);
-  assert.deepEqual(told, ['7.0 done', '7.1 a no-op']);
-  left.committed(8, 3, [APPLIED]);
-  assert.deepEqual(told, ['7.0 done', '7.1 a no-op', '8.0 done']);
-  assert.ok(left.isEmpty);
+test('an orphaned proposal gets its result when its entry commits at the same index and term', () => {
+  const { orphans, outcomes } = createOrphans();
+  orphans.onCommitted(6, 3, []);
+  assert.deepEqual(outcomes, []);
+  orphans.onCommitted(7, 3, [APPLIED, FAILED]);
+  assert.deepEqual(outcomes, ['7.0 done', '7.1 a no-op']);
+  orphans.onCommitted(8, 3, [APPLIED]);
+  assert.deepEqual(outcomes, ['7.0 done', '7.1 a no-op', '8.0 done']);
+  assert.ok(orphans.isEmpty);
 });
 
-test('known bug 22: another entry at its index, of whatever term, or one of a later term before it: it will never be done', () => {
-  const replaced = threeLeft();
-  replaced.left.committed(7, 2, [APPLIED, APPLIED]);
-  // An entry of an earlier term does not yet tell what became of the entries after it.
-  assert.deepEqual(replaced.told, ['7.0 never', '7.1 never']);
-  const cut = threeLeft();
-  cut.left.committed(6, 4, []);
-  assert.deepEqual(cut.told, ['7.0 never', '7.1 never', '8.0 never']);
-  assert.ok(cut.left.isEmpty);
+test('known bug 22: an orphaned proposal is discarded if another entry commits at its index, or a later term before it', () => {
+  const replaced = createOrphans();
+  replaced.orphans.onCommitted(7, 2, [APPLIED, APPLIED]);
+  // An entry of an earlier term does not yet determine the outcome of the entries after it.
+  assert.deepEqual(replaced.outcomes, ['7.0 never', '7.1 never']);
+  const cut = createOrphans();
+  cut.orphans.onCommitted(6, 4, []);
+  assert.deepEqual(cut.outcomes, ['7.0 never', '7.1 never', '8.0 never']);
+  assert.ok(cut.orphans.isEmpty);
 });
 
-test('nothing is told while nobody leads: after a while that is said', () => {
-  const { left, told } = threeLeft();
-  left.look(false, 1_000);
-  left.look(true, 2_000);
-  left.look(false, 3_000);
-  left.look(false, 3_000 + NO_LEADER_WAIT_MS - 1);
-  assert.deepEqual(told, []);
-  left.look(false, 3_000 + NO_LEADER_WAIT_MS);
-  assert.deepEqual(told, ['7.0 unknown', '7.1 unknown', '8.0 unknown']);
-  assert.ok(left.isEmpty);
+test('orphaned proposals resolve as unknown after NO_LEADER_WAIT_MS without a leader', () => {
+  const { orphans, outcomes } = createOrphans();
+  orphans.poll(false, 1_000);
+  orphans.poll(true, 2_000);
+  orphans.poll(false, 3_000);
+  orphans.poll(false, 3_000 + NO_LEADER_WAIT_MS - 1);
+  assert.deepEqual(outcomes, []);
+  orphans.poll(false, 3_000 + NO_LEADER_WAIT_MS);
+  assert.deepEqual(outcomes, ['7.0 unknown', '7.1 unknown', '8.0 unknown']);
+  assert.ok(orphans.isEmpty);
 });
 
-test('a snapshot in place of the log leaves it unknown', () => {
-  const { left, told } = threeLeft();
-  left.doubtAll();
-  assert.deepEqual(told, ['7.0 unknown', '7.1 unknown', '8.0 unknown']);
-  assert.ok(left.isEmpty);
+test('orphaned proposals resolve as unknown when a snapshot replaces the log', () => {
+  const { orphans, outcomes } = createOrphans();
+  orphans.resolveAllUnknown();
+  assert.deepEqual(outcomes, ['7.0 unknown', '7.1 unknown', '8.0 unknown']);
+  assert.ok(orphans.isEmpty);
 });
 
 const othersOf = (cluster: MemoryCluster, { nodeId }: ClusterNode): readonly ClusterNode[] =>
@@ -80,47 +80,47 @@ const othersOf = (cluster: MemoryCluster, { nodeId }: ClusterNode): readonly Clu
 const countCreations = (node: ClusterNode): number =>
   node.entries().flatMap((text) => [...decodeCreatedTasks(text)]).length;
 
-const anotherLeads = (cluster: MemoryCluster, before: ClusterNode): Promise<void> =>
+const waitForNewLeader = (cluster: MemoryCluster, oldLeader: ClusterNode): Promise<void> =>
   until(
-    () => othersOf(cluster, before).some(({ node }) => node.status().role === 'leader'),
-    () => 'nobody else leads',
+    () => othersOf(cluster, oldLeader).some(({ node }) => node.status().role === 'leader'),
+    () => 'no new leader',
   );
 
-test('a leader that is deposed answers what it had in its log when the next has committed it, once', () =>
+test('a deposed leader acknowledges a replicated write once the next leader commits it, without a duplicate', () =>
   withCluster(async (cluster) => {
-    const before = leaderOf(cluster);
-    // The old leader can still be heard, but hears nobody.
-    for (const other of othersOf(cluster, before)) cluster.network.cut(other.self, before.self);
-    const answer = create(before, '0 0 1 1 *');
+    const oldLeader = leaderOf(cluster);
+    // One-way partition: the old leader can send but not receive.
+    for (const other of othersOf(cluster, oldLeader)) cluster.network.cut(other.self, oldLeader.self);
+    const response = submitCreateTask(oldLeader, '0 0 1 1 *');
     await until(
-      () => othersOf(cluster, before).every((other) => countCreations(other) === 1),
-      () => 'the others do not have it',
+      () => othersOf(cluster, oldLeader).every((other) => countCreations(other) === 1),
+      () => 'the followers do not have the entry',
     );
-    await anotherLeads(cluster, before);
+    await waitForNewLeader(cluster, oldLeader);
     cluster.network.heal();
-    taskIdOf(await answer);
+    committedTaskIdOf(await response);
     for (const node of cluster.nodes()) assert.equal(countCreations(node), 1);
   }));
 
-test('what nobody else had is decided again by the next leader, and done once', () =>
+test('a write that only the deposed leader had is retried with the next leader and applied once', () =>
   withCluster(async (cluster) => {
-    const before = leaderOf(cluster);
-    for (const other of othersOf(cluster, before)) {
-      cluster.network.cut(other.self, before.self);
-      cluster.network.cut(before.self, other.self);
+    const oldLeader = leaderOf(cluster);
+    for (const other of othersOf(cluster, oldLeader)) {
+      cluster.network.cut(other.self, oldLeader.self);
+      cluster.network.cut(oldLeader.self, other.self);
     }
-    const answer = create(before, '0 0 1 1 *');
+    const response = submitCreateTask(oldLeader, '0 0 1 1 *');
     await until(
-      () => countCreations(before) === 1,
-      () => 'it is not in the log',
+      () => countCreations(oldLeader) === 1,
+      () => 'the entry is not in the log',
     );
-    await anotherLeads(cluster, before);
+    await waitForNewLeader(cluster, oldLeader);
     cluster.network.heal();
-    const taskId = taskIdOf(await answer);
+    const taskId = committedTaskIdOf(await response);
     await until(
       () => cluster.nodes().every((node) => countCreations(node) === 1),
       () => JSON.stringify(cluster.nodes().map(countCreations)),
     );
-    const read = await before.node.readTask(taskId);
+    const read = await oldLeader.node.readTask(taskId);
     assert.ok(read.ok && read.value?.taskId === taskId);
   }));

@@ -1,36 +1,36 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { writeAfterSends } from '../../../src/node/log/disk-work.ts';
+import { createDeferredLogWriter } from '../../../src/node/log/disk-work.ts';
 import type { LogWrite } from '../../../src/store/log/log-store.ts';
 import { createMemoryLogDisk, openMemoryLogStore } from '../../sim/memory/memory-log-store.ts';
 
-/** A network that holds back messages until the test lets them go. */
-function network() {
-  const leaving: { whenWritten: Promise<void> | null; leave(): void } = { whenWritten: null, leave() {} };
+/** A network that holds back messages until the test flushes them. */
+function createNetwork() {
+  const pending: { whenWritten: Promise<void> | null; flush(): void } = { whenWritten: null, flush() {} };
   return {
-    whenWritten: () => leaving.whenWritten,
+    whenWritten: () => pending.whenWritten,
     send() {
       const { promise, resolve } = Promise.withResolvers<void>();
-      leaving.whenWritten = promise;
-      leaving.leave = () => {
-        leaving.whenWritten = null;
+      pending.whenWritten = promise;
+      pending.flush = () => {
+        pending.whenWritten = null;
         resolve();
       };
     },
-    leave: () => leaving.leave(),
+    flush: () => pending.flush(),
   };
 }
 
 const entry = (index: number): LogWrite => ({ entries: [{ index, term: 0, kind: 'events', data: `${index}` }] });
 
-function writing() {
-  const sends = network();
+function createWriter() {
+  const network = createNetwork();
   const log = openMemoryLogStore(createMemoryLogDisk());
-  const write = writeAfterSends(log, sends);
+  const write = createDeferredLogWriter(log, network);
   const durable: number[] = [];
   const failures: Error[] = [];
   return {
-    sends,
+    network,
     log,
     durable,
     failures,
@@ -43,35 +43,35 @@ function writing() {
   };
 }
 
-const microtasks = (): Promise<void> => new Promise((done) => setImmediate(done));
+const flushMicrotasks = (): Promise<void> => new Promise((done) => setImmediate(done));
 
-test('a turn that sent nothing writes at once', () => {
-  const { write, durable, log } = writing();
+test('the log writer writes immediately if the turn sent no messages', () => {
+  const { write, durable, log } = createWriter();
   write(1);
   assert.deepEqual([durable, log.lastIndex], [[1], 1]);
 });
 
-test('a write waits until the turn’s messages are on their way, and the one after it waits for the first', async () => {
-  const { sends, write, durable, log } = writing();
-  sends.send();
+test('the log writer defers a write until the messages are sent, and keeps later writes in order', async () => {
+  const { network, write, durable, log } = createWriter();
+  network.send();
   write(1);
-  await microtasks();
+  await flushMicrotasks();
   assert.deepEqual([durable, log.lastIndex], [[], 0]);
-  sends.leave();
-  // No messages are held back any more, but the first write has not been made yet.
+  network.flush();
+  // The messages are sent, but the first write has not run yet.
   write(2);
   assert.equal(log.lastIndex, 0);
-  await microtasks();
+  await flushMicrotasks();
   assert.deepEqual([durable, log.lastIndex], [[1, 2], 2]);
   write(3);
   assert.equal(log.lastIndex, 3);
 });
 
-test('a late write that fails is told, and nothing is durable', async () => {
-  const { sends, write, durable, failures } = writing();
-  sends.send();
+test('the log writer reports a failed deferred write and does not mark it durable', async () => {
+  const { network, write, durable, failures } = createWriter();
+  network.send();
   write(7);
-  sends.leave();
-  await microtasks();
+  network.flush();
+  await flushMicrotasks();
   assert.deepEqual([durable, failures.length], [[], 1]);
 });

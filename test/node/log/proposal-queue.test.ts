@@ -3,15 +3,15 @@ import { test } from 'node:test';
 import { ProposalQueue, type ProposeOutcome } from '../../../src/node/log/proposal-queue.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
 
-test('known bug 22: of what a deposed leader has in its log, nobody hears that it was refused', () => {
+test('known bug 22: a proposal in the log of a deposed leader resolves as unknown, not as refused', () => {
   const queue = new ProposalQueue(() => ENTRY_VERSION);
-  const heard: ProposeOutcome['kind'][] = [];
-  queue.add({ requires: [], events: [], by: 'test' }, ({ kind }) => heard.push(kind), 'client');
-  const [proposal] = queue.gather(0).proposals;
+  const outcomes: ProposeOutcome['kind'][] = [];
+  queue.add({ requires: [], events: [], by: 'test' }, ({ kind }) => outcomes.push(kind), 'client');
+  const [proposal] = queue.takeBatch(0).proposals;
   assert.ok(proposal !== undefined);
-  queue.accepted(proposal.proposalId, 7, 3);
-  queue.roleIs('leader');
-  assert.deepEqual(heard, []);
-  queue.roleIs('follower');
-  assert.deepEqual(heard, ['unknown']);
+  queue.onAccepted(proposal.proposalId, 7, 3);
+  queue.onRoleChanged('leader');
+  assert.deepEqual(outcomes, []);
+  queue.onRoleChanged('follower');
+  assert.deepEqual(outcomes, ['unknown']);
 });

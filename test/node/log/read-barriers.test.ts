@@ -3,29 +3,29 @@ import { test } from 'node:test';
 import { ReadBarriers } from '../../../src/node/log/replica.ts';
 import type { Incarnation } from '../../../src/raft/types.ts';
 
-const askedBy = (incarnation: number): { readonly barriers: ReadBarriers; readonly ids: readonly number[] } => {
+const requestReads = (incarnation: number): { readonly barriers: ReadBarriers; readonly ids: readonly number[] } => {
   const barriers = new ReadBarriers(incarnation as Incarnation);
-  for (let count = 0; count < 3; count += 1) void barriers.ask();
-  return { barriers, ids: barriers.gather() };
+  for (let count = 0; count < 3; count += 1) void barriers.request();
+  return { barriers, ids: barriers.takeBatch() };
 };
 
-test('an answer to what an earlier start asked confirms nothing that this one asks (I2)', () => {
-  const before = askedBy(7);
-  const { barriers, ids } = askedBy(8);
+test('a ReadIndex response for an earlier incarnation confirms no read of the current one (I2)', () => {
+  const before = requestReads(7);
+  const { barriers, ids } = requestReads(8);
   let settled = 0;
-  const asked = barriers.ask().then(() => {
+  const read = barriers.request().then(() => {
     settled += 1;
   });
-  const [last] = barriers.gather();
-  barriers.confirmed(before.ids, 5);
-  barriers.applied(5);
+  const [last] = barriers.takeBatch();
+  barriers.onConfirmed(before.ids, 5);
+  barriers.onApplied(5);
   assert.equal(new Set([...before.ids, ...ids, last]).size, 7);
-  barriers.confirmed([last ?? 0], 5);
-  barriers.applied(5);
-  return asked.then(() => assert.equal(settled, 1));
+  barriers.onConfirmed([last ?? 0], 5);
+  barriers.onApplied(5);
+  return read.then(() => assert.equal(settled, 1));
 });
 
-test('whatever number a start has, its reads are whole numbers', () => {
+test('read ids are positive safe integers for any incarnation', () => {
   for (const incarnation of [1, 8_191, 8_192, 2 ** 48, Number.MAX_SAFE_INTEGER - 1])
-    for (const id of askedBy(incarnation).ids) assert.ok(Number.isSafeInteger(id) && id > 0, String(id));
+    for (const id of requestReads(incarnation).ids) assert.ok(Number.isSafeInteger(id) && id > 0, String(id));
 });

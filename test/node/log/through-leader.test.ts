@@ -1,135 +1,135 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ELECTION_TIMEOUT_MAX_MS, NO_LEADER_WAIT_MS, SUBMIT_DEADLINE_MS } from '../../../src/node/limits.ts';
-import { AskingLeader, type Errand, ThroughLeader } from '../../../src/node/log/asking.ts';
+import { LeaderClient, LeaderForwarder, type LeaderRequest } from '../../../src/node/log/asking.ts';
 import { Leadership } from '../../../src/node/log/leadership.ts';
-import type { Ask } from '../../../src/node/log/peer-notes.ts';
+import type { RpcRequest } from '../../../src/node/log/peer-notes.ts';
 import type { MemberId } from '../../../src/raft/types.ts';
 import type { CommandId } from '../../../src/tasks/command.ts';
-import { steppedClock } from '../stepped-clock.ts';
+import { createSteppedClock } from '../stepped-clock.ts';
 
-/** A write whose majority is lost ends soon, and its answer claims no more than is known. */
+/** When the majority is lost, a write finishes soon, and its outcome claims no more than is known. */
 
 const n1 = 'n1/i' as MemberId;
 const n2 = 'n2/i' as MemberId;
 const STEP_MS = 20;
-/** How long a client may have to wait while two of three nodes are dead. */
-const ANSWERED_MS_MAX = 5_000;
+/** The longest that a client may wait while two of three nodes are down. */
+const RESPONSE_MS_MAX = 5_000;
 
 type Outcome = {
   readonly outcome: 'done' | 'unknown' | 'unavailable';
   readonly reason?: 'no_leader' | 'overloaded';
 };
 
-function onNode(here: () => Promise<Outcome>) {
-  const clock = steppedClock(0);
+function createForwarder(runLocally: () => Promise<Outcome>) {
+  const clock = createSteppedClock(0);
   const leadership = new Leadership(clock, n1);
-  const asking = new AskingLeader(clock, leadership, () => {});
-  const through = new ThroughLeader({
+  const leaderClient = new LeaderClient(clock, leadership, () => {});
+  const forwarder = new LeaderForwarder({
     clock,
     leadership,
-    asking,
-    closed: () => null,
+    leaderClient,
+    onClosed: () => null,
   });
-  const errand: Errand<Outcome> = {
-    askId: 'a1' as CommandId,
-    ask: { type: 'start', nodeId: 'n1', instance: 'i', incarnation: 1 } satisfies Ask,
-    here,
-    read: (answer) => (answer.type === 'taken' ? { outcome: 'unavailable', reason: 'overloaded' } : null),
+  const request: LeaderRequest<Outcome> = {
+    rpcId: 'a1' as CommandId,
+    body: { type: 'start', nodeId: 'n1', instance: 'i', incarnation: 1 } satisfies RpcRequest,
+    runLocally,
+    parseResponse: (response) => (response.type === 'taken' ? { outcome: 'unavailable', reason: 'overloaded' } : null),
     unavailable: () => ({ outcome: 'unavailable', reason: 'no_leader' }),
     unknown: () => ({ outcome: 'unknown' }),
   };
-  /** How the write ended, and after how long. `meanwhile` is called as time passes. */
-  const ended = async (meanwhile: (passedMs: number) => void = () => {}) => {
+  /** Runs the write and returns its outcome and duration. `onStep` is called as time advances. */
+  const run = async (onStep: (elapsedMs: number) => void = () => {}) => {
     let outcome: Outcome | null = null;
-    void through.untilKnown(errand).then((known) => {
+    void forwarder.execute(request).then((known) => {
       outcome = known;
     });
-    for (let passedMs = 0; ; passedMs += STEP_MS) {
+    for (let elapsedMs = 0; ; elapsedMs += STEP_MS) {
       await new Promise(setImmediate);
-      if (outcome !== null) return { ...(outcome as Outcome), afterMs: passedMs };
-      assert.ok(passedMs <= 2 * SUBMIT_DEADLINE_MS, 'it hangs');
-      meanwhile(passedMs);
+      if (outcome !== null) return { ...(outcome as Outcome), afterMs: elapsedMs };
+      assert.ok(elapsedMs <= 2 * SUBMIT_DEADLINE_MS, 'the write hangs');
+      onStep(elapsedMs);
       clock.pass(STEP_MS);
     }
   };
-  return { leadership, asking, ended };
+  return { leadership, leaderClient, run };
 }
 
-test('what a leader had in its log when it lost its majority is unknown, and soon said to be', async () => {
+test('a write in the log of a leader that loses its majority resolves as unknown within 5 s', async () => {
   let deposed = (): void => {};
-  const { leadership, ended } = onNode(
+  const { leadership, run } = createForwarder(
     () =>
       new Promise((settle) => {
         deposed = () => settle({ outcome: 'unknown' });
       }),
   );
-  leadership.changed(n1, 1);
-  leadership.termBegun();
-  const { outcome, afterMs } = await ended((passedMs) => {
-    if (passedMs !== ELECTION_TIMEOUT_MAX_MS) return;
-    leadership.changed(null, 1);
+  leadership.setLeader(n1, 1);
+  leadership.onTermStarted();
+  const { outcome, afterMs } = await run((elapsedMs) => {
+    if (elapsedMs !== ELECTION_TIMEOUT_MAX_MS) return;
+    leadership.setLeader(null, 1);
     deposed();
   });
   assert.equal(outcome, 'unknown');
-  assert.ok(afterMs < ANSWERED_MS_MAX, `after ${afterMs} ms`);
+  assert.ok(afterMs < RESPONSE_MS_MAX, `after ${afterMs} ms`);
 });
 
-test('what was sent to a leader that died is unknown, and soon said to be', async () => {
-  const { leadership, ended } = onNode(() => assert.fail('it never leads'));
-  leadership.changed(n2, 1);
-  const { outcome, afterMs } = await ended((passedMs) => {
-    if (passedMs === ELECTION_TIMEOUT_MAX_MS) leadership.changed(null, 1);
+test('a write forwarded to a leader that dies resolves as unknown within 5 s', async () => {
+  const { leadership, run } = createForwarder(() => assert.fail('this node is never the leader'));
+  leadership.setLeader(n2, 1);
+  const { outcome, afterMs } = await run((elapsedMs) => {
+    if (elapsedMs === ELECTION_TIMEOUT_MAX_MS) leadership.setLeader(null, 1);
   });
   assert.equal(outcome, 'unknown');
-  assert.ok(afterMs < ANSWERED_MS_MAX, `after ${afterMs} ms`);
+  assert.ok(afterMs < RESPONSE_MS_MAX, `after ${afterMs} ms`);
 });
 
-test('what came to nobody’s log is unavailable: a leader that steps down refuses what waits', async () => {
+test('a write that a deposed leader refused before appending it resolves as unavailable', async () => {
   let refuse = (): void => {};
-  const { leadership, ended } = onNode(
+  const { leadership, run } = createForwarder(
     () =>
       new Promise((settle) => {
         refuse = () => settle({ outcome: 'unavailable', reason: 'no_leader' });
       }),
   );
-  leadership.changed(n1, 1);
-  leadership.termBegun();
-  const { outcome, afterMs } = await ended((passedMs) => {
-    if (passedMs !== ELECTION_TIMEOUT_MAX_MS) return;
-    leadership.changed(null, 1);
+  leadership.setLeader(n1, 1);
+  leadership.onTermStarted();
+  const { outcome, afterMs } = await run((elapsedMs) => {
+    if (elapsedMs !== ELECTION_TIMEOUT_MAX_MS) return;
+    leadership.setLeader(null, 1);
     refuse();
   });
   assert.equal(outcome, 'unavailable');
   assert.ok(afterMs <= NO_LEADER_WAIT_MS + 2 * STEP_MS, `after ${afterMs} ms`);
 });
 
-for (const [name, terms, said] of [
-  ['that the only leader which was asked had no room is for certain not done', [1], 'unavailable'],
-  ['what an earlier leader was asked for may be done, whatever the next one has no room for', [1, 2], 'unknown'],
+for (const [name, terms, expected] of [
+  ['a forwarded write is unavailable if the only leader that received it was overloaded', [1], 'unavailable'],
+  ['a forwarded write is unknown if an earlier leader received it and the next one is overloaded', [1, 2], 'unknown'],
 ] as const)
   test(name, async () => {
-    const { leadership, asking, ended } = onNode(() => assert.fail('it never leads'));
-    leadership.changed(n2, 1);
-    const { outcome } = await ended((passedMs) => {
-      if (passedMs === STEP_MS && terms.length > 1) {
-        leadership.changed(n2, 2);
-        asking.leaderChanged();
+    const { leadership, leaderClient, run } = createForwarder(() => assert.fail('this node is never the leader'));
+    leadership.setLeader(n2, 1);
+    const { outcome } = await run((elapsedMs) => {
+      if (elapsedMs === STEP_MS && terms.length > 1) {
+        leadership.setLeader(n2, 2);
+        leaderClient.leaderChanged();
       }
       const term = terms.at(-1) ?? 1;
-      if (passedMs >= 2 * STEP_MS)
-        asking.answered({ kind: 'answer', askId: 'a1' as CommandId, answer: { type: 'taken' }, term });
-      if (passedMs === ELECTION_TIMEOUT_MAX_MS) leadership.changed(null, term);
+      if (elapsedMs >= 2 * STEP_MS)
+        leaderClient.handleResponse({ kind: 'answer', askId: 'a1' as CommandId, answer: { type: 'taken' }, term });
+      if (elapsedMs === ELECTION_TIMEOUT_MAX_MS) leadership.setLeader(null, term);
     });
-    assert.equal(outcome, said);
+    assert.equal(outcome, expected);
   });
 
-test('through elections that follow each other it is asked on, up to its deadline', async () => {
-  const { leadership, ended } = onNode(() => assert.fail('it never leads'));
-  leadership.changed(n2, 1);
-  const { outcome, afterMs } = await ended((passedMs) => {
-    const term = Math.floor(passedMs / 1_000) + 1;
-    leadership.changed(passedMs % 2_000 < 1_000 ? n2 : null, term);
+test('a forwarded write is retried across consecutive elections until its deadline', async () => {
+  const { leadership, run } = createForwarder(() => assert.fail('this node is never the leader'));
+  leadership.setLeader(n2, 1);
+  const { outcome, afterMs } = await run((elapsedMs) => {
+    const term = Math.floor(elapsedMs / 1_000) + 1;
+    leadership.setLeader(elapsedMs % 2_000 < 1_000 ? n2 : null, term);
   });
   assert.equal(outcome, 'unknown');
   assert.ok(afterMs >= SUBMIT_DEADLINE_MS, `after ${afterMs} ms`);

@@ -1,44 +1,48 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { GATHERING_MS_MAX, TURN_PAIRS_MAX } from '../../../src/node/limits.ts';
-import { TurnStart } from '../../../src/node/log/replica.ts';
+import { BATCH_WAIT_MS_MAX, TURN_DECISIONS_MAX } from '../../../src/node/limits.ts';
+import { TurnScheduler } from '../../../src/node/log/replica.ts';
 
 /** The test decides when the event loop polls, and how many requests it finds. */
-function gathering() {
+function createTurnScheduler() {
   let nowMs = 0;
-  let later: (() => void)[] = [];
+  let scheduled: (() => void)[] = [];
   const proposals = { waiting: 0 };
   const turns: number[] = [];
-  const start = new TurnStart({ monotonicMs: () => nowMs, nextTurn: (run) => later.push(run) }, proposals, () => {
-    turns.push(proposals.waiting);
-    proposals.waiting = 0;
-  });
+  const scheduler = new TurnScheduler(
+    { monotonicMs: () => nowMs, nextTurn: (run) => scheduled.push(run) },
+    proposals,
+    () => {
+      turns.push(proposals.waiting);
+      proposals.waiting = 0;
+    },
+  );
   return {
     /** How many requests were waiting at the start of each turn. */
     turns,
-    poll(brought: number, tookMs = 0) {
+    poll(arrivals: number, tookMs = 0) {
       nowMs += tookMs;
-      for (let request = 0; request < brought; request += 1) {
+      for (let request = 0; request < arrivals; request += 1) {
         proposals.waiting += 1;
-        start.soon();
+        scheduler.schedule();
       }
-      const now = later;
-      later = [];
+      const now = scheduled;
+      scheduled = [];
       for (const run of now) run();
     },
-    wake: () => start.soon(),
+    wake: () => scheduler.schedule(),
   };
 }
 
-describe('when a turn begins', () => {
-  test('one request alone does not wait for others', () => {
-    const { poll, turns } = gathering();
+describe('the turn scheduler', () => {
+  test('a single request starts a turn without delay', () => {
+    const { poll, turns } = createTurnScheduler();
     poll(1);
     assert.deepEqual(turns, [1]);
   });
 
-  test('while each look at the sockets brings more, they share one turn', () => {
-    const { poll, turns } = gathering();
+  test('requests share one turn as long as each socket poll brings more', () => {
+    const { poll, turns } = createTurnScheduler();
     poll(40);
     poll(15);
     poll(5);
@@ -49,23 +53,23 @@ describe('when a turn begins', () => {
     assert.deepEqual(turns, [60, 1]);
   });
 
-  test('however many go on coming, a turn waits no longer than is allowed', () => {
-    const { poll, turns } = gathering();
+  test('a turn waits at most BATCH_WAIT_MS_MAX while requests keep arriving', () => {
+    const { poll, turns } = createTurnScheduler();
     poll(2);
-    poll(2, GATHERING_MS_MAX - 1);
+    poll(2, BATCH_WAIT_MS_MAX - 1);
     assert.deepEqual(turns, []);
     poll(2, 1);
     assert.deepEqual(turns, [6]);
   });
 
-  test('who fills a turn alone waits for nobody', () => {
-    const { poll, turns } = gathering();
-    poll(TURN_PAIRS_MAX);
-    assert.deepEqual(turns, [TURN_PAIRS_MAX]);
+  test('a full batch of requests starts a turn without delay', () => {
+    const { poll, turns } = createTurnScheduler();
+    poll(TURN_DECISIONS_MAX);
+    assert.deepEqual(turns, [TURN_DECISIONS_MAX]);
   });
 
-  test('a message that nobody proposed anything with waits for nothing', () => {
-    const { poll, wake, turns } = gathering();
+  test('a wake-up without proposals starts a turn without delay', () => {
+    const { poll, wake, turns } = createTurnScheduler();
     wake();
     poll(0);
     assert.deepEqual(turns, [0]);

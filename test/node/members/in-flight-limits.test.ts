@@ -1,21 +1,21 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { SIGHTINGS_EVERY_MS } from '../../../src/node/limits.ts';
-import { readNote } from '../../../src/node/log/peer-notes.ts';
-import { Sightings } from '../../../src/node/members/cluster-status.ts';
+import { PEER_STATUS_INTERVAL_MS } from '../../../src/node/limits.ts';
+import { parseRpcMessage } from '../../../src/node/log/peer-notes.ts';
+import { PeerStatuses } from '../../../src/node/members/cluster-status.ts';
 import { InFlightLimits } from '../../../src/node/members/in-flight-limits.ts';
 import type { MemberId } from '../../../src/raft/types.ts';
 import { draft } from '../../tasks/scenario.ts';
 import { until } from '../../whole/serving.ts';
-import { by, leaderOf, ready } from '../cluster-steps.ts';
+import { by, leaderOf, waitUntilClusterReady } from '../cluster-steps.ts';
 import { startMemoryCluster } from '../memory-cluster.ts';
-import { steppedClock } from '../stepped-clock.ts';
+import { createSteppedClock } from '../stepped-clock.ts';
 
 const [n1, n2, outsider] = ['n1/i', 'n2/i', 'n9/i'] as [MemberId, MemberId, MemberId];
 const configuration = { members: ['n1', 'n2'].map((nodeId) => ({ nodeId, instance: 'i' })) };
 const inFlight = { max: 4_096, incarnation: 3 };
 
-test('a limit applies only to the member and incarnation that advertised it', () => {
+test('an in-flight limit applies only to the member and incarnation that advertised it', () => {
   const core = { self: n1, configuration };
   const limits = new InFlightLimits({ core, identity: { incarnation: 1 }, maxInFlight: 8 } as never);
   assert.deepEqual([limits.get(n1, 1), limits.get(n2, 3)], [8, 512]);
@@ -24,20 +24,20 @@ test('a limit applies only to the member and incarnation that advertised it', ()
   assert.deepEqual([limits.get(n2, 3), limits.get(n2, 4), limits.get(outsider, 3)], [4_096, 512, 512]);
 });
 
-test('a message with an invalid limit is rejected', () => {
-  const note = { kind: 'here', httpUrl: 'http://n2:8000', inFlight };
-  assert.deepEqual(readNote(note), note);
+test('the RPC parser rejects a message with an invalid in-flight limit', () => {
+  const message = { kind: 'here', httpUrl: 'http://n2:8000', inFlight };
+  assert.deepEqual(parseRpcMessage(message), message);
   for (const invalid of [null, 8, { max: 8 }, { ...inFlight, max: 0 }, { ...inFlight, max: '8' }])
-    assert.equal(readNote({ ...note, inFlight: invalid }), null, JSON.stringify(invalid));
+    assert.equal(parseRpcMessage({ ...message, inFlight: invalid }), null, JSON.stringify(invalid));
 });
 
-test('a follower sends its limit to a new leader immediately and then periodically, also without a URL', () => {
+test('a follower sends its in-flight limit to a new leader at once, then periodically, even without a URL', () => {
   const core = { self: n2, monotonicMs: 0, leading: null, configuration };
-  const leadership = { elsewhere: n1, term: 1 };
+  const leadership = { remoteLeader: n1, term: 1 };
   const urgent: boolean[] = [];
-  const sightings = new Sightings({
+  const peerStatuses = new PeerStatuses({
     core: core as never,
-    clock: steppedClock(0),
+    clock: createSteppedClock(0),
     leadership: leadership as never,
     httpUrl: null,
     inFlight,
@@ -47,21 +47,21 @@ test('a follower sends its limit to a new leader immediately and then periodical
       urgent.push(isUrgent);
     },
   });
-  sightings.turned();
-  sightings.turned();
-  core.monotonicMs += SIGHTINGS_EVERY_MS;
-  sightings.turned();
+  peerStatuses.afterTurn();
+  peerStatuses.afterTurn();
+  core.monotonicMs += PEER_STATUS_INTERVAL_MS;
+  peerStatuses.afterTurn();
   leadership.term = 2;
-  sightings.turned();
+  peerStatuses.afterTurn();
   assert.deepEqual(urgent, [true, false, true]);
 });
 
-test("the leader applies the followers' limits, also after a failover", async (t) => {
+test('the leader applies the followers’ in-flight limits, also after a failover', async (t) => {
   const [maxInFlight, tasks] = [4, 40];
   const options = { random: Math.random, writesAfterSends: false, maxInFlight };
   const cluster = startMemoryCluster(['n1', 'n2', 'n3'], undefined, 0, undefined, undefined, options, () => 50);
   t.after(() => cluster.stop());
-  await ready(cluster);
+  await waitUntilClusterReady(cluster);
   const former = leaderOf(cluster);
   former.kill();
   await until(
@@ -78,8 +78,8 @@ test("the leader applies the followers' limits, also after a failover", async (t
   let claimsMax = 0;
   await until(
     () => {
-      claimsMax = Math.max(claimsMax, node.metrics().claimsInHand);
-      return cluster.sent.length === tasks && node.metrics().claimsInHand === 0;
+      claimsMax = Math.max(claimsMax, node.metrics().activeClaims);
+      return cluster.sent.length === tasks && node.metrics().activeClaims === 0;
     },
     () => `${cluster.sent.length} requests`,
   );

@@ -1,20 +1,20 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { OTHER_PROCESS_LOOK_MS } from '../../../src/node/limits.ts';
-import { LaterStart } from '../../../src/node/members/later-start.ts';
+import { DUPLICATE_PROCESS_POLL_INTERVAL_MS } from '../../../src/node/limits.ts';
+import { DuplicateProcessMonitor } from '../../../src/node/members/later-start.ts';
 import type { ClusterId, Incarnation, InstanceId, NodeId } from '../../../src/raft/types.ts';
 import type { StateMeta } from '../../../src/tasks/entities.ts';
-import { steppedClock } from '../stepped-clock.ts';
+import { createSteppedClock } from '../stepped-clock.ts';
 
 type Nodes = { n2?: { instance: string; incarnation: number; startedAtMs: number } };
 
-/** The third start of n2. `others` says, for each question, whether another process runs as n2. */
-function thirdStart(...others: boolean[]) {
-  const told: string[] = [];
+/** The third incarnation of n2. `duplicateRuns` gives, for each poll, whether another process is running as n2. */
+function createMonitor(...duplicateRuns: boolean[]) {
+  const events: string[] = [];
   const nodes: Nodes = {};
   const disk = { isWritable: true };
-  const clock = steppedClock(0);
-  const laterStart = new LaterStart({
+  const clock = createSteppedClock(0);
+  const monitor = new DuplicateProcessMonitor({
     identity: {
       clusterId: 'c' as ClusterId,
       nodeId: 'n2' as NodeId,
@@ -22,67 +22,67 @@ function thirdStart(...others: boolean[]) {
       incarnation: 3 as Incarnation,
     },
     meta: () => ({ nodes }) as unknown as StateMeta,
-    transport: { detectDuplicateProcess: async () => others.shift() ?? false },
+    transport: { detectDuplicateProcess: async () => duplicateRuns.shift() ?? false },
     clock,
-    outrun(incarnation) {
-      told.push(`above ${incarnation}`);
+    fence(incarnation) {
+      events.push(`above ${incarnation}`);
       return disk.isWritable;
     },
     events: {
-      otherProcess: (isRunning) => told.push(isRunning ? 'wait' : 'start anew'),
-      fencingFailed: () => told.push('fencing failed'),
+      duplicateProcessDetected: (isRunning) => events.push(isRunning ? 'wait' : 'start anew'),
+      fencingFailed: () => events.push('fencing failed'),
     },
   });
-  /** Lets the time pass until the next look, and the answer arrive. */
-  async function look(): Promise<void> {
-    clock.pass(OTHER_PROCESS_LOOK_MS);
-    await new Promise((answered) => setImmediate(answered));
+  /** Advances the clock to the next poll and waits for its result. */
+  async function poll(): Promise<void> {
+    clock.pass(DUPLICATE_PROCESS_POLL_INTERVAL_MS);
+    await new Promise((resolve) => setImmediate(resolve));
   }
-  return { laterStart, told, nodes, disk, look };
+  return { monitor, events, nodes, disk, poll };
 }
 
-test('a node whose state knows a later start of its directory starts anew, above it', async () => {
-  const { laterStart, told, nodes, look } = thirdStart();
+test('a node restarts with a higher incarnation when the state records a later one of its directory', async () => {
+  const { monitor, events, nodes, poll } = createMonitor();
   for (const [instance, incarnation] of [
     ['i', 3],
     ['before the disk was wiped', 9],
   ] as const) {
     nodes.n2 = { instance, incarnation, startedAtMs: 0 };
-    laterStart.turned();
+    monitor.afterTurn();
   }
-  assert.deepEqual([told, laterStart.inWords], [[], null]);
+  assert.deepEqual([events, monitor.description], [[], null]);
   nodes.n2 = { instance: 'i', incarnation: 4, startedAtMs: 0 };
-  laterStart.turned();
-  laterStart.turned();
-  await look();
-  assert.deepEqual(told, ['above 4', 'start anew']);
+  monitor.afterTurn();
+  monitor.afterTurn();
+  await poll();
+  assert.deepEqual(events, ['above 4', 'start anew']);
 });
 
-test('while the other process runs, the node promises nothing and waits, and says why', async () => {
-  const { laterStart, told, look } = thirdStart(true, true, false);
-  laterStart.heard(7);
-  assert.deepEqual(told, ['above 7']);
-  await look();
-  await look();
-  assert.deepEqual(told, ['above 7', 'wait']);
-  assert.match(laterStart.inWords ?? '', /another process runs as this node/);
-  await look();
-  assert.deepEqual(told, ['above 7', 'wait', 'start anew']);
+test('a fenced node waits while the duplicate process is running, and reports why', async () => {
+  const { monitor, events, poll } = createMonitor(true, true, false);
+  monitor.handleDuplicate(7);
+  assert.deepEqual(events, ['above 7']);
+  await poll();
+  await poll();
+  assert.deepEqual(events, ['above 7', 'wait']);
+  assert.match(monitor.description ?? '', /another process runs as this node/);
+  await poll();
+  assert.deepEqual(events, ['above 7', 'wait', 'start anew']);
 });
 
-test('a node that is stopped does not start anew', async () => {
-  const { laterStart, told, look } = thirdStart(true, false);
-  laterStart.heard(7);
-  await look();
-  laterStart.stop();
-  await look();
-  assert.deepEqual(told, ['above 7', 'wait']);
+test('a fenced node does not restart after it has been stopped', async () => {
+  const { monitor, events, poll } = createMonitor(true, false);
+  monitor.handleDuplicate(7);
+  await poll();
+  monitor.stop();
+  await poll();
+  assert.deepEqual(events, ['above 7', 'wait']);
 });
 
-test('a node that cannot mark its log as stale does not restart', async () => {
-  const { laterStart, told: events, disk, look: poll } = thirdStart();
+test('a fenced node does not restart if it cannot mark its log as stale', async () => {
+  const { monitor, events, disk, poll } = createMonitor();
   disk.isWritable = false;
-  laterStart.heard(7);
+  monitor.handleDuplicate(7);
   await poll();
   assert.deepEqual(events, ['above 7', 'fencing failed']);
 });

@@ -1,33 +1,33 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { TakingIn } from '../../../src/node/members/taking-in.ts';
+import { JoinHandler } from '../../../src/node/members/taking-in.ts';
 import type { DiscoveryMessage } from '../../../src/raft/forming.ts';
 import { memberId } from '../../../src/raft/types.ts';
 
 const LEADER = { nodeId: 'n1' as never, instance: 'i1' as never, kind: 'voter' as const };
 
-/** The only member of a cluster in its `incarnation`th start, or a node that wants to join it as a worker. */
-function node(nodeId: string, incarnation: number) {
+/** Creates the join handler of a cluster's only member, or of a node that wants to join it as a worker. */
+function createNode(nodeId: string, incarnation: number) {
   const self = memberId(nodeId as never, 'i1' as never);
-  const said: DiscoveryMessage[] = [];
-  const takenIn: string[] = [];
+  const sent: DiscoveryMessage[] = [];
+  const admitted: string[] = [];
   const refused: string[] = [];
   const timers: (() => void)[] = [];
   const configuration = { members: [LEADER] };
   const configurations = [{ index: 1, configuration }];
   const core = { self, configuration, configurations, commitIndex: 1, leading: { peers: new Map() }, monotonicMs: 0 };
-  const own = new TakingIn({
+  const handler = new JoinHandler({
     identity: {
       clusterId: 'c' as never,
       nodeId: nodeId as never,
       instance: 'i1' as never,
       incarnation: incarnation as never,
     },
-    transport: { broadcast: (hail: DiscoveryMessage) => said.push(structuredClone(hail)) } as never,
+    transport: { broadcast: (hail: DiscoveryMessage) => sent.push(structuredClone(hail)) } as never,
     replica: {
       core,
       changeMembers: async ({ member }: { readonly member: { readonly nodeId: string; readonly kind: string } }) => {
-        takenIn.push(`${member.nodeId} as a ${member.kind}`);
+        admitted.push(`${member.nodeId} as a ${member.kind}`);
         return { kind: 'done' };
       },
     } as never,
@@ -39,75 +39,75 @@ function node(nodeId: string, incarnation: number) {
       },
     } as never,
     wants: 'worker',
-    events: { takenIn() {}, notTakenIn: (_nodeId, reason) => refused.push(reason) },
+    events: { memberAdmitted() {}, joinRejected: (_nodeId, reason) => refused.push(reason) },
   });
-  /** The members are these from now on, unless that is never committed. */
-  const follow = (members: readonly (typeof LEADER)[], isCommitted = true): void => {
+  /** Appends a configuration with these members, and commits it unless `isCommitted` is false. */
+  const setMembers = (members: readonly (typeof LEADER)[], isCommitted = true): void => {
     core.configuration = { members: [...members] };
     configurations.push({ index: configurations.length + 1, configuration: core.configuration });
     if (isCommitted) core.commitIndex = configurations.length;
-    own.turned();
+    handler.afterTurn();
   };
-  /** Time passes until the node looks again whether it is a member. */
-  const pass = (): void => {
+  /** Fires the timers, so that the node checks its membership again. */
+  const runTimers = (): void => {
     for (const run of timers.splice(0)) run();
   };
-  return { own, said, takenIn, refused, follow, pass };
+  return { handler, sent, memberAdmitted: admitted, refused, setMembers, runTimers };
 }
 
 /** Delivers the messages of one node to the other. */
-function tell(from: ReturnType<typeof node>, to: ReturnType<typeof node>): readonly DiscoveryMessage[] {
-  const said = from.said.splice(0);
-  for (const hail of said) to.own.hailed(hail);
-  return said;
+function deliver(from: ReturnType<typeof createNode>, to: ReturnType<typeof createNode>): readonly DiscoveryMessage[] {
+  const sent = from.sent.splice(0);
+  for (const message of sent) to.handler.handleDiscovery(message);
+  return sent;
 }
 
-test('who calls hears who answers, calls that one, and is taken in', () => {
-  const [leader, worker] = [node('n1', 3), node('w1', 1)];
-  worker.own.begin();
-  tell(worker, leader);
-  assert.deepEqual(leader.takenIn, [], 'it has answered nobody yet');
-  tell(leader, worker);
-  tell(worker, leader);
-  assert.deepEqual(leader.takenIn, ['w1 as a worker']);
+test('the leader admits a joining node once it echoes the leader’s challenge', () => {
+  const [leader, worker] = [createNode('n1', 3), createNode('w1', 1)];
+  worker.handler.start();
+  deliver(worker, leader);
+  assert.deepEqual(leader.memberAdmitted, [], 'the first request has no challenge');
+  deliver(leader, worker);
+  deliver(worker, leader);
+  assert.deepEqual(leader.memberAdmitted, ['w1 as a worker']);
   assert.deepEqual(leader.refused, []);
 });
 
-test('a call that somebody recorded takes nobody in with a leader that has started since', () => {
-  const [leader, worker] = [node('n1', 3), node('w1', 1)];
-  worker.own.begin();
-  const recorded = [...tell(worker, leader)];
-  tell(leader, worker);
-  recorded.push(...tell(worker, leader));
-  assert.deepEqual(leader.takenIn, ['w1 as a worker'], 'these are the calls that do it');
+test('a replayed join request is not admitted by a leader that has restarted since', () => {
+  const [leader, worker] = [createNode('n1', 3), createNode('w1', 1)];
+  worker.handler.start();
+  const recorded = [...deliver(worker, leader)];
+  deliver(leader, worker);
+  recorded.push(...deliver(worker, leader));
+  assert.deepEqual(leader.memberAdmitted, ['w1 as a worker'], 'the original requests are admitted');
 
-  const later = node('n1', 4);
-  for (const hail of recorded) later.own.hailed(hail);
-  assert.deepEqual(later.takenIn, []);
+  const later = createNode('n1', 4);
+  for (const message of recorded) later.handler.handleDiscovery(message);
+  assert.deepEqual(later.memberAdmitted, []);
 });
 
-test('a call of an older version, which answers nobody, is refused with the reason', () => {
-  const leader = node('n1', 3);
-  leader.own.hailed({ state: 'empty', nodeId: 'w1', instance: 'i1', sees: {}, wants: 'worker' });
-  assert.deepEqual(leader.takenIn, []);
+test('a join request of an older version, without a challenge, is refused with a reason', () => {
+  const leader = createNode('n1', 3);
+  leader.handler.handleDiscovery({ state: 'empty', nodeId: 'w1', instance: 'i1', sees: {}, wants: 'worker' });
+  assert.deepEqual(leader.memberAdmitted, []);
   assert.match(leader.refused.join(), /not a reply to any member/);
 });
 
-test('a node that was removed while it runs stays away, whoever is started after that', () => {
-  const worker = node('w1', 1);
-  worker.follow([LEADER, { ...LEADER, nodeId: 'w1' as never }]);
-  worker.follow([LEADER]);
-  worker.own.begin();
-  worker.own.hailed({ state: 'member', nodeId: 'n1', instance: 'i1', clusterId: 'c', greeting: 'i1.4' });
-  assert.deepEqual(worker.said, []);
+test('a node that was removed while running does not request to join again', () => {
+  const worker = createNode('w1', 1);
+  worker.setMembers([LEADER, { ...LEADER, nodeId: 'w1' as never }]);
+  worker.setMembers([LEADER]);
+  worker.handler.start();
+  worker.handler.handleDiscovery({ state: 'member', nodeId: 'n1', instance: 'i1', clusterId: 'c', greeting: 'i1.4' });
+  assert.deepEqual(worker.sent, []);
 });
 
-test('a node calls again if the leader that took it in was lost before that was committed', () => {
-  const worker = node('w1', 1);
-  worker.follow([LEADER, { ...LEADER, nodeId: 'w1' as never }], false);
-  worker.own.begin();
-  assert.equal(worker.said.length, 0);
-  worker.follow([LEADER]);
-  worker.pass();
-  assert.equal(worker.said.length, 1);
+test('a node requests to join again if its admission was lost before the commit', () => {
+  const worker = createNode('w1', 1);
+  worker.setMembers([LEADER, { ...LEADER, nodeId: 'w1' as never }], false);
+  worker.handler.start();
+  assert.equal(worker.sent.length, 0);
+  worker.setMembers([LEADER]);
+  worker.runTimers();
+  assert.equal(worker.sent.length, 1);
 });

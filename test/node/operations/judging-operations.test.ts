@@ -1,41 +1,47 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { judge, type OperationView } from '../../../src/node/operations/judging-operations.ts';
+import { type OperationContext, validateOperation } from '../../../src/node/operations/judging-operations.ts';
 import type { Member } from '../../../src/raft/types.ts';
 import { EMPTY_META } from '../../../src/tasks/entities.ts';
 import { LIMITS_MAX } from '../../../src/tasks/named-limits.ts';
 
-function view(drained: readonly string[], silent: readonly string[] = []): OperationView {
+function createContext(drained: readonly string[], unresponsive: readonly string[] = []): OperationContext {
   const members = ['n1', 'n2', 'n3'].map((nodeId) => ({ nodeId, instance: 'i', kind: 'voter' }) as unknown as Member);
-  return { self: 'n1', members, meta: { ...EMPTY_META, drained }, isAlive: (nodeId) => !silent.includes(nodeId) };
+  return { self: 'n1', members, meta: { ...EMPTY_META, drained }, isAlive: (nodeId) => !unresponsive.includes(nodeId) };
 }
 
-const removed = (nodeId: string, seen: OperationView, acceptLostMajority = false): string => {
-  const judged = judge({ type: 'remove-member', nodeId, acceptLostMajority }, seen);
-  return judged.kind === 'refused' ? judged.code : judged.kind;
+const validateRemoval = (nodeId: string, context: OperationContext, acceptLostMajority = false): string => {
+  const verdict = validateOperation({ type: 'remove-member', nodeId, acceptLostMajority }, context);
+  return verdict.kind === 'refused' ? verdict.code : verdict.kind;
 };
 
-test('who is the last that could send is not removed: all fires would wait, and nothing say so', () => {
-  assert.equal(removed('n3', view(['n1', 'n2'])), 'would_leave_no_sender');
-  assert.equal(removed('n3', view(['n1'])), 'go');
-  assert.equal(removed('n2', view(['n1'], ['n3'])), 'would_lose_majority');
+test('removing the last node that can send callbacks is refused', () => {
+  assert.equal(validateRemoval('n3', createContext(['n1', 'n2'])), 'would_leave_no_sender');
+  assert.equal(validateRemoval('n3', createContext(['n1'])), 'go');
+  assert.equal(validateRemoval('n2', createContext(['n1'], ['n3'])), 'would_lose_majority');
 });
 
-test('one that sends nothing anyway is, and so is any where the loss of the majority is accepted', () => {
-  assert.equal(removed('n2', view(['n1', 'n2', 'n3'])), 'go');
-  assert.equal(removed('n3', view(['n1', 'n2'], ['n3'])), 'go');
-  assert.equal(removed('n3', view(['n1', 'n2']), true), 'go');
-  const alone = view([]);
-  assert.equal(removed('n1', { ...alone, members: alone.members.slice(0, 1) }), 'go', 'consensus refuses that itself');
+test('removing a member is allowed if it sends nothing, or if the loss of the majority is accepted', () => {
+  assert.equal(validateRemoval('n2', createContext(['n1', 'n2', 'n3'])), 'go');
+  assert.equal(validateRemoval('n3', createContext(['n1', 'n2'], ['n3'])), 'go');
+  assert.equal(validateRemoval('n3', createContext(['n1', 'n2']), true), 'go');
+  const singleNode = createContext([]);
+  assert.equal(
+    validateRemoval('n1', { ...singleNode, members: singleNode.members.slice(0, 1) }),
+    'go',
+    'Raft itself refuses to remove the last voter',
+  );
 });
 
-test('a target has a number of its own until that is taken back, and only so many have one', () => {
-  const seen = view([]);
+test('set-target sets and clears a concurrency, for a limited number of targets', () => {
+  const context = createContext([]);
   const set = (
     target: string,
     concurrency: number | null,
     targets: Readonly<Record<string, { concurrency: number }>>,
-  ) => judge({ type: 'set-target', target, concurrency }, { ...seen, meta: { ...seen.meta, targets } }).kind;
+  ) =>
+    validateOperation({ type: 'set-target', target, concurrency }, { ...context, meta: { ...context.meta, targets } })
+      .kind;
   const known = { 'http://a': { concurrency: 2 } };
   assert.deepEqual(
     [set('http://a', 2, known), set('http://a', 3, known), set('http://a', null, known)],
@@ -46,11 +52,12 @@ test('a target has a number of its own until that is taken back, and only so man
   assert.deepEqual([set('http://a', 2, many), set('http://1', 3, many)], ['refused', 'go']);
 });
 
-test('a limit keeps the part that is not given', () => {
+test('set-limit keeps the current value of an omitted setting', () => {
   const rate = { count: 10, perMs: 1_000 };
-  const seen = view([]);
-  const known = { ...seen, meta: { ...seen.meta, limits: { mail: { rate } } } };
-  const set = (concurrency: number) => judge({ type: 'set-limit', name: 'mail', limit: { concurrency } }, known);
+  const context = createContext([]);
+  const known = { ...context, meta: { ...context.meta, limits: { mail: { rate } } } };
+  const set = (concurrency: number) =>
+    validateOperation({ type: 'set-limit', name: 'mail', limit: { concurrency } }, known);
   const events = [{ type: 'LimitSet', name: 'mail', limit: { concurrency: 2, rate } }];
   assert.deepEqual(set(2), { kind: 'go', events });
 });

@@ -2,16 +2,24 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { CommandId } from '../../../src/tasks/command.ts';
 import { until } from '../../whole/serving.ts';
-import { by, create, followerOf, leaderOf, ready, taskIdOf, withCluster } from '../cluster-steps.ts';
+import {
+  by,
+  committedTaskIdOf,
+  followerOf,
+  leaderOf,
+  submitCreateTask,
+  waitUntilClusterReady,
+  withCluster,
+} from '../cluster-steps.ts';
 
 const requestId = (id: string): CommandId => id as CommandId;
 
-test('scheduling is paused on any node, nothing is sent from then on, and the misfire policy decides once it is resumed', () =>
+test('pause-scheduling through a follower stops all callbacks, and resuming sends no due time twice', () =>
   withCluster(async (cluster) => {
-    taskIdOf(await create(followerOf(cluster), '* * * * * *'));
+    committedTaskIdOf(await submitCreateTask(followerOf(cluster), '* * * * * *'));
     await until(
       () => cluster.sent.length >= 2,
-      () => 'it does not fire',
+      () => 'the task does not fire',
     );
     const { node } = followerOf(cluster);
     assert.deepEqual(await node.operate({ type: 'pause-scheduling' }, by, null), { outcome: 'done', changed: true });
@@ -19,22 +27,22 @@ test('scheduling is paused on any node, nothing is sent from then on, and the mi
     assert.deepEqual(await node.operate({ type: 'pause-scheduling' }, by, null), { outcome: 'done', changed: false });
     for (const one of cluster.nodes()) assert.equal(one.node.status().schedulingPaused, true);
     const pausedAtMs = Date.now();
-    // This waits until due times have passed. Nothing else shows that they did, because scheduling is paused.
+    // Wait until some due times have passed. Only the clock shows that, because scheduling is paused.
     await until(
       () => Date.now() >= pausedAtMs + 2_100,
-      () => 'time stands still',
+      () => 'the due times have not passed',
     );
     assert.equal(cluster.sent.length, sent);
     assert.deepEqual(await node.operate({ type: 'resume-scheduling' }, by, null), { outcome: 'done', changed: true });
     await until(
       () => cluster.sent.length >= sent + 3,
-      () => 'it does not fire again',
+      () => 'the task does not fire again',
     );
     const seconds = cluster.sent.map(({ request }) => request.scheduledAtMs);
     assert.equal(new Set(seconds).size, seconds.length);
   }));
 
-test('a pause that was asked for before is not acknowledged before it holds everywhere (I6)', () =>
+test('a repeated pause-scheduling is not acknowledged before the pause is in effect on all nodes (I6)', () =>
   withCluster(async (cluster) => {
     const leader = leaderOf(cluster);
     const silent = followerOf(cluster);
@@ -50,17 +58,17 @@ test('a pause that was asked for before is not acknowledged before it holds ever
     const meanwhile = pause('first, repeated', requestId('p'));
     await until(
       () => leader.node.status().schedulingPaused,
-      () => 'it is not paused',
+      () => 'scheduling is not paused',
     );
     const second = pause('second', null);
-    // Meanwhile, an answer that does not wait for the silent node would have arrived.
-    for (let count = 0; count < 3; count += 1) taskIdOf(await create(leader, '0 0 1 1 *'));
+    // A response that did not wait for the partitioned node would arrive during these writes.
+    for (let count = 0; count < 3; count += 1) committedTaskIdOf(await submitCreateTask(leader, '0 0 1 1 *'));
     assert.ok(settled.length === 0 || settled.includes('first'), settled.join());
     cluster.network.heal();
     assert.deepEqual(await Promise.all([first, meanwhile, second]), ['done', 'done', 'done']);
   }));
 
-test('of drains that are asked for at the same time, on whatever nodes, one is refused rather than nobody left to send', () =>
+test('when all nodes are drained concurrently, one drain is refused so that a sender remains', () =>
   withCluster(async (cluster) => {
     const drains = cluster
       .nodes()
@@ -71,19 +79,19 @@ test('of drains that are asked for at the same time, on whatever nodes, one is r
     assert.deepEqual([done, refused], [cluster.nodes().length - 1, ['would_leave_no_sender']]);
   }));
 
-test('a paused cluster stays so under the next leader', () =>
+test('scheduling stays paused after a failover', () =>
   withCluster(async (cluster) => {
-    taskIdOf(await create(leaderOf(cluster), '* * * * * *'));
+    committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '* * * * * *'));
     await leaderOf(cluster).node.operate({ type: 'pause-scheduling' }, by, null);
     const sent = cluster.sent.length;
     leaderOf(cluster).kill();
-    await ready(cluster);
-    taskIdOf(await create(leaderOf(cluster), '0 0 1 1 *'));
+    await waitUntilClusterReady(cluster);
+    committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '0 0 1 1 *'));
     assert.equal(leaderOf(cluster).node.status().schedulingPaused, true);
     assert.equal(cluster.sent.length, sent);
   }));
 
-test('a drained node gets no claims, until it is asked back', () =>
+test('a drained node gets no claims until it is undrained', () =>
   withCluster(async (cluster) => {
     const drained = followerOf(cluster);
     const { node } = leaderOf(cluster);
@@ -93,19 +101,20 @@ test('a drained node gets no claims, until it is asked back', () =>
       changed: true,
     });
     const atMs = Date.now() + 300;
-    for (let count = 0; count < 12; count += 1) await create(leaderOf(cluster), new Date(atMs).toISOString());
+    for (let count = 0; count < 12; count += 1) await submitCreateTask(leaderOf(cluster), new Date(atMs).toISOString());
     await until(
       () => cluster.sent.length >= 12,
       () => `${cluster.sent.length} of 12 were sent`,
     );
     assert.ok(!cluster.sent.some((one) => one.nodeId === nodeId));
     await node.operate({ type: 'undrain-node', nodeId }, by, null);
-    // On a busy machine the node may have been silent just then. It gets its share of the next callbacks.
+    // On a busy machine the node may be unresponsive at first, so repeat until it gets a share of the callbacks.
     let created = 12;
     await until(
       async () => {
         const laterMs = Date.now() + 300;
-        for (let count = 0; count < 12; count += 1) await create(leaderOf(cluster), new Date(laterMs).toISOString());
+        for (let count = 0; count < 12; count += 1)
+          await submitCreateTask(leaderOf(cluster), new Date(laterMs).toISOString());
         created += 12;
         await until(
           () => cluster.sent.length >= created,
@@ -115,16 +124,16 @@ test('a drained node gets no claims, until it is asked back', () =>
       },
       () => `${nodeId} sent none of ${created}`,
     );
-    // All nodes stop at the same time. A node whose callback has just ended would try for as long as it may to report
-    // that, and nobody could hear it.
-    const inHand = (): number => cluster.nodes().reduce((sum, one) => sum + one.node.metrics().claimsInHand, 0);
+    // Wait for all results. The nodes stop together, so one with an unreported result would retry until its timeout.
+    const countActiveClaims = (): number =>
+      cluster.nodes().reduce((sum, one) => sum + one.node.metrics().activeClaims, 0);
     await until(
-      () => inHand() === 0,
-      () => `${inHand()} are in hand`,
+      () => countActiveClaims() === 0,
+      () => `${countActiveClaims()} claims are active`,
     );
   }));
 
-test('the last node that could send is not drained, unless that is accepted', () =>
+test('draining the last node that can send is refused unless accept_no_sender is set', () =>
   withCluster(async (cluster) => {
     const { node } = leaderOf(cluster);
     const drain = (nodeId: string, acceptNoSender: boolean) =>
@@ -138,50 +147,50 @@ test('the last node that could send is not drained, unless that is accepted', ()
     assert.ok(unknown.outcome === 'refused' && unknown.code === 'member_not_found', JSON.stringify(unknown));
   }));
 
-test('leadership is handed over from any node; asked again it is so already', () =>
+test('transfer-leadership works through a follower, and repeating it changes nothing', () =>
   withCluster(async (cluster) => {
     const follower = followerOf(cluster);
-    const asked = { type: 'transfer-leadership', to: follower.nodeId } as const;
-    // The new leader may notice that it leads before the answer arrives.
-    assert.equal((await follower.node.operate(asked, by, null)).outcome, 'done');
+    const request = { type: 'transfer-leadership', to: follower.nodeId } as const;
+    // The new leader may take over before the response arrives.
+    assert.equal((await follower.node.operate(request, by, null)).outcome, 'done');
     await until(
       () => cluster.leader()?.nodeId === follower.nodeId,
-      () => 'it does not lead',
+      () => 'the follower is not the leader',
     );
-    assert.deepEqual(await follower.node.operate(asked, by, null), { outcome: 'done', changed: false });
+    assert.deepEqual(await follower.node.operate(request, by, null), { outcome: 'done', changed: false });
   }));
 
-test('whoever asks for a transfer and is chosen for it hears that it is done', () =>
+test('transfer-leadership reports done when the requesting node is chosen as the new leader', () =>
   withCluster(async (cluster) => {
-    // The other follower is drained, so only the node that asks can become the leader.
+    // The other follower is drained, so only the requesting node can become the leader.
     const follower = followerOf(cluster);
     const other = cluster.nodes().find(({ nodeId }) => ![follower.nodeId, leaderOf(cluster).nodeId].includes(nodeId));
     assert.ok(other !== undefined);
     const drained = { type: 'drain-node', nodeId: other.nodeId, acceptNoSender: false } as const;
     assert.equal((await follower.node.operate(drained, by, null)).outcome, 'done');
-    const asked = { type: 'transfer-leadership', to: null } as const;
-    assert.equal((await follower.node.operate(asked, by, null)).outcome, 'done');
+    const request = { type: 'transfer-leadership', to: null } as const;
+    assert.equal((await follower.node.operate(request, by, null)).outcome, 'done');
     await until(
       () => cluster.leader()?.nodeId === follower.nodeId,
-      () => 'it does not lead',
+      () => 'the follower is not the leader',
     );
   }));
 
-test('leadership that goes to whoever is best placed goes on no further when its answer was lost', () =>
+test('a transfer-leadership without a target does not transfer again when retried with the same id', () =>
   withCluster(async (cluster) => {
     const { nodeId, node } = leaderOf(cluster);
-    const asked = { type: 'transfer-leadership', to: null } as const;
-    assert.equal((await node.operate(asked, by, requestId('t'))).outcome, 'done');
+    const request = { type: 'transfer-leadership', to: null } as const;
+    assert.equal((await node.operate(request, by, requestId('t'))).outcome, 'done');
     await until(
       () => cluster.leader() !== undefined && cluster.leader()?.nodeId !== nodeId,
-      () => 'it leads on',
+      () => 'the leader has not changed',
     );
     const next = leaderOf(cluster);
-    assert.equal((await next.node.operate(asked, by, requestId('t'))).outcome, 'done');
+    assert.equal((await next.node.operate(request, by, requestId('t'))).outcome, 'done');
     assert.equal(leaderOf(cluster).nodeId, next.nodeId);
   }));
 
-test('a member is not removed where the voters left and alive would be no majority, unless that is accepted', () =>
+test('remove-member is refused if the remaining live voters would not be a majority', () =>
   withCluster(async (cluster) => {
     const [killed, other] = cluster.nodes().filter(({ nodeId }) => nodeId !== leaderOf(cluster).nodeId);
     assert.ok(killed !== undefined && other !== undefined);
@@ -191,7 +200,7 @@ test('a member is not removed where the voters left and alive would be no majori
       node.operate({ type: 'remove-member', nodeId, acceptLostMajority: false }, by, null);
     await until(
       () => node.status().members.some(({ nodeId, alive }) => nodeId === killed.nodeId && !alive),
-      () => 'it is not missed',
+      () => 'the killed node still counts as alive',
     );
     const refused = await remove(other.nodeId);
     assert.ok(refused.outcome === 'refused' && refused.code === 'would_lose_majority', JSON.stringify(refused));
@@ -200,15 +209,15 @@ test('a member is not removed where the voters left and alive would be no majori
     assert.deepEqual(await remove(killed.nodeId), { outcome: 'done', changed: false });
   }));
 
-test('what was asked for stands in the state of every node, with who asked; under one id it is done once', () =>
+test('every node’s audit log records an operation with its caller, once per request id', () =>
   withCluster(async (cluster) => {
     const { node } = followerOf(cluster);
-    const asked = { by: 'token' };
-    assert.equal((await node.operate({ type: 'pause-scheduling' }, asked, requestId('a'))).outcome, 'done');
-    assert.equal((await node.operate({ type: 'resume-scheduling' }, asked, requestId('b'))).outcome, 'done');
+    const context = { by: 'token' };
+    assert.equal((await node.operate({ type: 'pause-scheduling' }, context, requestId('a'))).outcome, 'done');
+    assert.equal((await node.operate({ type: 'resume-scheduling' }, context, requestId('b'))).outcome, 'done');
     // The first request arrives once more, late, and must not change anything.
     assert.equal(
-      (await leaderOf(cluster).node.operate({ type: 'pause-scheduling' }, asked, requestId('a'))).outcome,
+      (await leaderOf(cluster).node.operate({ type: 'pause-scheduling' }, context, requestId('a'))).outcome,
       'done',
     );
     assert.equal(leaderOf(cluster).node.status().schedulingPaused, false);
@@ -227,9 +236,9 @@ test('what was asked for stands in the state of every node, with who asked; unde
     }
   }));
 
-test('a task is run once however often that is asked for under one id, of whichever node', () =>
+test('RunTask runs a task once per request id, whichever nodes receive the request', () =>
   withCluster(async (cluster) => {
-    const taskId = taskIdOf(await create(leaderOf(cluster), '0 0 1 1 *'));
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '0 0 1 1 *'));
     const run = [...cluster.nodes(), followerOf(cluster)].map(({ node }) =>
       node.submit({ type: 'RunTask', taskId, version: null }, { ...by, requestId: requestId('r') }),
     );
@@ -238,8 +247,7 @@ test('a task is run once however often that is asked for under one id, of whiche
     assert.equal((await node.submit({ type: 'RunTask', taskId, version: null }, by)).outcome, 'committed');
     const read = await node.readTask(taskId);
     assert.equal(read.ok && read.value?.runCount, 2);
-    // All nodes stop at the same time. A node whose callback has just ended would try for as long as it may to report
-    // that, and nobody could hear it.
+    // Wait for all results. The nodes stop together, so one with an unreported result would retry until its timeout.
     const open = async (): Promise<number> => {
       const found = await node.readTask(taskId);
       return found.ok ? (found.value?.openRuns.length ?? 0) : Number.NaN;
@@ -250,7 +258,7 @@ test('a task is run once however often that is asked for under one id, of whiche
     );
   }));
 
-test('what is asked again under its id is told as the first time, and at once', () =>
+test('an operation repeated with the same request id returns its first outcome promptly', () =>
   withCluster(async (cluster) => {
     const { node, nodeId } = followerOf(cluster);
     const level = { type: 'set-log-level', nodeId, level: 'info' } as const;
@@ -258,7 +266,7 @@ test('what is asked again under its id is told as the first time, and at once', 
     for (const operation of [level, { type: 'pause-scheduling' } as const, transfer]) {
       const id = requestId(operation.type);
       assert.equal((await node.operate(operation, by, id)).outcome, 'done');
-      await ready(cluster);
+      await waitUntilClusterReady(cluster);
       const before = leaderOf(cluster).node.status().commitIndex;
       assert.deepEqual(await node.operate(operation, by, id), { outcome: 'done', changed: true }, operation.type);
       const written = leaderOf(cluster).node.status().commitIndex - before;
@@ -266,15 +274,15 @@ test('what is asked again under its id is told as the first time, and at once', 
     }
   }));
 
-test('a member that answers is not added under another instance, and nobody is removed who never was one', () =>
+test('add-member refuses a new instance of a live member, and unknown nodes cannot be removed or undrained', () =>
   withCluster(async (cluster) => {
     const { node } = leaderOf(cluster);
     const { nodeId } = followerOf(cluster);
     const added = await node.operate({ type: 'add-member', nodeId, instance: 'another', kind: 'learner' }, by, null);
     assert.ok(added.outcome === 'refused' && added.code === 'operation_refused', JSON.stringify(added));
     for (const type of ['remove-member', 'undrain-node'] as const) {
-      const asked = { type, nodeId: 'n77', acceptLostMajority: false };
-      const refused = await node.operate(asked, by, null);
+      const request = { type, nodeId: 'n77', acceptLostMajority: false };
+      const refused = await node.operate(request, by, null);
       assert.ok(refused.outcome === 'refused' && refused.code === 'member_not_found', JSON.stringify(refused));
     }
   }));

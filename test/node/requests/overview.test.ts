@@ -2,16 +2,16 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { until } from '../../whole/serving.ts';
 import { openSink } from '../../whole/sink.ts';
-import { create, shiftedClock, withNode } from '../running-node.ts';
+import { createShiftableClock, createTaskOn, withNode } from '../running-node.ts';
 
-test('a run that was delivered is not forecast for much longer', async (t) => {
-  const clock = shiftedClock();
+test('the forecast drops a run soon after it has been delivered', async (t) => {
+  const clock = createShiftableClock();
   const sink = await openSink();
   t.after(() => sink.close());
   await withNode(async (node) => {
     const callback = { url: sink.url, method: 'POST', headers: {}, body: null } as const;
     const inTwoMinutes = new Date(clock.nowMs() + 120_000).toISOString();
-    await create(node, { schedule: inTwoMinutes, callback });
+    await createTaskOn(node, { schedule: inTwoMinutes, callback });
     const forecast = async (): Promise<number> => {
       const read = await node.overview.forecast();
       assert.ok(read.ok);

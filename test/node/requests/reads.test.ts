@@ -2,23 +2,23 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../../src/clock.ts';
 import type { Replica } from '../../../src/node/log/replica.ts';
-import { Reads } from '../../../src/node/requests/reads.ts';
+import { QueryService } from '../../../src/node/requests/reads.ts';
 import type { Projection } from '../../../src/store/state/projection.ts';
 import { Scenario } from '../../tasks/scenario.ts';
 
-test('known bug 18: a node shows what it has only once a leader confirmed it, or to whom old state will do', async () => {
+test('known bug 18: a read succeeds only after the leader confirms it, unless it accepts stale data', async () => {
   const { task, taskId } = new Scenario().create();
   let isConfirmed = false;
-  const reads = new Reads({
+  const queries = new QueryService({
     projection: { readTask: async () => task } as unknown as Projection,
     replica: { readBarrier: async () => isConfirmed } as Replica,
     clock: systemClock,
-    leadership: { whyLate: 'no_leader' },
-    isAlone: () => false,
-    closed: () => null,
+    leadership: { timeoutReason: 'no_leader' },
+    isSingleNode: () => false,
+    onClosed: () => null,
   });
-  assert.equal((await reads.task(taskId)).ok, false);
-  assert.equal((await reads.task(taskId, 'stale')).ok, true);
+  assert.equal((await queries.readTask(taskId)).ok, false);
+  assert.equal((await queries.readTask(taskId, 'stale')).ok, true);
   isConfirmed = true;
-  assert.equal((await reads.task(taskId)).ok, true);
+  assert.equal((await queries.readTask(taskId)).ok, true);
 });

@@ -5,7 +5,7 @@ import type { SubmitOutcome } from '../../../src/node/api.ts';
 import type { PutTask, TaskDraft } from '../../../src/tasks/command.ts';
 import { RUNS_LEVEL } from '../../../src/tasks/entry-version.ts';
 import { draft } from '../../tasks/scenario.ts';
-import { by, followerOf, leaderOf, ready, taskIdOf, withCluster } from '../cluster-steps.ts';
+import { by, committedTaskIdOf, followerOf, leaderOf, waitUntilClusterReady, withCluster } from '../cluster-steps.ts';
 import { type ClusterNode, startMemoryCluster } from '../memory-cluster.ts';
 
 const put = (
@@ -23,16 +23,16 @@ async function tasksOf({ node }: ClusterNode) {
   return read.value;
 }
 
-test('many callers that put one key at the same moment, on all nodes, get one task', () =>
+test('concurrent puts of one key on all nodes create a single task', () =>
   withCluster(async (cluster) => {
     const callers = Array.from({ length: 30 }, (_, at) => cluster.nodes()[at % 3] as ClusterNode);
     const outcomes = await Promise.all(callers.map((one) => put(one)));
-    assert.equal(new Set(outcomes.map(taskIdOf)).size, 1);
+    assert.equal(new Set(outcomes.map(committedTaskIdOf)).size, 1);
     assert.deepEqual(outcomes.map(resultOf).toSorted(), ['created', ...Array.from({ length: 29 }, () => 'unchanged')]);
     assert.equal((await tasksOf(followerOf(cluster))).length, 1);
   }));
 
-test('of many callers that only create, one does, also while a leader is lost', () =>
+test('exactly one of several create-only puts of a key succeeds, even during a failover', () =>
   withCluster(async (cluster) => {
     const create = (one: ClusterNode, at: number) => put(one, { name: `caller ${at}` }, { noneMatch: 'any' });
     const leader = leaderOf(cluster);
@@ -46,7 +46,7 @@ test('of many callers that only create, one does, also while a leader is lost', 
     assert.equal(task?.definition.name, `caller ${results.indexOf('created')}`);
   }));
 
-test('a put that changes nothing writes nothing, and asks a follower for no more than a read', () =>
+test('a put that changes nothing appends no log entry, on any node', () =>
   withCluster(async (cluster) => {
     const follower = followerOf(cluster);
     await put(follower);
@@ -58,24 +58,24 @@ test('a put that changes nothing writes nothing, and asks a follower for no more
     assert.deepEqual(changed.put, { result: 'changed', changed: ['name'] });
   }));
 
-test('puts through the loss of a leader make one task', () =>
+test('concurrent puts of one key during a failover create a single task', () =>
   withCluster(async (cluster) => {
     const leader = leaderOf(cluster);
     const followers = cluster.nodes().filter((one) => one !== leader);
     const puts = [...followers, ...followers].map((one) => put(one));
     leader.kill();
     const outcomes = await Promise.all(puts);
-    assert.equal(new Set(outcomes.map(taskIdOf)).size, 1, JSON.stringify(outcomes));
+    assert.equal(new Set(outcomes.map(committedTaskIdOf)).size, 1, JSON.stringify(outcomes));
     assert.equal((await tasksOf(followers[0] as ClusterNode)).length, 1);
   }));
 
-test('a key that is taken is refused with the task that has it, to creations, renames and runs again', () =>
+test('creating or renaming a task with a taken key is refused with the owner’s id until the owner is cancelled', () =>
   withCluster(async (cluster) => {
     const { node } = followerOf(cluster);
     const create = (changes: Partial<TaskDraft>) =>
       node.submit({ type: 'CreateTask', draft: draft({ schedule: '0 0 1 1 *', ...changes }), idempotency: null }, by);
-    const keyed = taskIdOf(await create({ key: 'k' }));
-    const other = taskIdOf(await create({ key: 'other' }));
+    const keyed = committedTaskIdOf(await create({ key: 'k' }));
+    const other = committedTaskIdOf(await create({ key: 'other' }));
     const change = { type: 'UpdateTask', taskId: other, version: null, changes: { key: 'k' } } as const;
     for (const outcome of [await create({ key: 'k' }), await node.submit(change, by)]) {
       assert.ok(outcome.outcome === 'refused', JSON.stringify(outcome));
@@ -89,10 +89,10 @@ test('a key that is taken is refused with the task that has it, to creations, re
     assert.ok(former.ok && former.value === undefined);
   }));
 
-test('while a member of the version before is there, keys are refused', async () => {
+test('task keys are refused while a member runs an older version', async () => {
   const cluster = startMemoryCluster(['n1', 'n2', 'n3'], systemClock, 0, RUNS_LEVEL - 1);
   try {
-    await ready(cluster);
+    await waitUntilClusterReady(cluster);
     const outcome = await put(leaderOf(cluster));
     assert.ok(outcome.outcome === 'refused' && outcome.refusal.code === 'feature_level_too_low');
   } finally {

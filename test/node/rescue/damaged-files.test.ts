@@ -9,12 +9,19 @@ import { verifyBackup } from '../../../src/store/repair/backup-file.ts';
 import { groupPaths, identityPaths } from '../../../src/store/store-layout.ts';
 import { removeDirectory, temporaryDirectory } from '../../store/log-directory.ts';
 import { isThorough } from '../../thorough.ts';
-import { judge, type Verdict } from './judging.ts';
-import { MADE, type Made, makeOriginal, manyTasks, type Original, originalOf } from './original.ts';
+import { checkSalvage, type SalvageVerdict } from './judging.ts';
+import {
+  buildExpectedState,
+  buildMixedTaskLog,
+  createSourceStore,
+  type ExpectedState,
+  STORE_KINDS,
+  type StoreKind,
+} from './original.ts';
 
 /**
- * Damages files of a directory, or a backup, at random places, and compares what a rescue saves with the
- * original. `RESCUES=500` says how often; `RESCUES=37-37` repeats one.
+ * Fuzz test: corrupts the files of a data directory or a backup at random offsets, and compares the salvaged data with
+ * the original. `RESCUES=500` sets the number of cases, and `RESCUES=37-37` repeats a single one.
  */
 const [FROM = 1, THROUGH = FROM] = (process.env.RESCUES ?? (isThorough ? '100' : '8'))
   .replace(/^(\d+)$/, '1-$1')
@@ -36,55 +43,55 @@ const filesOf = (path: string): readonly (readonly [name: string, path: string])
   return Object.entries(files).filter(([, file]) => existsSync(file));
 };
 
-const COPIES: readonly string[] = ['state', 'WAL of the state', 'copy'];
-const NOTHING: Verdict = { whole: 0, doubtful: 0, older: 0, missing: 0, unsaid: [] };
+const STATE_FILES: readonly string[] = ['state', 'WAL of the state', 'copy'];
+const EMPTY_VERDICT: SalvageVerdict = { whole: 0, doubtful: 0, older: 0, missing: 0, unreported: [] };
 
-describe('xcron store rescue, with damaged files', () => {
+describe('xcron store rescue with randomly corrupted files', () => {
   let root: string;
-  let original: Original;
+  let original: ExpectedState;
   before(async () => {
     root = temporaryDirectory();
-    const entries = manyTasks();
-    original = originalOf(entries);
-    for (const made of MADE) await makeOriginal(join(root, made), made, entries);
+    const entries = buildMixedTaskLog();
+    original = buildExpectedState(entries);
+    for (const kind of STORE_KINDS) await createSourceStore(join(root, kind), kind, entries);
   });
   after(() => removeDirectory(root));
 
-  /** The number decides everything, so that a case can be repeated. */
-  async function play(
+  /** Runs one case. The case number is the random seed, so that a case can be repeated. */
+  async function runCase(
     number: number,
-  ): Promise<{ readonly made: Made; readonly did: string; readonly verdict: Verdict }> {
+  ): Promise<{ readonly kind: StoreKind; readonly description: string; readonly verdict: SalvageVerdict }> {
     const random = createRandom(number, 'damaged-files');
-    const made = MADE[number % MADE.length] ?? 'young';
+    const kind = STORE_KINDS[number % STORE_KINDS.length] ?? 'young';
     const path = join(root, `case-${number}`);
-    cpSync(join(root, made), path, { recursive: true });
-    const files = made === 'backup' ? ([['backup', path]] as const) : filesOf(path);
-    // If the state and its copy are whole, nothing else matters. So half of the directories lose both.
-    const copies = random.chance(0.5) ? files.filter(([name]) => COPIES.includes(name)) : [];
+    cpSync(join(root, kind), path, { recursive: true });
+    const files = kind === 'backup' ? ([['backup', path]] as const) : filesOf(path);
+    // If the state and its snapshot are intact, no other corruption matters. Half of the cases therefore corrupt both.
+    const copies = random.chance(0.5) ? files.filter(([name]) => STATE_FILES.includes(name)) : [];
     const others = Array.from({ length: random.chance(0.5) ? 2 : 1 }, () => random.pick(files));
-    const damages = [...copies, ...others].map(([name, file]) => ({ name, file, how: random.pick(FILE_DAMAGES) }));
-    const did = damages.map(({ name, file, how }) => `${name} ${damageFile(file, how, random)}`).join(', ');
+    const corruptions = [...copies, ...others].map(([name, file]) => ({ name, file, how: random.pick(FILE_DAMAGES) }));
+    const description = corruptions.map(({ name, file, how }) => `${name} ${damageFile(file, how, random)}`).join(', ');
     const file = join(root, `saved-${number}`);
     try {
       const rescue = await rescueStore(path, file, 0, () => undefined);
       if (!rescue.ok) {
         assert.match(rescue.error, /no task is left/);
-        return { made, did, verdict: { ...NOTHING, missing: original.lives.size } };
+        return { kind, description, verdict: { ...EMPTY_VERDICT, missing: original.taskVersions.size } };
       }
       await verifyBackup(file);
-      const verdict = judge(original, rescue.value, file);
+      const verdict = checkSalvage(original, rescue.value, file);
       const { doubtful, older, missing } = verdict;
-      if (damages.length === 1 && damages[0]?.how === 'flipped bit')
+      if (corruptions.length === 1 && corruptions[0]?.how === 'flipped bit')
         assert.ok(
-          doubtful + older + missing <= (made === 'backup' ? 1 : 0),
+          doubtful + older + missing <= (kind === 'backup' ? 1 : 0),
           'one bit costs more than one task of a backup',
         );
-      return { made, did, verdict };
+      return { kind, description, verdict };
     } catch (error) {
       return {
-        made,
-        did,
-        verdict: { ...NOTHING, unsaid: [error instanceof Error ? (error.stack ?? '') : String(error)] },
+        kind,
+        description,
+        verdict: { ...EMPTY_VERDICT, unreported: [error instanceof Error ? (error.stack ?? '') : String(error)] },
       };
     } finally {
       removeDirectory(path);
@@ -92,26 +99,28 @@ describe('xcron store rescue, with damaged files', () => {
     }
   }
 
-  test('nothing is missing or changed without being said', async (t) => {
+  test('store rescue reports every task that is missing or changed', async (t) => {
     const rows = new Map<string, number[]>();
-    const unsaid: string[] = [];
+    const unreported: string[] = [];
     for (let number = FROM; number <= THROUGH; number += 1) {
-      const { made, did, verdict } = await play(number);
-      if (FROM === THROUGH) t.diagnostic(JSON.stringify({ made, did, verdict }, null, 2));
-      const row = rows.get(made) ?? [0, 0, 0, 0, 0];
-      rows.set(made, row);
+      const { kind, description, verdict } = await runCase(number);
+      if (FROM === THROUGH) t.diagnostic(JSON.stringify({ kind, description, verdict }, null, 2));
+      const row = rows.get(kind) ?? [0, 0, 0, 0, 0];
+      rows.set(kind, row);
       const { doubtful, older, missing } = verdict;
-      const fate = verdict.unsaid.length > 0 ? 4 : missing + older > 0 ? 3 : doubtful > 0 ? 2 : 1;
+      const column = verdict.unreported.length > 0 ? 4 : missing + older > 0 ? 3 : doubtful > 0 ? 2 : 1;
       row[0] = (row[0] ?? 0) + 1;
-      row[fate] = (row[fate] ?? 0) + 1;
-      if (verdict.unsaid.length > 0)
-        unsaid.push(`RESCUES=${number}-${number}: ${made}, ${did}: ${verdict.unsaid.slice(0, 3).join('; ')}`);
+      row[column] = (row[column] ?? 0) + 1;
+      if (verdict.unreported.length > 0)
+        unreported.push(
+          `RESCUES=${number}-${number}: ${kind}, ${description}: ${verdict.unreported.slice(0, 3).join('; ')}`,
+        );
     }
-    const head = ['original', 'damaged', 'all whole', 'some in doubt', 'some missing, and said', 'not said'];
-    for (const [name, ...cells] of [head, ...[...rows].map(([made, row]) => [made, ...row.map(String)])])
+    const header = ['original', 'damaged', 'all whole', 'some in doubt', 'some missing, and said', 'not said'];
+    for (const [name, ...cells] of [header, ...[...rows].map(([kind, row]) => [kind, ...row.map(String)])])
       t.diagnostic(
-        `${name?.padEnd(10)} ${cells.map((cell, at) => cell.padStart((head[at + 1] ?? '').length)).join('  ')}`,
+        `${name?.padEnd(10)} ${cells.map((cell, at) => cell.padStart((header[at + 1] ?? '').length)).join('  ')}`,
       );
-    assert.deepEqual(unsaid, []);
+    assert.deepEqual(unreported, []);
   });
 });

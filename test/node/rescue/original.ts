@@ -16,11 +16,14 @@ import { responseOutcome, Scenario } from '../../tasks/scenario.ts';
 
 const NOW_MS = Date.UTC(2027, 0, 2);
 const TASKS = 120;
-/** As many pairs stand in one entry, as when many requests come at once. */
-const PAIRS = 3;
+/** The number of decisions per log entry, as when many requests arrive at once. */
+const DECISIONS_PER_ENTRY = 3;
 
-/** Tasks that were fired, changed, paused, cancelled or removed. Some have bodies that are longer than a page of the file. */
-export function manyTasks(): readonly EntryContent[] {
+/**
+ * Builds a log of tasks that were fired, changed, paused, cancelled or removed. Some bodies are longer than an SQLite
+ * page.
+ */
+export function buildMixedTaskLog(): readonly EntryContent[] {
   const given = new Scenario();
   const limit = { concurrency: 2 };
   given.apply({ requires: [], events: [{ type: 'LimitSet', name: 'mail', limit }], by: 'test' });
@@ -43,11 +46,11 @@ export function manyTasks(): readonly EntryContent[] {
       given.apply({ requires: [], events: [{ type: 'TaskRemoved', taskId, runs }], by: 'test' });
     }
   }
-  return joined(given.entries);
+  return batchEntries(given.entries);
 }
 
-function joined(entries: readonly EntryContent[]): readonly EntryContent[] {
-  const groups = Map.groupBy(entries, (one) => Math.floor(entries.indexOf(one) / PAIRS));
+function batchEntries(entries: readonly EntryContent[]): readonly EntryContent[] {
+  const groups = Map.groupBy(entries, (one) => Math.floor(entries.indexOf(one) / DECISIONS_PER_ENTRY));
   return [...groups.values()].map((group) => ({
     v: group[0]?.v ?? 0,
     atMs: group.at(-1)?.atMs ?? 0,
@@ -55,47 +58,51 @@ function joined(entries: readonly EntryContent[]): readonly EntryContent[] {
   }));
 }
 
-/** The content of a task from this entry on. `mark` is null once the task is removed. */
-export interface Version {
+/** The content of a task from log entry `index` on. `fingerprint` is null once the task is removed. */
+export interface TaskVersion {
   readonly index: number;
-  readonly mark: string | null;
+  readonly fingerprint: string | null;
 }
 
-export interface Original {
-  readonly lives: ReadonlyMap<TaskId, readonly Version[]>;
+export interface ExpectedState {
+  readonly taskVersions: ReadonlyMap<TaskId, readonly TaskVersion[]>;
   readonly settings: string;
 }
 
-export const markOf = ({ definition, state }: Task): string => JSON.stringify([state, definition]);
-export const settingsOf = ({ limits, tokens, schedulingPaused }: StateMeta): string =>
+export const taskFingerprintOf = ({ definition, state }: Task): string => JSON.stringify([state, definition]);
+export const settingsFingerprintOf = ({ limits, tokens, schedulingPaused }: StateMeta): string =>
   JSON.stringify([limits, tokens, schedulingPaused]);
 
-export function originalOf(entries: readonly EntryContent[]): Original {
+export function buildExpectedState(entries: readonly EntryContent[]): ExpectedState {
   const state = new InMemoryEntities();
-  const lives = new Map<TaskId, Version[]>();
+  const taskVersions = new Map<TaskId, TaskVersion[]>();
   for (const [at, content] of entries.entries()) {
     applyEntry(state, content);
-    for (const taskId of new Set([...lives.keys(), ...state.tasks.keys()])) {
+    for (const taskId of new Set([...taskVersions.keys(), ...state.tasks.keys()])) {
       const task = state.task(taskId);
-      const mark = task === undefined ? null : markOf(task);
-      const life = lives.get(taskId) ?? [];
-      lives.set(taskId, life);
-      if (life.at(-1)?.mark !== mark) life.push({ index: at + 1, mark });
+      const fingerprint = task === undefined ? null : taskFingerprintOf(task);
+      const versions = taskVersions.get(taskId) ?? [];
+      taskVersions.set(taskId, versions);
+      if (versions.at(-1)?.fingerprint !== fingerprint) versions.push({ index: at + 1, fingerprint });
     }
   }
-  return { lives, settings: settingsOf(state.meta()) };
+  return { taskVersions, settings: settingsFingerprintOf(state.meta()) };
 }
 
 /**
- * `young`: the log begins with the first entry. `compacted`: it begins in the middle, and there is a copy of the state.
- * `killed`: the same, as a process leaves it that did not end by itself.
+ * The kinds of source store. `young`: the log starts at the first entry. `compacted`: the log starts in the middle, and
+ * there is a snapshot. `killed`: like `compacted`, but as a killed process leaves it.
  */
-export const MADE = ['young', 'compacted', 'killed', 'backup'] as const;
-export type Made = (typeof MADE)[number];
+export const STORE_KINDS = ['young', 'compacted', 'killed', 'backup'] as const;
+export type StoreKind = (typeof STORE_KINDS)[number];
 
-/** Makes a directory or a backup with these entries. The state has applied most of them. */
-export async function makeOriginal(path: string, made: Made, entries: readonly EntryContent[]): Promise<void> {
-  const directory = made === 'killed' || made === 'backup' ? `${path}-source` : path;
+/** Creates a data directory or a backup with these entries. The state has applied most of them. */
+export async function createSourceStore(
+  path: string,
+  kind: StoreKind,
+  entries: readonly EntryContent[],
+): Promise<void> {
+  const directory = kind === 'killed' || kind === 'backup' ? `${path}-source` : path;
   const { snapshot } = groupPaths(directory);
   const node = await openSnapshotNode(directory);
   const { instance } = node.directory.identity;
@@ -105,7 +112,7 @@ export async function makeOriginal(path: string, made: Made, entries: readonly E
     node.log.persist({ hardState: { term: 1, votedFor: null }, entries: [written] });
   }
   node.projection.attachLog(node.log);
-  if (made !== 'young') {
+  if (kind !== 'young') {
     const middle = Math.floor(entries.length / 2);
     await replayEntries(node.projection, entries.slice(0, middle));
     await node.projection.copyTo(snapshot);
@@ -113,9 +120,9 @@ export async function makeOriginal(path: string, made: Made, entries: readonly E
   }
   await replayEntries(node.projection, entries.slice(0, -5));
   await node.projection.flush();
-  if (made === 'killed') cpSync(directory, path, { recursive: true });
+  if (kind === 'killed') cpSync(directory, path, { recursive: true });
   await node.close();
-  if (made !== 'backup') return;
+  if (kind !== 'backup') return;
   const done = await backupStore(directory, join(path), NOW_MS, () => undefined);
   if (!done.ok) throw new Error(done.error);
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
-import { type Rescue, rescueStore } from '../../../src/node/rescue/rescue-store.ts';
+import { type RescueReport, rescueStore } from '../../../src/node/rescue/rescue-store.ts';
 import type { Configuration } from '../../../src/raft/types.ts';
 import { openDataDirectory } from '../../../src/store/data-directory.ts';
 import { StorageRefused } from '../../../src/store/log/log-store.ts';
@@ -20,7 +20,7 @@ import { responseOutcome, Scenario } from '../../tasks/scenario.ts';
 const NOW_MS = Date.UTC(2027, 0, 2);
 const TASKS = 60;
 
-/** Tasks that were fired, paused or cancelled. Some have bodies that are longer than a page of the file. */
+/** A history of tasks that were fired, paused or cancelled. Some bodies are longer than an SQLite page. */
 function history(): Scenario {
   const given = new Scenario();
   for (let number = 0; number < TASKS; number += 1) {
@@ -49,7 +49,7 @@ describe('xcron store rescue', () => {
   });
   afterEach(() => removeDirectory(root));
 
-  /** The state has most of what is in the log. A compacted log begins in the middle. */
+  /** Creates a store whose state has applied most of the log. A compacted log starts in the middle. */
   async function makeStore(compacted: boolean): Promise<void> {
     const node = await openSnapshotNode(directory);
     const { instance } = node.directory.identity;
@@ -69,14 +69,14 @@ describe('xcron store rescue', () => {
   }
 
   let rescues = 0;
-  async function rescue(from = directory): Promise<Rescue & { readonly file: string }> {
+  async function rescue(from = directory): Promise<RescueReport & { readonly file: string }> {
     rescues += 1;
     const file = join(root, `saved-${rescues}`);
     const done = await rescueStore(from, file, NOW_MS, () => undefined);
     assert.ok(done.ok, JSON.stringify(done));
     return { ...done.value, file };
   }
-  /** Every rescued task still has its key. */
+  /** Returns the salvaged tasks, and asserts that each still has its key. */
   function tasksIn(file: string): Map<string, Task> {
     const saved = [...readSnapshotEntities(file)];
     const holders = new Map(saved.flatMap(({ keys }) => keys.map(({ key, taskId }) => [key, taskId] as const)));
@@ -86,7 +86,7 @@ describe('xcron store rescue', () => {
     return new Map(tasks.map((task) => [task.taskId, task] as const));
   }
 
-  test('half of the state is all there is: each task of it that is whole is saved, and the others are listed', async () => {
+  test('with only a half-destroyed state, rescue saves the intact tasks and lists the others', async () => {
     await makeStore(false);
     for (const file of [
       paths.log,
@@ -96,7 +96,7 @@ describe('xcron store rescue', () => {
     ])
       rmSync(file, { force: true });
     const bytes = readFileSync(paths.state);
-    // Damages the header, the list of tables and part of what follows.
+    // Corrupts the header, the schema and part of the data.
     bytes.fill(0, 0, 4096);
     bytes.fill(0xff, Math.floor(bytes.length / 2), Math.floor(bytes.length * 0.7));
     writeFileSync(paths.state, bytes);
@@ -115,7 +115,7 @@ describe('xcron store rescue', () => {
     assert.ok(restored.ok, JSON.stringify(restored));
   });
 
-  test('no log, and a damaged state: what that has lost comes from the copy of before', async () => {
+  test('without a log, rescue recovers tasks lost from a corrupt state from the earlier snapshot', async () => {
     await makeStore(true);
     for (const file of [paths.log, paths.wal]) rmSync(file, { force: true });
     const bytes = readFileSync(paths.state);
@@ -127,7 +127,7 @@ describe('xcron store rescue', () => {
     assert.deepEqual(lostEntries, [{ from: entries.length - 8, through: entries.length }]);
   });
 
-  test('the only copy does not tell its entry, and the log begins behind the first tasks: all are saved', async () => {
+  test('rescue saves all tasks when the state has lost its applied index and the log is compacted', async () => {
     await makeStore(true);
     rmSync(paths.snapshot);
     const bytes = readFileSync(paths.state);
@@ -141,7 +141,7 @@ describe('xcron store rescue', () => {
     for (const { taskId, definition } of found.values()) assert.deepEqual(definition, state.task(taskId)?.definition);
   });
 
-  test('no state, and a log with a hole: what was created behind it is saved', async () => {
+  test('without a state, rescue saves the tasks created after a corrupt log entry', async () => {
     await makeStore(false);
     rmSync(paths.state);
     const bytes = readFileSync(paths.log);
@@ -159,15 +159,15 @@ describe('xcron store rescue', () => {
     assert.equal(found.get(doubtful[0]?.taskId ?? '')?.state, 'paused');
   });
 
-  /** Fills the page in which the text stands with zeros. */
-  function losePage(file: string, text: string): void {
+  /** Zeroes the page that contains the text. */
+  function zeroPage(file: string, text: string): void {
     const bytes = readFileSync(file);
     const page = Math.floor(bytes.indexOf(text) / 4096) * 4096;
     assert.ok(page > 0);
     writeFileSync(file, bytes.fill(0, page, page + 4096));
   }
 
-  test('both copies of the state are emptied: all from before the log is lost, and nobody knows which tasks', async () => {
+  test('with both state files empty, rescue reports all entries before the log as lost', async () => {
     await makeStore(true);
     for (const file of [paths.state, paths.snapshot]) writeFileSync(file, '');
     const { tasks, lostEntries, hasSettings } = await rescue();
@@ -175,10 +175,10 @@ describe('xcron store rescue', () => {
     assert.ok(tasks > 0 && tasks < TASKS, String(tasks));
   });
 
-  test('a backup that was cut: it says how many tasks there were, or that nobody knows', async () => {
+  test('rescue of a truncated backup reports the number of missing tasks, or that it is unknown', async () => {
     await makeStore(false);
-    const whole = await rescue();
-    const bytes = readFileSync(whole.file);
+    const intact = await rescue();
+    const bytes = readFileSync(intact.file);
     for (const kept of [0.5, 0.1]) {
       writeFileSync(join(root, 'cut'), bytes.subarray(0, bytes.length * kept));
       const { tasks, missingAtMost } = await rescue(join(root, 'cut'));
@@ -186,15 +186,15 @@ describe('xcron store rescue', () => {
     }
   });
 
-  let lostWith = 20;
-  /** Loses a page of the log, so that nothing is left to check the next entry by. That entry creates a task. */
-  async function firstBehindLostPage(): Promise<{ readonly bytes: Buffer; readonly at: number }> {
+  let lostTaskNumber = 20;
+  /** Zeroes a log page so that the next entry, which creates a task, cannot be verified against the checksum chain. */
+  async function findEntryAfterLostPage(): Promise<{ readonly bytes: Buffer; readonly at: number }> {
     await makeStore(false);
     rmSync(paths.state);
     const log = readFileSync(paths.log);
-    for (; lostWith < TASKS; lostWith += 1) {
+    for (; lostTaskNumber < TASKS; lostTaskNumber += 1) {
       writeFileSync(paths.log, log);
-      losePage(paths.log, `"Task ${lostWith}"`);
+      zeroPage(paths.log, `"Task ${lostTaskNumber}"`);
       const { doubtful } = await rescue();
       const first = doubtful.find(({ doubt }) => doubt === 'creation');
       const bytes = readFileSync(paths.log);
@@ -203,8 +203,8 @@ describe('xcron store rescue', () => {
     return assert.fail('behind each page, the first entry creates no task');
   }
 
-  test('the first entry behind a lost page cannot be checked: what it creates is in doubt, and paused', async () => {
-    const { bytes, at } = await firstBehindLostPage();
+  test('a task created by the unverifiable entry after a lost page is marked doubtful and paused', async () => {
+    const { bytes, at } = await findEntryAfterLostPage();
     bytes.write(':9001', bytes.indexOf(':9000', at));
     writeFileSync(paths.log, bytes);
     const { file, doubtful } = await rescue();
@@ -221,11 +221,11 @@ describe('xcron store rescue', () => {
     ['the name of a field', '"schedule"', '"schedula"'],
     ['a policy', '"delivery":"at_least_once"', '"delivery":"at_lea3t_once"'],
   ] as const)
-    test(`${what} is damaged in an entry that nothing can confirm: the other tasks are saved`, async () => {
-      const { bytes, at } = await firstBehindLostPage();
-      const place = bytes.indexOf(from, at);
-      assert.ok(place >= at && place < at + 1_000);
-      bytes.write(to, place);
+    test(`rescue saves the other tasks when ${what} is corrupt in an unverifiable entry`, async () => {
+      const { bytes, at } = await findEntryAfterLostPage();
+      const offset = bytes.indexOf(from, at);
+      assert.ok(offset >= at && offset < at + 1_000);
+      bytes.write(to, offset);
       writeFileSync(paths.log, bytes);
       const { tasks, missing, doubtful, lostEntries } = await rescue();
       assert.ok(tasks > TASKS / 2, String(tasks));
@@ -234,25 +234,25 @@ describe('xcron store rescue', () => {
       else assert.ok(missing.length > 0);
     });
 
-  test('it writes nothing into the directory, and overwrites nothing', async () => {
+  test('rescue does not write into the data directory or overwrite files', async () => {
     await makeStore(true);
     truncateSync(paths.state, 5_000);
     const names = (): readonly string[] => readdirSync(directory, { recursive: true, encoding: 'utf8' }).toSorted();
     const before = names();
     const { file } = await rescue();
     assert.deepEqual(names(), before);
-    const refusedFor = async (target: string, from = directory): Promise<string> => {
+    const rescueError = async (target: string, from = directory): Promise<string> => {
       const done = await rescueStore(from, target, NOW_MS, () => undefined);
       return done.ok ? 'done' : done.error;
     };
-    assert.match(await refusedFor(file), /does not overwrite files/);
-    assert.match(await refusedFor(join(directory, 'backups')), /outside of it/);
-    assert.match(await refusedFor(join(root, 'new'), join(root, 'none')), /does not exist/);
+    assert.match(await rescueError(file), /does not overwrite files/);
+    assert.match(await rescueError(join(directory, 'backups')), /outside of it/);
+    assert.match(await rescueError(join(root, 'new'), join(root, 'none')), /does not exist/);
     mkdirSync(join(root, 'empty'));
-    assert.match(await refusedFor(join(root, 'new'), join(root, 'empty')), /no task is left/);
+    assert.match(await rescueError(join(root, 'new'), join(root, 'empty')), /no task is left/);
     const opened = openDataDirectory(directory, testNode);
     const isLocked = (error: unknown): boolean => error instanceof StorageRefused && error.code === 'locked';
-    await assert.rejects(refusedFor(join(root, 'new')), isLocked);
+    await assert.rejects(rescueError(join(root, 'new')), isLocked);
     opened.close();
     assert.equal(existsSync(join(root, 'new')), false);
   });

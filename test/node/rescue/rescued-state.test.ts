@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { removeOwn } from '../../../ops/scripts/remove-own.mjs';
 import { systemClock } from '../../../src/clock.ts';
-import { openRescuedState } from '../../../src/node/rescue/rescued-state.ts';
+import { openSalvagedState } from '../../../src/node/rescue/rescued-state.ts';
 import { openProjection } from '../../../src/store/state/sqlite-projection.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import { applyToProjection } from '../../contract/projection.ts';
@@ -13,33 +13,33 @@ import { bulkEntry, TASKS_PER_ENTRY } from '../../store/projection-bulk.ts';
 
 const ENTRIES = 4;
 
-/** How often the event loop could do other work while `work` ran. */
-async function turnsDuring<T>(work: () => Promise<T>): Promise<readonly [T, number]> {
+/** Runs `work` and counts the event loop iterations that happen meanwhile. */
+async function countLoopIterations<T>(work: () => Promise<T>): Promise<readonly [T, number]> {
   let turns = 0;
-  let isOver = false;
+  let isDone = false;
   const count = (): void => {
     turns += 1;
-    if (!isOver) setImmediate(count);
+    if (!isDone) setImmediate(count);
   };
   setImmediate(count);
   const done = await work();
-  isOver = true;
+  isDone = true;
   return [done, turns];
 }
 
-test('a state of thousands of tasks is read in turns: a node answers meanwhile', async () => {
+test('reading a large state for salvage yields to the event loop, so that the node stays responsive', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-rescued-'));
   try {
     const projection = await openProjection({ directory, clock: systemClock });
     for (let index = 1; index <= ENTRIES; index += 1) await applyToProjection(projection, index, bulkEntry(index));
     await projection.close();
-    const [rescued, turns] = await turnsDuring(() =>
-      openRescuedState(groupPaths(directory).state, join(directory, 'rows')),
+    const [rescued, turns] = await countLoopIterations(() =>
+      openSalvagedState(groupPaths(directory).state, join(directory, 'rows')),
     );
     try {
-      assert.ok(rescued.isWhole);
+      assert.ok(rescued.isIntact);
       assert.equal([...rescued.tasks()].flat().length, ENTRIES * TASKS_PER_ENTRY);
-      const [broken, turnsAgain] = await turnsDuring(() => rescued.broken());
+      const [broken, turnsAgain] = await countLoopIterations(() => rescued.findIncomplete());
       assert.deepEqual(broken, []);
       assert.ok(turns > 3 && turnsAgain > 3, `${turns} and ${turnsAgain} turns`);
     } finally {

@@ -2,64 +2,67 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { CallbackOutcome, CallbackRequest } from '../../../src/dispatch/callback.ts';
 import type { Sender } from '../../../src/dispatch/sender.ts';
-import { keepingRates } from '../../../src/node/sending/keeping-rates.ts';
+import { createRatePacer } from '../../../src/node/sending/keeping-rates.ts';
 import type { NamedLimit } from '../../../src/tasks/operation.ts';
 import { START_MS } from '../../tasks/scenario.ts';
-import { ANSWERED } from '../sending-over.ts';
-import { type SteppedClock, steppedClock } from '../stepped-clock.ts';
+import { OK_RESPONSE } from '../sending-over.ts';
+import { createSteppedClock, type SteppedClock } from '../stepped-clock.ts';
 
-const TEN = { count: 10, perMs: 1_000 };
+const TEN_PER_SECOND = { count: 10, perMs: 1_000 };
 
-interface Given {
+interface PendingWrite {
   readonly key: string;
-  /** The request is about to be written. Returns whether it was, and ends it if not. */
+  /** Tries to write the request, and finishes it. Returns whether it was written. */
   write(): boolean;
 }
 
-interface Over {
+interface PacerFixture {
   readonly sender: Sender;
-  /** Callbacks that have reached the real sender, and are not written to a connection yet. */
-  readonly given: Given[];
+  /** Callbacks that have reached the inner sender, but are not written to a connection yet. */
+  readonly pending: PendingWrite[];
   readonly written: number[];
   readonly withheld: string[];
   send(key: string, limit?: string): void;
 }
 
-/** `isHeld` says whether the sender below keeps what it gets, as if its target had no room. */
-function over(
+/**
+ * Creates a rate pacer over a fake sender. With `isBlocked`, that sender queues every request, as if its target had no
+ * free slot.
+ */
+function createPacer(
   clock: SteppedClock,
   {
-    isHeld = false,
-    rateOf = () => TEN,
+    isBlocked = false,
+    rateOf = () => TEN_PER_SECOND,
     firstAtMs = () => 0,
   }: {
-    isHeld?: boolean;
+    isBlocked?: boolean;
     rateOf?: (limit: string) => NamedLimit['rate'];
     firstAtMs?: (limit: string, pauseMs: number) => number | null;
   } = {},
-): Over {
-  const given: Given[] = [];
+): PacerFixture {
+  const pending: PendingWrite[] = [];
   const written: number[] = [];
   const withheld: string[] = [];
-  const below = {
+  const inner = {
     inFlight: 0,
     send(request: CallbackRequest, mayStillSend: () => boolean, settled: (outcome: CallbackOutcome) => void) {
       const write = (): boolean => {
         const isWritten = mayStillSend();
         if (isWritten) written.push(clock.monotonicMs());
-        settled(isWritten ? ANSWERED : { kind: 'withheld', reason: 'may_not_send' });
+        settled(isWritten ? OK_RESPONSE : { kind: 'withheld', reason: 'may_not_send' });
         return isWritten;
       };
-      if (isHeld) given.push({ key: request.key, write });
+      if (isBlocked) pending.push({ key: request.key, write });
       else write();
     },
     withhold: (key: string) => withheld.push(`${key} below`),
     close: async () => {},
   } as unknown as Sender;
-  const sender = keepingRates({ sender: below, clock, rateOf, holders: { firstAtMs } });
+  const sender = createRatePacer({ sender: inner, clock, rateOf, rateOwners: { earliestSendAtMs: firstAtMs } });
   return {
     sender,
-    given,
+    pending,
     written,
     withheld,
     send: (key, limit = 'mail') =>
@@ -73,52 +76,55 @@ function over(
   };
 }
 
-const busiestOf = (written: readonly number[], perMs = 1_000): number =>
+const peakCountOf = (written: readonly number[], perMs = 1_000): number =>
   Math.max(...written.map((atMs) => written.filter((one) => one >= atMs && one < atMs + perMs).length));
 
-test('claims that arrive together leave at the rate of their limit, in order, also after the wall clock was set back', () => {
-  const clock = steppedClock(START_MS);
-  const { written, send } = over(clock);
+test('the rate pacer spaces out a burst of claims, even after a backward clock step', () => {
+  const clock = createSteppedClock(START_MS);
+  const { written, send } = createPacer(clock);
   for (let claim = 0; claim < 30; claim += 1) send(`${claim}`);
   assert.deepEqual(written, [0]);
   clock.jump(-3_600_000);
   clock.pass(4_000);
   assert.equal(written.length, 30);
-  const busiest = busiestOf(written);
+  const busiest = peakCountOf(written);
   assert.ok(busiest <= 10 && busiest >= 8, `${busiest} in one second`);
 });
 
-test('what waited for places at its target does not leave together when these are free', () => {
-  const clock = steppedClock(START_MS);
-  const { given, written, send } = over(clock, { isHeld: true });
+test('the rate pacer keeps the rate when many callbacks that waited for slots get them together', () => {
+  const clock = createSteppedClock(START_MS);
+  const { pending, written, send } = createPacer(clock, { isBlocked: true });
   for (let claim = 0; claim < 48; claim += 1) send(`${claim}`);
   clock.pass(30_000);
-  assert.equal(given.length, 48);
+  assert.equal(pending.length, 48);
   for (let waitedMs = 0; waitedMs < 10_000; waitedMs += 10) {
-    for (const { write } of given.splice(0)) write();
+    for (const { write } of pending.splice(0)) write();
     clock.pass(10);
   }
-  assert.equal(written.length, 48, 'all of them leave');
-  assert.ok(busiestOf(written) <= 10, `${busiestOf(written)} in one second`);
+  assert.equal(written.length, 48, 'all callbacks are sent');
+  assert.ok(peakCountOf(written) <= 10, `${peakCountOf(written)} in one second`);
 });
 
-test('one that takes long to connect does not leave together with the next', () => {
-  const clock = steppedClock(START_MS);
-  const { given, written, send } = over(clock, { isHeld: true, rateOf: () => ({ count: 2, perMs: 1_000 }) });
+test('the rate pacer keeps the rate when one callback is slow to connect', () => {
+  const clock = createSteppedClock(START_MS);
+  const { pending, written, send } = createPacer(clock, {
+    isBlocked: true,
+    rateOf: () => ({ count: 2, perMs: 1_000 }),
+  });
   for (const key of ['slow', 'b', 'c', 'd']) send(key);
   for (let waitedMs = 0; waitedMs < 4_000; waitedMs += 5) {
-    for (const one of given.splice(0))
-      if (one.key === 'slow' && waitedMs < 1_000) given.push(one);
+    for (const one of pending.splice(0))
+      if (one.key === 'slow' && waitedMs < 1_000) pending.push(one);
       else one.write();
     clock.pass(5);
   }
   assert.equal(written.length, 4);
-  assert.ok(busiestOf(written) <= 2, written.join(' '));
+  assert.ok(peakCountOf(written) <= 2, written.join(' '));
 });
 
-test('one limit does not wait for another, and what is taken back is not sent', async () => {
-  const clock = steppedClock(START_MS);
-  const { sender, written, withheld, send } = over(clock);
+test('the rate pacer keeps limits independent, and does not send withheld callbacks', async () => {
+  const clock = createSteppedClock(START_MS);
+  const { sender, written, withheld, send } = createPacer(clock);
   send('a1', 'a');
   send('b1', 'b');
   send('a2', 'a');
@@ -134,33 +140,33 @@ test('one limit does not wait for another, and what is taken back is not sent', 
   assert.equal(written.length, 2);
 });
 
-test('a node that stood still does not send at once what waited meanwhile', () => {
-  const clock = steppedClock(START_MS);
-  let stoodStillMs = 0;
-  const { written, send } = over({ ...clock, monotonicMs: () => clock.monotonicMs() + stoodStillMs } as SteppedClock);
+test('the rate pacer sends no burst after a stall', () => {
+  const clock = createSteppedClock(START_MS);
+  let stallMs = 0;
+  const { written, send } = createPacer({ ...clock, monotonicMs: () => clock.monotonicMs() + stallMs } as SteppedClock);
   for (let claim = 0; claim < 5; claim += 1) send(`${claim}`);
-  stoodStillMs = 500;
+  stallMs = 500;
   clock.pass(1_000);
   assert.equal(written.length, 5);
   for (const [at, atMs] of written.slice(1).entries()) assert.ok(atMs - (written[at] ?? 0) >= 100, written.join(' '));
 });
 
-test('a rate that was raised counts at once', () => {
-  const clock = steppedClock(START_MS);
+test('the rate pacer applies a raised rate immediately', () => {
+  const clock = createSteppedClock(START_MS);
   let rate = { count: 1, perMs: 3_600_000 };
-  const { written, send } = over(clock, { rateOf: () => rate });
+  const { written, send } = createPacer(clock, { rateOf: () => rate });
   for (const key of ['a', 'b', 'c']) send(key);
   clock.pass(60_000);
   assert.equal(written.length, 1);
-  rate = TEN;
+  rate = TEN_PER_SECOND;
   clock.pass(1_000);
   assert.equal(written.length, 3);
 });
 
-test('what another node sends by now is left to it', async () => {
-  const clock = steppedClock(START_MS);
+test('the rate pacer withholds queued callbacks when another node becomes the limit’s owner', async () => {
+  const clock = createSteppedClock(START_MS);
   let firstMs: number | null = 0;
-  const { written, withheld, send } = over(clock, { firstAtMs: () => firstMs });
+  const { written, withheld, send } = createPacer(clock, { firstAtMs: () => firstMs });
   for (const key of ['a', 'b']) send(key);
   firstMs = null;
   clock.pass(1_000);

@@ -1,110 +1,110 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../../src/clock.ts';
-import { REPORT_AGAIN_MS } from '../../../src/node/limits.ts';
-import type { InHand } from '../../../src/node/sending/attempts-in-hand.ts';
+import { REPORT_RETRY_MS } from '../../../src/node/limits.ts';
+import type { InFlightAttempt } from '../../../src/node/sending/attempts-in-hand.ts';
 import {
-  Reporting,
-  type ReportingOptions,
-  TellingOutcomes,
-  type TellingOutcomesOptions,
+  ResultHandler,
+  type ResultHandlerOptions,
+  ResultReporter,
+  type ResultReporterOptions,
 } from '../../../src/node/sending/reporting.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { Scenario } from '../../tasks/scenario.ts';
-import { ANSWERED } from '../sending-over.ts';
-import { steppedClock } from '../stepped-clock.ts';
+import { OK_RESPONSE } from '../sending-over.ts';
+import { createSteppedClock } from '../stepped-clock.ts';
 
-/** A leader that hears how the only attempt ended, but whose log accepts nothing. */
-function hearing(transfer: object | null) {
+/** Creates a leader's result handler with one open attempt, and a log that never commits. */
+function createResultHandler(transfer: object | null) {
   const scenario = new Scenario().create();
   scenario.at(scenario.task.nextAtMs ?? 0);
   assert.ok(scenario.claim() !== null);
-  const ended: unknown[] = [];
-  const reporting = new Reporting({
+  const onRequestEnded: unknown[] = [];
+  const handler = new ResultHandler({
     projection: { entities: scenario.state, findMissing: () => [] },
     replica: {
       core: { transfer },
       propose() {},
     },
     clock: systemClock,
-    decideEnd: () => [],
-    ended: (...about: unknown[]) => ended.push(about),
-  } as unknown as ReportingOptions);
+    decideResult: () => [],
+    onRequestEnded: (...args: unknown[]) => onRequestEnded.push(args),
+  } as unknown as ResultHandlerOptions);
   const report = (attempt: number): void =>
-    void reporting.decide({ taskId: scenario.taskId, run: 1, attempt, outcome: ANSWERED });
-  return { scenario, ended, report };
+    void handler.decide({ taskId: scenario.taskId, run: 1, attempt, outcome: OK_RESPONSE });
+  return { scenario, onRequestEnded, report };
 }
 
-test('the place at a target is free once its holder said that the request is over, and before that is committed', () => {
-  const { scenario, ended, report } = hearing(null);
+test('the leader frees a target’s slot when the result is reported, before it is committed', () => {
+  const { scenario, onRequestEnded, report } = createResultHandler(null);
   report(2);
-  assert.deepEqual(ended, [], 'no such attempt is open');
+  assert.deepEqual(onRequestEnded, [], 'no such attempt is open');
   report(1);
-  assert.deepEqual(ended, [[scenario.taskId, 1, true, 'n1']]);
+  assert.deepEqual(onRequestEnded, [[scenario.taskId, 1, true, 'n1']]);
 });
 
-test('when another run of the task was told of first, it is decided again what is told of this one', async () => {
-  const { scenario } = hearing(null);
+test('the leader decides a result again if a concurrent run changed the task’s notification state', async () => {
+  const { scenario } = createResultHandler(null);
   for (const type of ['failure-untold', 'failure-told']) {
     const outcomes = [{ kind: 'not-applied', failed: { type } }, { kind: 'applied' }];
-    const reporting = new Reporting({
+    const handler = new ResultHandler({
       projection: { entities: scenario.state, findMissing: () => [] },
       replica: { core: {}, propose: (_: unknown, settle: (outcome: unknown) => void) => settle(outcomes.shift()) },
       clock: systemClock,
-      decideEnd: () => ['pair'],
-      ended() {},
-    } as unknown as ReportingOptions);
-    await reporting.decide({ taskId: scenario.taskId, run: 1, attempt: 1, outcome: ANSWERED });
+      decideResult: () => ['pair'],
+      onRequestEnded() {},
+    } as unknown as ResultHandlerOptions);
+    await handler.decide({ taskId: scenario.taskId, run: 1, attempt: 1, outcome: OK_RESPONSE });
     assert.deepEqual(outcomes, []);
   }
 });
 
-test('a report of a target that did not reach the leader is not taken, because nobody would repeat it', async () => {
-  const reporting = new Reporting({
+test('a job report is not acknowledged when the leader is overloaded, because no node would retry it', async () => {
+  const handler = new ResultHandler({
     clock: systemClock,
     leadership: { mayDecide: false },
-    asking: { ask: async () => ({ kind: 'overloaded' }) },
-    nextAskId: () => 'ask',
-  } as unknown as ReportingOptions);
-  const about = { taskId: '1' as TaskId, run: 1, attempt: 1 };
+    leaderClient: { call: async () => ({ kind: 'overloaded' }) },
+    nextRpcId: () => 'ask',
+  } as unknown as ResultHandlerOptions);
+  const ref = { taskId: '1' as TaskId, run: 1, attempt: 1 };
   const job = { kind: 'job', status: 'running', progress: null, message: null } as const;
-  assert.equal(await reporting.report({ ...about, outcome: job }), false);
-  assert.equal(await reporting.report({ ...about, outcome: ANSWERED }), true, 'its node repeats it after a while');
+  assert.equal(await handler.report({ ...ref, outcome: job }), false);
+  assert.equal(await handler.report({ ...ref, outcome: OK_RESPONSE }), true, 'the node retries its own results later');
 });
 
-test('while leadership is to move, its holder stays known: nothing is committed, and it may be lost', () => {
-  const { ended, report } = hearing({});
+test('during a leadership transfer, a reported result does not free its slot', () => {
+  const { onRequestEnded, report } = createResultHandler({});
   report(1);
-  assert.deepEqual(ended, []);
+  assert.deepEqual(onRequestEnded, []);
 });
 
-test('a result is told again until its attempt has ended, and at once where no leader took it (I7)', async () => {
-  const { scenario } = hearing(null);
-  const clock = steppedClock(scenario.nowMs);
-  const later = () => new Promise<void>((resolve) => setImmediate(resolve));
-  let told = 0;
-  let isOver = false;
-  const telling = new TellingOutcomes({
+test('a result is reported until its attempt has ended, and retried immediately if no leader accepted it (I7)', async () => {
+  const { scenario } = createResultHandler(null);
+  const clock = createSteppedClock(scenario.nowMs);
+  const nextTick = () => new Promise<void>((resolve) => setImmediate(resolve));
+  let reportCount = 0;
+  let isFinished = false;
+  const reporter = new ResultReporter({
     clock,
     projection: { readExecution: async () => scenario.run(1) },
     async report() {
-      told += 1;
-      return told > 1;
+      reportCount += 1;
+      return reportCount > 1;
     },
     failed: assert.fail,
-  } as unknown as TellingOutcomesOptions);
-  const about = { taskId: scenario.taskId, run: 1, attempt: 1 };
-  const inHand = { ...about, over: false, tellOver: null, isGivenBack: false } as unknown as InHand;
-  telling.tell(inHand, { ...about, outcome: ANSWERED }, () => {
-    isOver = true;
+  } as unknown as ResultReporterOptions);
+  const ref = { taskId: scenario.taskId, run: 1, attempt: 1 };
+  const entry = { ...ref, isFinished: false, notifyFinished: null, isReturned: false } as unknown as InFlightAttempt;
+  reporter.submit(entry, { ...ref, outcome: OK_RESPONSE }, () => {
+    isFinished = true;
   });
-  await later();
-  assert.equal(told, 2);
-  clock.pass(REPORT_AGAIN_MS);
-  await later();
-  assert.deepEqual([told, isOver], [3, false]);
-  inHand.over = true;
-  inHand.tellOver?.();
-  await telling.idle();
-  assert.deepEqual([told, isOver], [3, true]);
+  await nextTick();
+  assert.equal(reportCount, 2);
+  clock.pass(REPORT_RETRY_MS);
+  await nextTick();
+  assert.deepEqual([reportCount, isFinished], [3, false]);
+  entry.isFinished = true;
+  entry.notifyFinished?.();
+  await reporter.idle();
+  assert.deepEqual([reportCount, isFinished], [3, true]);
 });

@@ -1,48 +1,48 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { RESULTS_GATHERED_MS } from '../../../src/node/limits.ts';
-import { ResultsTogether } from '../../../src/node/sending/reporting.ts';
-import { steppedClock } from '../stepped-clock.ts';
+import { RESULT_BATCH_WINDOW_MS } from '../../../src/node/limits.ts';
+import { ResultBatcher } from '../../../src/node/sending/reporting.ts';
+import { createSteppedClock } from '../stepped-clock.ts';
 
-function gathering() {
-  const clock = steppedClock(0);
-  const together = new ResultsTogether(clock);
+function createBatcher() {
+  const clock = createSteppedClock(0);
+  const batcher = new ResultBatcher(clock);
   const reported: string[] = [];
-  return { clock, together, reported, add: (name: string) => together.add(() => reported.push(name)) };
+  return { clock, batcher, reported, add: (name: string) => batcher.add(() => reported.push(name)) };
 }
 
-test('a result that comes alone is reported at once, and those soon after it together', () => {
-  const { clock, reported, add } = gathering();
+test('an isolated result is reported immediately, and results that closely follow it are batched', () => {
+  const { clock, reported, add } = createBatcher();
   add('a');
   assert.deepEqual(reported, ['a']);
   add('b');
-  clock.pass(RESULTS_GATHERED_MS / 2);
+  clock.pass(RESULT_BATCH_WINDOW_MS / 2);
   add('c');
   assert.deepEqual(reported, ['a']);
-  clock.pass(RESULTS_GATHERED_MS / 2);
+  clock.pass(RESULT_BATCH_WINDOW_MS / 2);
   assert.deepEqual(reported, ['a', 'b', 'c']);
   add('d');
   assert.equal(reported.length, 3, 'the last ones were reported only just now');
-  clock.pass(RESULTS_GATHERED_MS);
-  clock.pass(RESULTS_GATHERED_MS);
+  clock.pass(RESULT_BATCH_WINDOW_MS);
+  clock.pass(RESULT_BATCH_WINDOW_MS);
   add('e');
   assert.deepEqual(reported.slice(3), ['d', 'e']);
 });
 
-test('a node that ends, and a clock that is moved by hand, wait for no further results', () => {
-  const { together, reported, add } = gathering();
+test('flushing the result batcher reports all pending results immediately', () => {
+  const { batcher, reported, add } = createBatcher();
   for (const name of ['a', 'b', 'c']) add(name);
-  together.release();
+  batcher.flush();
   assert.deepEqual(reported, ['a', 'b', 'c']);
 });
 
-test('results that went along with another write let the next ones wait for their full time', () => {
-  const { clock, together, reported, add } = gathering();
+test('flushing the result batcher restarts the batching window', () => {
+  const { clock, batcher, reported, add } = createBatcher();
   for (const name of ['a', 'b']) add(name);
-  clock.pass(RESULTS_GATHERED_MS - 1);
-  together.release();
+  clock.pass(RESULT_BATCH_WINDOW_MS - 1);
+  batcher.flush();
   add('c');
-  clock.pass(RESULTS_GATHERED_MS - 1);
+  clock.pass(RESULT_BATCH_WINDOW_MS - 1);
   assert.deepEqual(reported, ['a', 'b']);
   clock.pass(1);
   assert.deepEqual(reported, ['a', 'b', 'c']);

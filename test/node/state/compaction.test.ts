@@ -12,8 +12,8 @@ const bounds: CompactionBounds = {
   compacted: () => {},
 };
 
-/** Stand-ins for log and projection, with only what a compaction uses. */
-function arranged(sizeBytes: number, copy: () => Promise<{ index: number }>) {
+/** Creates a compaction with minimal stubs for the log and the projection. */
+function setUp(sizeBytes: number, copy: () => Promise<{ index: number }>) {
   const calls: string[] = [];
   let slices = 3;
   const log = {
@@ -33,50 +33,50 @@ function arranged(sizeBytes: number, copy: () => Promise<{ index: number }>) {
       return copy();
     },
   } as unknown as Projection;
-  const postponed: Error[] = [];
+  const onPostponed: Error[] = [];
   const compact = createCompaction({
     log,
     projection,
     snapshotFile: 'snapshot.db',
     stateBytes: () => 0,
     clock: systemClock,
-    postponed: (error) => postponed.push(error),
+    onPostponed: (error) => onPostponed.push(error),
   });
-  return { calls, postponed, compact };
+  return { calls, onPostponed, compact };
 }
 
-test('a log within its bound is left alone; the state is copied once all the same, which verifies it', async () => {
-  const { calls, compact } = arranged(LOG_BYTES_MAX, async () => ({ index: 7 }));
+test('a log within its size limit is not compacted, but the state is copied once to verify it', async () => {
+  const { calls, compact } = setUp(LOG_BYTES_MAX, async () => ({ index: 7 }));
   for (let round = 0; round < 3; round += 1) await compact(bounds, () => false);
   assert.deepEqual(calls, ['copy snapshot.db']);
 });
 
-test('a larger log is cut only behind a copy of the state, slice by slice', async () => {
-  const { calls, compact } = arranged(LOG_BYTES_MAX + 1, async () => ({ index: 7 }));
+test('an oversized log is compacted in batches, and only after a snapshot is written', async () => {
+  const { calls, compact } = setUp(LOG_BYTES_MAX + 1, async () => ({ index: 7 }));
   await compact(bounds, () => false);
   assert.deepEqual(calls, ['copy snapshot.db', 'compact 7', 'compact 7', 'compact 7']);
 });
 
-test('no state is copied while a member holds the log back at its base', async () => {
-  const { calls, compact } = arranged(LOG_BYTES_MAX + 1, async () => ({ index: 7 }));
+test('no snapshot is written while a lagging member holds compaction back at the log base', async () => {
+  const { calls, compact } = setUp(LOG_BYTES_MAX + 1, async () => ({ index: 7 }));
   const heldBack = { ...bounds, compactableThrough: () => 0 };
-  // Only the compaction soon after a start is made anyway.
-  for (const anyway of [false, false, true]) await compact(heldBack, () => false, anyway);
+  // Only the compaction shortly after startup is forced.
+  for (const force of [false, false, true]) await compact(heldBack, () => false, force);
   assert.deepEqual(calls, ['copy snapshot.db']);
 });
 
-test('a copy that cannot be made postpones: it is said, tried again later, and nothing is cut', async () => {
-  const { calls, postponed, compact } = arranged(LOG_BYTES_MAX + 1, async () => {
+test('a failed snapshot is reported and postpones compaction, and no entries are removed', async () => {
+  const { calls, onPostponed, compact } = setUp(LOG_BYTES_MAX + 1, async () => {
     throw new Error('no space');
   });
   await compact(bounds, () => false);
   await compact(bounds, () => false);
   assert.deepEqual(calls, ['copy snapshot.db']);
-  assert.equal(postponed.length, 1);
+  assert.equal(onPostponed.length, 1);
 });
 
-test('a node that stops cuts no further', async () => {
-  const { calls, compact } = arranged(LOG_BYTES_MAX + 1, async () => ({ index: 7 }));
+test('a stopping node does not compact the log after the snapshot', async () => {
+  const { calls, compact } = setUp(LOG_BYTES_MAX + 1, async () => ({ index: 7 }));
   await compact(bounds, () => true);
   assert.deepEqual(calls, ['copy snapshot.db']);
 });

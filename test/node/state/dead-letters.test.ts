@@ -1,20 +1,27 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { DEAD_LETTERS_PER_TASK_MAX, RETENTION_BATCH } from '../../../src/node/limits.ts';
-import { DeadLetters } from '../../../src/node/state/housekeeping.ts';
+import { DEAD_LETTERS_PER_TASK_MAX, RETENTION_BATCH_SIZE } from '../../../src/node/limits.ts';
+import { DeadLetterPruner } from '../../../src/node/state/housekeeping.ts';
 import type { Projection } from '../../../src/store/state/projection.ts';
 import type { EntryContent } from '../../../src/tasks/entry.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 
 const TASK = '1' as TaskId;
 
-/** Runs one task, whose runs fail if `fails` says so, and prunes after every tenth run. */
-async function keptOf(fails: (run: number) => boolean, runs: number, before: readonly number[] = []): Promise<number> {
-  let kept = [...before];
-  const deadLetters = new DeadLetters();
+/**
+ * Simulates a task whose runs fail according to `fails`, pruning after every tenth run. Returns the number of retained
+ * dead letters.
+ */
+async function countRetained(
+  fails: (run: number) => boolean,
+  runs: number,
+  before: readonly number[] = [],
+): Promise<number> {
+  let retained = [...before];
+  const deadLetters = new DeadLetterPruner();
   const projection = {
     listExecutions: async (_: TaskId, beforeRun: number, limit: number) =>
-      kept
+      retained
         .filter((run) => run < beforeRun)
         .toSorted((a, b) => b - a)
         .slice(0, limit)
@@ -22,7 +29,7 @@ async function keptOf(fails: (run: number) => boolean, runs: number, before: rea
   } as unknown as Projection;
   for (let run = before.length + 1; run <= runs; run += 1) {
     if (fails(run)) {
-      kept.push(run);
+      retained.push(run);
       const event = { type: 'ExecutionFailed', taskId: TASK, run };
       deadLetters.applied({ pairs: [{ events: [event] }] } as unknown as EntryContent);
     }
@@ -30,11 +37,11 @@ async function keptOf(fails: (run: number) => boolean, runs: number, before: rea
     for (const { events } of await deadLetters.prune(projection)) {
       for (const event of events) {
         assert.equal(event.type, 'HistoryPruned');
-        if (event.type === 'HistoryPruned') kept = kept.filter((one) => !event.runs.includes(one));
+        if (event.type === 'HistoryPruned') retained = retained.filter((one) => !event.runs.includes(one));
       }
     }
   }
-  return kept.length;
+  return retained.length;
 }
 
 const patterns: Readonly<Record<string, (run: number) => boolean>> = {
@@ -45,14 +52,14 @@ const patterns: Readonly<Record<string, (run: number) => boolean>> = {
 };
 
 for (const [pattern, fails] of Object.entries(patterns)) {
-  test(`the dead letters of a task that fails at ${pattern} are bounded`, async () => {
-    const kept = await keptOf(fails, 8_000);
-    assert.ok(kept <= DEAD_LETTERS_PER_TASK_MAX + RETENTION_BATCH, `${kept} are kept`);
-    assert.ok(kept > 100, `only ${kept} are kept`);
+  test(`dead letters stay bounded for a task with this failure pattern: ${pattern}`, async () => {
+    const retained = await countRetained(fails, 8_000);
+    assert.ok(retained <= DEAD_LETTERS_PER_TASK_MAX + RETENTION_BATCH_SIZE, `${retained} are kept`);
+    assert.ok(retained > 100, `only ${retained} are kept`);
   });
 }
 
-test('what was left by an earlier version goes, too', async () => {
+test('dead letters left by an earlier version are also pruned', async () => {
   const before = Array.from({ length: 6_000 }, (_, at) => at + 1);
-  assert.ok((await keptOf(() => true, 7_000, before)) <= DEAD_LETTERS_PER_TASK_MAX + RETENTION_BATCH);
+  assert.ok((await countRetained(() => true, 7_000, before)) <= DEAD_LETTERS_PER_TASK_MAX + RETENTION_BATCH_SIZE);
 });

@@ -1,45 +1,47 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../../src/clock.ts';
-import type { PeerNote } from '../../../src/node/log/peer-notes.ts';
-import { Mending, type NodeMendingOptions } from '../../../src/node/state/mending.ts';
+import type { RpcMessage } from '../../../src/node/log/peer-notes.ts';
+import { StateRepair, type StateRepairOptions } from '../../../src/node/state/mending.ts';
 import type { Configuration, MemberId } from '../../../src/raft/types.ts';
 
-const asked = { kind: 'state-asked', snapshotId: null, offset: 0, fromIndex: 0 } as const;
+const stateRequest = { kind: 'state-asked', snapshotId: null, offset: 0, fromIndex: 0 } as const;
 
-test('a member gives its state to others, and to nobody while it is damaged itself', async () => {
+test('a member serves its state to other members, but not while its own state is corrupt', async () => {
   const configuration = {
     members: ['n1', 'n2'].map((nodeId) => ({ nodeId, instance: 'a', kind: 'voter' })),
   } as unknown as Configuration;
-  const said: PeerNote[] = [];
-  let damaged: (damage: Error) => Promise<void> = async () => {};
-  const mending = new Mending({
+  const sent: RpcMessage[] = [];
+  let onCorruption: (corruption: Error) => Promise<void> = async () => {};
+  const stateRepair = new StateRepair({
     replica: { core: { self: 'n1/a', configuration, configurations: [{ index: 0, configuration }], appliedIndex: 7 } },
     projection: {
-      setRepairHandler(mend: typeof damaged) {
-        damaged = mend;
+      setRepairHandler(repair: typeof onCorruption) {
+        onCorruption = repair;
       },
     },
     snapshots: {
       make: async () => ({ snapshotId: 's', index: 7, term: 1, bytes: 3 }),
       read: async () => ({ data: Buffer.from('abc'), checksum: 1 }),
     },
-    stateMender: { mend: () => new Promise(() => {}), lostTasks: () => ({ tasks: [], file: '' }) },
+    stateRepairer: { repair: () => new Promise(() => {}), lostTasks: () => ({ tasks: [], file: '' }) },
     clock: systemClock,
-    events: { mending() {} },
+    events: { stateRepair() {} },
     isStopping: () => false,
-    send: (_: MemberId, note: PeerNote) => said.push(note),
-  } as unknown as NodeMendingOptions);
-  const ask = async (from: string): Promise<readonly PeerNote[]> => {
-    said.length = 0;
-    mending.noted(from as MemberId, asked);
-    await new Promise((turned) => setImmediate(turned));
-    return [...said];
+    send: (_: MemberId, note: RpcMessage) => sent.push(note),
+  } as unknown as StateRepairOptions);
+  const requestState = async (from: string): Promise<readonly RpcMessage[]> => {
+    sent.length = 0;
+    stateRepair.handleMessage(from as MemberId, stateRequest);
+    await new Promise((resolve) => setImmediate(resolve));
+    return [...sent];
   };
-  assert.deepEqual(await ask('n2/a'), [{ kind: 'state-told', piece: null }], 'a copy is being made');
+  assert.deepEqual(await requestState('n2/a'), [{ kind: 'state-told', piece: null }], 'a copy is being made');
   const head = { snapshotId: 's', index: 7, term: 1, bytes: 3, configuration };
-  assert.deepEqual(await ask('n2/a'), [{ kind: 'state-told', piece: { head, offset: 0, data: 'YWJj', checksum: 1 } }]);
-  assert.deepEqual(await ask('n3/a'), [], 'it is no member');
-  void damaged(new Error('a row is damaged'));
-  assert.deepEqual(await ask('n2/a'), []);
+  assert.deepEqual(await requestState('n2/a'), [
+    { kind: 'state-told', piece: { head, offset: 0, data: 'YWJj', checksum: 1 } },
+  ]);
+  assert.deepEqual(await requestState('n3/a'), [], 'it is no member');
+  void onCorruption(new Error('a row is damaged'));
+  assert.deepEqual(await requestState('n2/a'), []);
 });

@@ -4,18 +4,18 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { test } from 'node:test';
 import { removeOwn } from '../../../ops/scripts/remove-own.mjs';
-import { nodeOn } from '../running-node.ts';
+import { startReadyNode } from '../running-node.ts';
 
-test('a backup begins with what a kill left of earlier ones: as large as the state, it would stay for good', async () => {
+test('an online backup first removes the unfinished backups that a kill left behind', async () => {
   const path = mkdtempSync(join(tmpdir(), 'xcron-node-'));
   const folder = join(path, 'backups');
   mkdirSync(folder);
-  const [whole, cut, others] = ['n1-1.backup', 'n1-2.backup.unfinished', 'mine.backup.unfinished'];
-  for (const name of [whole, cut, `${cut}.new`, others]) writeFileSync(join(folder, name), '');
-  const node = await nodeOn(path);
-  const made = await node.backUp();
+  const [finished, unfinished, unrelated] = ['n1-1.backup', 'n1-2.backup.unfinished', 'mine.backup.unfinished'];
+  for (const name of [finished, unfinished, `${unfinished}.new`, unrelated]) writeFileSync(join(folder, name), '');
+  const node = await startReadyNode(path);
+  const backup = await node.backUp();
   await node.stop();
-  assert.ok(made.ok, JSON.stringify(made));
-  assert.deepEqual(readdirSync(folder).sort(), [basename(made.value.file), whole, others].sort());
+  assert.ok(backup.ok, JSON.stringify(backup));
+  assert.deepEqual(readdirSync(folder).sort(), [basename(backup.value.file), finished, unrelated].sort());
   removeOwn(path);
 });

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Replica } from '../../../src/node/log/replica.ts';
-import { DeadLetters, retain } from '../../../src/node/state/housekeeping.ts';
+import { DeadLetterPruner, enforceRetention } from '../../../src/node/state/housekeeping.ts';
 import type { LogDecision } from '../../../src/tasks/entry.ts';
 import { FINISHED_TASK_RETENTION_MS } from '../../../src/tasks/limits.ts';
 import { rowOfTaskKey } from '../../../src/tasks/task-key.ts';
@@ -9,7 +9,7 @@ import { applyToProjection } from '../../contract/projection.ts';
 import { openMemoryProjection } from '../../sim/memory/memory-projection.ts';
 import { Scenario } from '../../tasks/scenario.ts';
 
-test('a key goes with the last task that had it, and stays with a later one', async () => {
+test('retention removes a task key with its last task, and keeps it if a newer task has it', async () => {
   const given = new Scenario();
   for (const key of ['gone', 'kept']) {
     given.create({ key });
@@ -31,7 +31,7 @@ test('a key goes with the last task that had it, and stays with a later one', as
       last = last.then(() => propose(pair)).then(() => settle({ kind: 'applied', index: given.entries.length }));
     },
   };
-  await retain(projection, replica as unknown as Replica, new DeadLetters());
+  await enforceRetention(projection, replica as unknown as Replica, new DeadLetterPruner());
   assert.equal(given.state.tasks.size, 1);
   assert.equal(await projection.readKey(rowOfTaskKey('gone')), undefined);
   assert.equal((await projection.readKey(rowOfTaskKey('kept')))?.taskId, kept);

@@ -1,28 +1,28 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readNote } from '../../../src/node/log/peer-notes.ts';
+import { parseRpcMessage } from '../../../src/node/log/peer-notes.ts';
 import type { TracePage } from '../../../src/node/log/tracing.ts';
 import { until } from '../../whole/serving.ts';
 import { withCluster } from '../cluster-steps.ts';
 
-test('any node shows what every member traced, from where one stopped, and that one does not answer', () =>
+test('any node can page through the trace of another member, and gets null if it is unreachable', () =>
   withCluster(async (cluster) => {
-    const [asked, other] = cluster.nodes();
-    assert.ok(asked !== undefined && other !== undefined);
-    const past = await asked.node.traceOf(other.nodeId, null, { fromMs: 0, untilMs: Number.MAX_SAFE_INTEGER });
+    const [local, other] = cluster.nodes();
+    assert.ok(local !== undefined && other !== undefined);
+    const past = await local.node.readTrace(other.nodeId, null, { fromMs: 0, untilMs: Number.MAX_SAFE_INTEGER });
     assert.ok(past?.lines.some((line) => line.what === 'step' && (line.moves?.length ?? 0) > 0));
-    assert.equal(other.node.tracing.isOn, false);
-    const look = async (page: TracePage | null): Promise<TracePage> => {
+    assert.equal(other.node.tracer.isOn, false);
+    const fetchPage = async (page: TracePage | null): Promise<TracePage> => {
       const line = page?.lines.at(-1)?.line ?? 0;
       return (
-        (await asked.node.traceOf(other.nodeId, page === null ? null : { epoch: page.epoch, line })) ?? assert.fail()
+        (await local.node.readTrace(other.nodeId, page === null ? null : { epoch: page.epoch, line })) ?? assert.fail()
       );
     };
-    let page = await look(null);
-    assert.equal(other.node.tracing.isOn, true);
+    let page = await fetchPage(null);
+    assert.equal(other.node.tracer.isOn, true);
     await until(
       async () => {
-        const next = await look(page.lines.length === 0 ? null : page);
+        const next = await fetchPage(page.lines.length === 0 ? null : page);
         const [first] = next.lines;
         if (page.lines.length > 0 && first !== undefined) assert.equal(first.line, (page.lines.at(-1)?.line ?? 0) + 1);
         if (next.lines.length > 0) page = next;
@@ -32,16 +32,16 @@ test('any node shows what every member traced, from where one stopped, and that 
       },
       () => JSON.stringify(page),
     );
-    // This position is from another start of that node, and so its line number means nothing.
-    const anew = await asked.node.traceOf(other.nodeId, { epoch: page.epoch + 1, line: 1_000_000 });
-    assert.equal(anew?.epoch, page.epoch);
-    assert.ok((anew?.lines.length ?? 0) > 0);
-    assert.equal(await asked.node.traceOf('n9', null), null);
+    // This cursor is from another incarnation of that node, so its record number is meaningless.
+    const restarted = await local.node.readTrace(other.nodeId, { epoch: page.epoch + 1, line: 1_000_000 });
+    assert.equal(restarted?.epoch, page.epoch);
+    assert.ok((restarted?.lines.length ?? 0) > 0);
+    assert.equal(await local.node.readTrace('n9', null), null);
     other.kill();
-    assert.equal(await asked.node.traceOf(other.nodeId, null), null);
+    assert.equal(await local.node.readTrace(other.nodeId, null), null);
   }));
 
-test('a note about traces that is none is not taken', () => {
+test('malformed trace RPC messages are rejected', () => {
   const page = { epoch: 1, skipped: 0, lines: [{ line: 1 }] };
   for (const note of [
     { kind: 'trace-asked', askId: 1, place: null },
@@ -49,7 +49,7 @@ test('a note about traces that is none is not taken', () => {
     { kind: 'trace-asked', askId: 1, place: null, span: { fromMs: 1, untilMs: 2 } },
     { kind: 'trace-told', askId: 1, page },
   ])
-    assert.notEqual(readNote(note), null, JSON.stringify(note));
+    assert.notEqual(parseRpcMessage(note), null, JSON.stringify(note));
   for (const note of [
     { kind: 'trace-asked', askId: 'x', place: null },
     { kind: 'trace-asked', askId: 1, place: 7 },
@@ -59,5 +59,5 @@ test('a note about traces that is none is not taken', () => {
     { kind: 'trace-told', askId: 1, page: { ...page, lines: 'all' } },
     { kind: 'trace-told', askId: 1, page: { ...page, lines: [null] } },
   ])
-    assert.equal(readNote(note), null, JSON.stringify(note));
+    assert.equal(parseRpcMessage(note), null, JSON.stringify(note));
 });

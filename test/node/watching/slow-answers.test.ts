@@ -1,22 +1,22 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { SlowAnswers } from '../../../src/node/watching/slow-answers.ts';
+import { SlowResponseCounter } from '../../../src/node/watching/slow-answers.ts';
 
-test('the targets that cost the most time come first, over several times too', () => {
-  const [one, other] = [new SlowAnswers(), new SlowAnswers()];
+test('slow targets are ordered by total response time, also after merging two periods', () => {
+  const [one, other] = [new SlowResponseCounter(), new SlowResponseCounter()];
   one.add('https://a', 1_000);
   one.add('https://b', 5_000);
   other.add('https://a', 3_000);
   other.add('https://a', 5_000);
-  one.join(other);
+  one.merge(other);
   assert.deepEqual(one.targets(), [
     { target: 'https://a', answers: 3, meanMs: 3_000, maxMs: 5_000 },
     { target: 'https://b', answers: 1, meanMs: 5_000, maxMs: 5_000 },
   ]);
 });
 
-test('of very many targets, the slowest are kept', () => {
-  const slow = new SlowAnswers();
+test('only the five slowest of many targets are reported', () => {
+  const slow = new SlowResponseCounter();
   slow.add('https://slow', 9_000);
   for (let at = 0; at < 1_000; at += 1) slow.add(`https://t${at}`, 1_000 + at);
   slow.add('https://slower', 10_000);

@@ -9,15 +9,15 @@ import { Statistics } from '../../../src/node/watching/statistics.ts';
 import { draft } from '../../tasks/scenario.ts';
 import { until } from '../../whole/serving.ts';
 import { openSink } from '../../whole/sink.ts';
-import { by, create, nodeOn } from '../running-node.ts';
+import { by, createTaskOn, startReadyNode } from '../running-node.ts';
 
-test('a node counts what the cluster does, and from zero again after a restart', async () => {
+test('node statistics count created tasks and runs, and reset after a restart', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-stats-'));
   const sink = await openSink();
-  let node: SchedulerNode = await nodeOn(directory);
+  let node: SchedulerNode = await startReadyNode(directory);
   try {
     const { callback } = draft({});
-    const taskId = await create(node, { callback: { ...callback, url: sink.url } });
+    const taskId = await createTaskOn(node, { callback: { ...callback, url: sink.url } });
     for (let run = 0; run < 3; run += 1) await node.submit({ type: 'RunTask', taskId, version: null }, by);
     const total = () => node.statistics('hour').total;
     await until(
@@ -30,8 +30,8 @@ test('a node counts what the cluster does, and from zero again after a restart',
     const { sinceMs } = node.statistics('day');
     await node.stop();
 
-    node = await nodeOn(directory);
-    await create(node, {});
+    node = await startReadyNode(directory);
+    await createTaskOn(node, {});
     assert.deepEqual([total().created, total().fires], [1, 0]);
     assert.ok(node.statistics('day').sinceMs > sinceMs);
   } finally {
@@ -41,7 +41,7 @@ test('a node counts what the cluster does, and from zero again after a restart',
   }
 });
 
-test('answers that take a second count for their target, but not the ends of jobs', () => {
+test('responses of a second or more count as slow for their target, but job completions do not', () => {
   const definition = { callback: { url: 'https://api.example/billing?x=1' }, completion: 'answer' };
   const tasks = { 1: { definition }, 2: { definition: { ...definition, completion: 'report' } } };
   const entities = { meta: () => ({ logTimeMs: 1 }), task: (id) => tasks[id], execution: () => undefined };

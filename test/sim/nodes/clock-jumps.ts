@@ -1,4 +1,4 @@
-import { CLOCK_HEARD_MS, CLOCK_KNOWN_MS } from '../../../src/node/limits.ts';
+import { CLOCK_SAMPLE_TTL_MS, CLOCK_SAMPLE_WINDOW_MS } from '../../../src/node/limits.ts';
 import type { Random } from '../../../src/sim/random.ts';
 import type { NodeWorld } from './node-world.ts';
 
@@ -50,7 +50,7 @@ export function scheduleNodeClockJumps(world: NodeWorld, random: Random, isStopp
     world.wallOffsetMs.fill(0);
     // A leader keeps its samples of the faulty clock for this long. If another clock jumped sooner, two faulty clocks
     // would count.
-    world.queue.after(CLOCK_KNOWN_MS + 3 * CLOCK_HEARD_MS, jump);
+    world.queue.after(CLOCK_SAMPLE_TTL_MS + 3 * CLOCK_SAMPLE_WINDOW_MS, jump);
   };
   world.queue.after(random.between(INTERVAL_MS_MIN, INTERVAL_MS_MAX), jump);
 }

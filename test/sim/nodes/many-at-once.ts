@@ -1,4 +1,4 @@
-import type { OneOfMany } from '../../../src/node/api.ts';
+import type { BulkItemOutcome } from '../../../src/node/api.ts';
 import { assertRule } from '../checks/rule.ts';
 import type { NodeWorld } from './node-world.ts';
 import { buildCreateTask, type RandomActor, startRandomActor } from './now-and-then.ts';
@@ -69,7 +69,7 @@ export class BulkCreateWorkload {
     );
   }
 
-  #checkResult(name: string, outcome: OneOfMany): void {
+  #checkResult(name: string, outcome: BulkItemOutcome): void {
     if (outcome.outcome === 'unknown') return;
     if (outcome.outcome === 'committed') {
       this.counts.togetherCreated += 1;

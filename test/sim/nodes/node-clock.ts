@@ -1,5 +1,5 @@
 import type { Clock } from '../../../src/clock.ts';
-import { CLOCK_HEARD_MS, CLOCK_KNOWN_MS, WORD_LATE_MS_MAX } from '../../../src/node/limits.ts';
+import { CLOCK_SAMPLE_TTL_MS, CLOCK_SAMPLE_WINDOW_MS, MESSAGE_DELAY_MS_MAX } from '../../../src/node/limits.ts';
 import type { FailingDisk } from '../../../src/sim/disk.ts';
 import type { Host } from '../../../src/sim/host.ts';
 import type { HostedProcess } from '../../../src/sim/process.ts';
@@ -13,7 +13,7 @@ export const SIMULATION_START_MS = Date.UTC(2027, 0, 1);
  * wrong rate: first the leader extrapolates its peers' clocks, then the followers extrapolate the leader's. A slightly
  * wrong clock may also still count briefly after its correction.
  */
-export const CLOCK_DRIFT_MS_MAX = 2 * (CLOCK_KNOWN_MS + 2 * CLOCK_HEARD_MS) * 0.04 + WORD_LATE_MS_MAX;
+export const CLOCK_DRIFT_MS_MAX = 2 * (CLOCK_SAMPLE_TTL_MS + 2 * CLOCK_SAMPLE_WINDOW_MS) * 0.04 + MESSAGE_DELAY_MS_MAX;
 
 const TURN_MS_MAX = 0.3;
 

@@ -141,8 +141,8 @@ function whyNotConverged(world: NodeWorld): string | null {
  */
 function findLeakedWork(world: NodeWorld): string | null {
   for (const { nodeId, process } of activeHosts(world)) {
-    const { claimsInHand, requestsInFlight, parked } = process?.node.metrics() ?? {};
-    const openWork = { claimsInHand, requestsInFlight, parked };
+    const { activeClaims, requestsInFlight, parked } = process?.node.metrics() ?? {};
+    const openWork = { claimsInHand: activeClaims, requestsInFlight, parked };
     if (Object.values(openWork).some((count) => count !== 0)) return `${nodeId} has ${JSON.stringify(openWork)}`;
   }
   return world.dueTimes.findStuckExecution(Number.POSITIVE_INFINITY);

@@ -117,7 +117,7 @@ export class NodeProcess implements HostedProcess {
       planner: schedulePlanner,
       clock: world.clock,
       random: () => world.random.next(),
-      newKey: () => `chosen by ${host.nodeId} in its start ${disk.starts}`,
+      generateKey: () => `chosen by ${host.nodeId} in its start ${disk.starts}`,
       httpUrl: null,
       events: world.events,
       compact: async (bounds) => {
@@ -132,10 +132,10 @@ export class NodeProcess implements HostedProcess {
       },
       backUp: async () => refused('a disk in memory is not backed up'),
       group: 0,
-      startAbove: (incarnation) => {
+      setIncarnationFloor: (incarnation) => {
         disk.starts = Math.max(disk.starts, incarnation);
       },
-      closed: () => {},
+      onClosed: () => {},
     });
   }
 

@@ -162,7 +162,7 @@ export class NodeWorld implements FaultyWorld {
       process = this.#open(host);
     }
     host.process = process;
-    this.#file?.attach(process.node.tracing, () => this.queue.nowMs);
+    this.#file?.attach(process.node.tracer, () => this.queue.nowMs);
     this.note(host, 'started', host.disk.starts, 0);
     process.start();
   }
@@ -204,16 +204,16 @@ export class NodeWorld implements FaultyWorld {
   #events(host: NodeHost): NodeEvents {
     return {
       ...IGNORED_EVENTS,
-      lifeChanged: ({ state }) => this.note(host, state, 0, 0),
+      healthChanged: ({ state }) => this.note(host, state, 0, 0),
       roleChanged: (role, term) => {
         if (role === 'leader') this.counts.elections += 1;
         this.note(host, role, term, 0);
       },
-      otherProcess: () => {
+      duplicateProcessDetected: () => {
         host.isOutdated = false;
         this.#scheduleRestart(host, 0);
       },
-      dropped: (from, cause) => this.note(host, 'dropped', hashText(cause), 0, () => ({ from, cause })),
+      messageDropped: (from, cause) => this.note(host, 'dropped', hashText(cause), 0, () => ({ from, cause })),
       failed: (kind, error) => this.#failed(host, kind, error),
     };
   }

@@ -1,5 +1,5 @@
 import type { CallbackRequest } from '../../../src/dispatch/callback.ts';
-import { SEND_LEASE_OVER_MS } from '../../../src/node/limits.ts';
+import { SEND_LEASE_EXPIRY_WAIT_MS } from '../../../src/node/limits.ts';
 import type { CommandId } from '../../../src/tasks/command.ts';
 import type { NamedLimit } from '../../../src/tasks/operation.ts';
 import { assertRule } from '../checks/rule.ts';
@@ -14,7 +14,7 @@ import { buildCreateTask, type RandomActor, startRandomActor } from './now-and-t
 const PER_MS = 1_000;
 const CHANGED_CHANCE = 0.02;
 /** A partitioned node may keep using the old rate until its lease expires. */
-const PROPAGATION_MS = SEND_LEASE_OVER_MS + PER_MS;
+const PROPAGATION_MS = SEND_LEASE_EXPIRY_WAIT_MS + PER_MS;
 /** Together, the tasks stay below the lowest rate. */
 const TASKS_MAX = 4;
 const SCHEDULE = '*/5 * * * * *';

@@ -160,7 +160,7 @@ async function runScenario(fixture: Fixture, owners: readonly TaskOwner[]): Prom
         await clock.advance(faultMs);
         const to = startSpan(clock);
         if (fault === 'outage') {
-          cluster.goBy(movedPlanner);
+          cluster.usePlanner(movedPlanner);
           for (const nodeId of ['n1', 'n2', 'n3']) cluster.restart(nodeId);
           await waitForLeader(fixture);
         } else await advanceUntilSettled(fixture, operate(fixture, 'resume-scheduling'));

@@ -109,7 +109,7 @@ export async function simulateYear({ seed, tasks, days }: YearOptions): Promise<
     undefined,
     ({ taskId }) => byId.get(taskId)?.responseTimeMs ?? 0,
   );
-  cluster.compactFromNowOn();
+  cluster.enableCompaction();
   while (cluster.leader() === undefined) await clock.advance(100);
   for (const plan of planned) {
     const command = { type: 'CreateTask', draft: plan.draft, idempotency: null } as const;

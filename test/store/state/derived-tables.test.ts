@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { afterEach, beforeEach, test } from 'node:test';
 import Database from 'better-sqlite3';
 import { schedulePlanner } from '../../../src/node/due/schedule-planner.ts';
-import { foresee } from '../../../src/node/requests/overview.ts';
+import { computeForecast } from '../../../src/node/requests/overview.ts';
 import type { MissedCursor, MissedDueTimes } from '../../../src/store/state/projection.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import { TASK_RECORDS_KEPT } from '../../../src/tasks/limits.ts';
@@ -222,7 +222,7 @@ test('the forecast expands schedules over a day, and counts next runs when there
   const projection = await openManualFlushProjection(directory);
   for (const [at, content] of given.entries.entries()) await applyToProjection(projection, at + 1, content);
   await projection.flush();
-  const { fromMs, minutes, isComplete } = await foresee(projection, START_MS + 1, schedulePlanner);
+  const { fromMs, minutes, isComplete } = await computeForecast(projection, START_MS + 1, schedulePlanner);
   assert.equal(fromMs, START_MS);
   assert.ok(isComplete);
   assert.equal(minutes.length, 1_440);
@@ -230,7 +230,7 @@ test('the forecast expands schedules over a day, and counts next runs when there
   assert.equal(minutes[210], 1 + 6 + 3 + 5);
   assert.equal(minutes[240], 1 + 6 + 3);
   // There are more tasks than the index can hold, but the next run of each still counts.
-  const many = await foresee(
+  const many = await computeForecast(
     {
       dueSchedules: async () => ({
         rows: [{ schedule: given.task.definition.schedule, dueAtMs: START_MS + 3_600_000, tasks: 20_000 }],
