@@ -1,4 +1,4 @@
-import { CATALOGUE, ERROR_CODES } from '../../src/http/answers/error-catalogue.ts';
+import { ERROR_CATALOGUE, ERROR_CODES } from '../../src/http/answers/error-catalogue.ts';
 
 const HEAD = `# Errors
 
@@ -10,7 +10,7 @@ the kind, the message says the rest.
 
 export function errorsPage(): string {
   const sections = ERROR_CODES.map((code) => {
-    const { number, status, title, meaning, remedy, wholeServer } = CATALOGUE[code];
+    const { number, status, title, meaning, remedy, wholeServer } = ERROR_CATALOGUE[code];
     const original = wholeServer === true ? `${number}, status too` : String(number);
     return `## \`${code}\`\n\n${title}. Status ${status}; original API ${original}.\n\n${meaning}\n\nWhat to do: ${remedy}\n`;
   });

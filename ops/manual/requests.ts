@@ -1,25 +1,25 @@
 import { isDeepStrictEqual } from 'node:util';
 import { memberSchema } from '../../src/control/reading-verbs.ts';
 import * as answers from '../../src/http/answers/answer-schema.ts';
-import type { Operation } from '../../src/http/operation.ts';
-import { roleFor } from '../../src/http/permissions.ts';
+import type { ApiRoute } from '../../src/http/operation.ts';
+import { requiredRole } from '../../src/http/permissions.ts';
 import { createTaskBody } from '../../src/http/requests/task-schema.ts';
-import { PLAIN_OPERATIONS } from '../../src/http/routes/api-operations.ts';
-import { countsSchema } from '../../src/http/routes/statistics-operation.ts';
+import { BASE_ROUTES } from '../../src/http/routes/api-operations.ts';
+import { statisticsCountsSchema } from '../../src/http/routes/statistics-operation.ts';
 import { fieldRows, type Row, type Schema } from './fields.ts';
 import { code, sentence, table } from './markdown.ts';
 
 /** Answers that several requests can give. Each is described once. */
 const ANSWERS: readonly (readonly [title: string, schema: Schema])[] = [
   ['A task', answers.taskSchema],
-  ['A task in short', answers.namedTask],
+  ['A task in short', answers.taskReferenceSchema],
   ['A run', answers.executionSchema],
   ['A run in short', answers.lastRunSchema],
   ['A run and its task', answers.deadLetterSchema],
-  ['A range of missed due times', answers.missedSchema],
-  ['An entry of a task’s history', answers.recordSchema],
+  ['A range of missed due times', answers.missedRunsSchema],
+  ['An entry of a task’s history', answers.taskRecordSchema],
   ['A member of the cluster', memberSchema],
-  ['A summary of runs', countsSchema],
+  ['A summary of runs', statisticsCountsSchema],
   ['An error', answers.problemSchema],
 ];
 
@@ -27,10 +27,12 @@ const ANSWERS: readonly (readonly [title: string, schema: Schema])[] = [
 export function requestSections(): string {
   const index = table(
     ['request', 'what it does', 'role'],
-    PLAIN_OPERATIONS.map((operation) => [
+    BASE_ROUTES.map((operation) => [
       `[${code(nameOf(operation))}](#${anchorOf(nameOf(operation))})`,
       operation.summary,
-      operation.open === true ? '' : `${roleFor(operation)}${operation.ofAllTasks === true ? ', all tags' : ''}`,
+      operation.isPublic === true
+        ? ''
+        : `${requiredRole(operation)}${operation.coversAllTasks === true ? ', all tags' : ''}`,
     ]),
   );
   const answered = ANSWERS.map(([title, schema]) => {
@@ -43,7 +45,7 @@ export function requestSections(): string {
     `## ${FIELDS_TITLE}`,
     fieldTable(createTaskBody, true),
     '## Requests',
-    ...PLAIN_OPERATIONS.map(sectionOf),
+    ...BASE_ROUTES.map(sectionOf),
     '## Answers',
     ...answered,
   ].join('\n\n');
@@ -63,14 +65,14 @@ function see({ properties = {} }: Schema): { readonly link: string; readonly res
   return { link: linkTo(title), rest: { properties: Object.fromEntries(rest) } };
 }
 
-const nameOf = ({ method, path }: Operation): string => `${method} ${path}`;
+const nameOf = ({ method, path }: ApiRoute): string => `${method} ${path}`;
 const anchorOf = (title: string): string =>
   title
     .toLowerCase()
     .replace(/[^\p{L}\p{N} _-]/gu, '')
     .replaceAll(' ', '-');
 
-function sectionOf(operation: Operation): string {
+function sectionOf(operation: ApiRoute): string {
   const { query, headers = [], success, errors, summary } = operation;
   const inputs = [
     ...rowsOf(query ?? {}, true).map(([name, meaning]) => [name, 'query', meaning]),
@@ -92,15 +94,15 @@ function sectionOf(operation: Operation): string {
 }
 
 /** The first request with a header, a body or an answer explains it. The others have a link to that request. */
-function explainedAt(operation: Operation, part: unknown): string | null {
-  const first = PLAIN_OPERATIONS.find(
+function explainedAt(operation: ApiRoute, part: unknown): string | null {
+  const first = BASE_ROUTES.find(
     ({ headers = [], body, success }) =>
       body === part || success.schema === part || headers.some(({ description }) => description === part),
   );
   return first === undefined || first === operation ? null : `[${code(nameOf(first))}](#${anchorOf(nameOf(first))})`;
 }
 
-function answerOf(operation: Operation): { readonly said: string; readonly fields: string | null } {
+function answerOf(operation: ApiRoute): { readonly said: string; readonly fields: string | null } {
   const { schema, description } = operation.success;
   const [title] = ANSWERS.find(([, one]) => one === schema) ?? [];
   if (title !== undefined) return { said: ` with ${linkTo(title)}.`, fields: null };
@@ -112,7 +114,7 @@ function answerOf(operation: Operation): { readonly said: string; readonly field
 }
 
 /** A body that is a task, or a part of one, only names what is different there. */
-function bodyRows(operation: Operation): readonly Row[] {
+function bodyRows(operation: ApiRoute): readonly Row[] {
   const { type, description = '' } = (operation.body ?? {}) as {
     readonly type?: string;
     readonly description?: string;

@@ -1,5 +1,5 @@
 import { type Document, isMap, isNode, isSeq, LineCounter, parseAllDocuments, type YAMLParseError } from 'yaml';
-import { jsonFaultIn } from '../http/requests/json-body.ts';
+import { findJsonSyntaxError } from '../http/requests/json-body.ts';
 import { ok, type Result, refused } from '../result.ts';
 import { blankInWords, mendLines, misreadBlanks } from './apply/pasted-yaml.ts';
 
@@ -42,9 +42,9 @@ export function jsonFault(text: string): (TextFault & { readonly column: number 
     JSON.parse(text);
     return null;
   } catch {
-    const { at, what } = jsonFaultIn(text);
+    const { at, message } = findJsonSyntaxError(text);
     const before = text.slice(0, at).split(/\r\n?|\n/);
-    return { line: before.length, column: (before.at(-1) ?? '').length + 1, what };
+    return { line: before.length, column: (before.at(-1) ?? '').length + 1, what: message };
   }
 }
 

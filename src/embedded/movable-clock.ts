@@ -1,6 +1,6 @@
 import { type Clock, systemClock } from '../clock.ts';
 import { parseDuration } from '../duration.ts';
-import { readInstant } from '../http/requests/task-draft.ts';
+import { parseRfc3339 } from '../http/requests/task-draft.ts';
 import { CLOCK_MS_MAX, CLOCK_MS_MIN } from '../node/limits.ts';
 import type { MovableClock } from './types.ts';
 
@@ -78,6 +78,6 @@ function targetOf(by: string | Date, nowMs: number): number {
 }
 
 function instantOf(instant: string | Date): number | null {
-  const ms = typeof instant === 'string' ? readInstant(instant) : instant.getTime();
+  const ms = typeof instant === 'string' ? parseRfc3339(instant) : instant.getTime();
   return ms === null || Number.isNaN(ms) ? null : ms;
 }

@@ -7,7 +7,7 @@ import { didYouMean } from '../cli/spelling.ts';
 import { parseDuration } from '../duration.ts';
 import { type Certificate, readCertificate } from '../http/connections/certificates.ts';
 import { RECEIVER_NAME } from '../http/connections/receiving.ts';
-import { isNamespace, NAMESPACE_IN_WORDS } from '../http/namespaces.ts';
+import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../http/namespaces.ts';
 import { secretEnvVarOf } from '../node/sending/callback-guard.ts';
 import { insideOf } from './movable-clock.ts';
 import type { NodeOptions } from './types.ts';
@@ -66,7 +66,7 @@ export function settingsOf(options: NodeOptions): NodeSettings {
   const { dataDir, namespace, waitForDataDir = '0s' } = options;
   const waitMs = parseDuration(waitForDataDir);
   if (waitMs === null) problems.push(`waitForDataDir = "${waitForDataDir}": write a duration such as 60s`);
-  if (namespace !== undefined && !isNamespace(namespace)) problems.push(`namespace ${NAMESPACE_IN_WORDS}`);
+  if (namespace !== undefined && !isNamespace(namespace)) problems.push(`namespace ${NAMESPACE_FORMAT_MESSAGE}`);
   for (const name of Object.keys(options.receivers ?? {}))
     if (!RECEIVER_NAME.test(name))
       problems.push(`receivers.${name}: the name of a program has small letters, digits and hyphens`);

@@ -7,78 +7,78 @@ import { type ApiError, apiError, unavailableError } from './answers/api-error.t
 import { HEADERS_MAX, TOKEN_RETRY_AFTER_MS, URL_CHARS_MAX } from './limits.ts';
 
 /**
- * Decides whether a request is allowed at all, before it is routed or its body is read.
+ * Authentication, and protection against DNS rebinding and cross-site request forgery (CSRF). These checks run before a
+ * request is routed or its body is read.
  *
- * Tokens of the cluster (`POST /v1/tokens`) are known by their form, and always checked. What a node without a token of
- * its own is sent otherwise is ignored, as it always was.
+ * Cluster tokens (`POST /v1/tokens`) are recognized by their format and always verified. A node without its own token
+ * ignores any other Authorization header.
  *
- * With a token, everyone who has it is allowed. Browsers never send it by themselves (it is not a cookie), so nothing
- * else needs to be checked.
+ * If the node has a token, every request that presents a valid token is allowed. Browsers never send it automatically
+ * (it is not a cookie), so no other check is needed.
  *
- * Without a token (on loopback), everyone who reaches the port is allowed. But a web page in a browser on this machine
- * reaches it too:
- * - DNS rebinding: evil.example may suddenly resolve to 127.0.0.1, and then its pages have the "same origin" as this
- *   node. Their requests still carry `Host: evil.example`. So the Host must be a loopback name or address, or the
- *   address that the server is bound to.
- * - Cross-site requests: any page may send GET requests and simple POSTs to any site. Browsers add `Origin` to such
- *   POSTs, and an origin other than our own is refused. Besides, a body must be application/json (app.ts). No
- *   HTML form can send that, and a script has to ask first (preflight); we never answer a preflight with CORS headers.
- * - An image or script tag on another site causes a GET without `Origin`. Browsers tell us its source in
- *   `Sec-Fetch-Site`.
+ * If the node has no token (on loopback), any client that reaches the port is allowed. That includes web pages in a
+ * local browser, so three attacks are blocked:
+ * - DNS rebinding: evil.example can start to resolve to 127.0.0.1, which gives its pages the "same origin" as this
+ *   node. Their requests still carry `Host: evil.example`, so Host must be a loopback name or address, or the bound
+ *   address.
+ * - Cross-site requests: any page can send GETs and simple POSTs to any site. Browsers add `Origin` to such POSTs, and
+ *   a foreign origin is rejected. A body must also be application/json (app.ts). HTML forms cannot send that type, and
+ *   scripts need a preflight, whose response never has CORS headers.
+ * - An image or script tag on another site causes a GET without `Origin`. `Sec-Fetch-Site` identifies such requests.
  */
-export interface AdmissionOptions {
+export interface AuthenticatorOptions {
   readonly token: string | null;
   /** Additional names that the Host header may have if no token is set. */
   readonly hostNames: readonly string[];
-  /** Checks the tokens of the cluster. A node that has just found its cluster has others than before. */
+  /** Returns the current verifier of cluster tokens. The verifier is replaced when the node finds its cluster. */
   readonly tokens: () => TokenVerifier;
 }
 
-export interface ArrivedRequest {
+export interface RequestHead {
   readonly url?: string | undefined;
   readonly headers: IncomingHttpHeaders;
   readonly rawHeaders: readonly string[];
   readonly httpVersion?: string;
 }
 
-export interface Admission {
-  /** Checks the request line and headers as such, for every path. */
-  refuseHead(request: ArrivedRequest): ApiError | null;
-  /** Returns the caller, or the reason for a refusal. It only waits if the node must ask the leader about a token. */
-  admit(request: ArrivedRequest): Admitted | Promise<Admitted>;
+export interface Authenticator {
+  /** Validates the request line and headers. Applies to every path. */
+  validateHead(request: RequestHead): ApiError | null;
+  /** Returns the caller or an error. The result is a promise only if the node must verify the token with the leader. */
+  authenticate(request: RequestHead): AuthResult | Promise<AuthResult>;
   /** Sets the address that the server is bound to, once it is known. */
-  bound(host: string): void;
+  setBoundHost(host: string): void;
 }
 
-export type Admitted = Caller | ApiError;
+export type AuthResult = Caller | ApiError;
 
 const sha256 = (text: string): Buffer => hash('sha256', text, 'buffer');
 
-export const bearerIn = ({ authorization = '' }: IncomingHttpHeaders): string | undefined =>
+export const parseBearerToken = ({ authorization = '' }: IncomingHttpHeaders): string | undefined =>
   /^Bearer +([^ ]+) *$/i.exec(authorization)?.[1];
 
-/** Accepted Host headers are remembered, so that each is parsed only once. Clients use one or two. */
-const HOSTS_REMEMBERED_MAX = 64;
+/** Size of the cache of accepted Host headers, which avoids parsing them repeatedly. Clients use one or two values. */
+const HOST_CACHE_SIZE_MAX = 64;
 
-export function createAdmission({ token, hostNames, tokens }: AdmissionOptions): Admission {
+export function createAuthenticator({ token, hostNames, tokens }: AuthenticatorOptions): Authenticator {
   const expected = token === null ? null : sha256(token);
   const names = new Set(hostNames.map((name) => name.toLowerCase()));
-  const goodHosts = new Set<string>();
+  const acceptedHosts = new Set<string>();
   let anyHost = false;
 
   const callers = new WeakMap<ClusterToken, Caller>();
 
-  function judged(verdict: TokenCheckResult): Admitted {
+  function toAuthResult(verdict: TokenCheckResult): AuthResult {
     if (verdict.kind === 'unsure') return unavailableError(verdict.why, TOKEN_RETRY_AFTER_MS);
-    if (verdict.kind !== 'good') return unauthorized(TOKEN_PROBLEMS[verdict.kind]);
+    if (verdict.kind !== 'good') return unauthorized(TOKEN_ERRORS[verdict.kind]);
     const caller = callers.get(verdict.token) ?? callerOf(verdict.token, tokens);
     callers.set(verdict.token, caller);
     return caller;
   }
 
-  function refuseHost(host: string | undefined): ApiError | null {
-    if (anyHost || (host !== undefined && goodHosts.has(host))) return null;
-    const name = host === undefined ? null : hostName(host);
+  function validateHost(host: string | undefined): ApiError | null {
+    if (anyHost || (host !== undefined && acceptedHosts.has(host))) return null;
+    const name = host === undefined ? null : parseHostName(host);
     if (name === null || !(isLoopbackName(name) || names.has(name))) {
       return apiError(
         'host_refused',
@@ -86,18 +86,18 @@ export function createAdmission({ token, hostNames, tokens }: AdmissionOptions):
           'or start the node with an API token',
       );
     }
-    if (goodHosts.size < HOSTS_REMEMBERED_MAX) goodHosts.add(host ?? '');
+    if (acceptedHosts.size < HOST_CACHE_SIZE_MAX) acceptedHosts.add(host ?? '');
     return null;
   }
 
   return {
-    bound(host) {
+    setBoundHost(host) {
       names.add(host.toLowerCase());
-      // With --insecure-open, the server may be bound to every address without a token. Then any name may be correct,
-      // and the port is open to everyone anyway.
+      // With --insecure-open, the server can listen on all addresses without a token. Any host name may then be valid,
+      // and the port is open to all clients anyway.
       anyHost = host === '0.0.0.0' || host === '::';
     },
-    refuseHead({ url = '', headers, rawHeaders, httpVersion = '' }) {
+    validateHead({ url = '', headers, rawHeaders, httpVersion = '' }) {
       if (url.length > URL_CHARS_MAX) {
         return apiError('url_too_long', `${url.length} characters; at most ${URL_CHARS_MAX} are allowed`);
       }
@@ -105,7 +105,7 @@ export function createAdmission({ token, hostNames, tokens }: AdmissionOptions):
       if (rawHeaders.length > HEADERS_MAX * 2) {
         return apiError('head_too_large', `at most ${HEADERS_MAX} headers are allowed`);
       }
-      // node:http keeps the first of several, and something on the way may have looked at another one.
+      // node:http keeps the first of several Host headers, but a proxy may have used a different one.
       const hosts = rawHeaders.filter((name, at) => at % 2 === 0 && name.length === 4 && /^host$/i.test(name)).length;
       if (hosts > 1 || (hosts === 0 && httpVersion === '1.1')) {
         return apiError('http_malformed', `there must be one Host header, and not ${hosts}`);
@@ -119,17 +119,22 @@ export function createAdmission({ token, hostNames, tokens }: AdmissionOptions):
       }
       return null;
     },
-    admit({ headers }) {
-      const given = bearerIn(headers);
+    authenticate({ headers }) {
+      const presented = parseBearerToken(headers);
       // Comparing digests of equal length reveals nothing about the token, not even its length.
-      if (given !== undefined && expected !== null && timingSafeEqual(sha256(given), expected)) return WITH_NODE_TOKEN;
-      if (given !== undefined && CLUSTER_TOKEN.test(given)) {
-        const verdict = tokens().check(hashOfToken(given));
-        return verdict instanceof Promise ? verdict.then(judged) : judged(verdict);
+      if (presented !== undefined && expected !== null && timingSafeEqual(sha256(presented), expected))
+        return NODE_TOKEN_CALLER;
+      if (presented !== undefined && CLUSTER_TOKEN.test(presented)) {
+        const verdict = tokens().check(hashToken(presented));
+        return verdict instanceof Promise ? verdict.then(toAuthResult) : toAuthResult(verdict);
       }
-      if (expected !== null) return unauthorized(given === undefined ? withoutToken(headers) : 'the token is wrong');
+      if (expected !== null)
+        return unauthorized(presented === undefined ? describeMissingToken(headers) : 'the token is wrong');
       return (
-        refuseHost(headers.host) ?? refuseOrigin(headers.origin, headers.host) ?? refuseEmbedded(headers) ?? ANONYMOUS
+        validateHost(headers.host) ??
+        validateOrigin(headers.origin, headers.host) ??
+        validateFetchMetadata(headers) ??
+        ANONYMOUS_CALLER
       );
     },
   };
@@ -140,32 +145,37 @@ const unauthorized = (detail: string): ApiError => ({
   headers: { 'www-authenticate': 'Bearer realm="xcron"' },
 });
 
-const withoutToken = ({ authorization }: IncomingHttpHeaders): string =>
+const describeMissingToken = ({ authorization }: IncomingHttpHeaders): string =>
   authorization === undefined
     ? 'the request has no bearer token'
     : 'the authorization header has another form than "Bearer TOKEN"';
 
-const OTHER_SITES = 'call the API from a server, and not from a page';
+const CROSS_SITE_HINT = 'call the API from a server, and not from a page';
 
-function refuseOrigin(origin: string | undefined, host: string | undefined): ApiError | null {
+function validateOrigin(origin: string | undefined, host: string | undefined): ApiError | null {
   if (origin === undefined) return null;
   const [scheme, authority] = origin.toLowerCase().split('://');
   if ((scheme === 'http' || scheme === 'https') && authority === host?.toLowerCase()) return null;
-  return apiError('origin_refused', `the Origin header names a different site than the Host header: ${OTHER_SITES}`);
+  return apiError(
+    'origin_refused',
+    `the Origin header names a different site than the Host header: ${CROSS_SITE_HINT}`,
+  );
 }
 
-/** Whether a page of another site caused the request. This includes a link that a person clicked there. */
-export const isFromAnotherSite = (headers: IncomingHttpHeaders): boolean =>
+/** Whether a page on another site triggered the request, including through a link that a user clicked. */
+export const isCrossSiteRequest = (headers: IncomingHttpHeaders): boolean =>
   headers['sec-fetch-site'] === 'cross-site' || headers['sec-fetch-site'] === 'same-site';
 
-/** A person may follow a link from any site. But requests that a page makes by itself are refused. */
-const refuseEmbedded = (headers: IncomingHttpHeaders): ApiError | null =>
-  isFromAnotherSite(headers) && headers['sec-fetch-mode'] !== 'navigate'
-    ? apiError('origin_refused', `this request was made by a page of another site: ${OTHER_SITES}`)
+/**
+ * Rejects cross-site subresource requests (images, scripts, fetch). Navigation through a link is allowed from any site.
+ */
+const validateFetchMetadata = (headers: IncomingHttpHeaders): ApiError | null =>
+  isCrossSiteRequest(headers) && headers['sec-fetch-mode'] !== 'navigate'
+    ? apiError('origin_refused', `this request was made by a page of another site: ${CROSS_SITE_HINT}`)
     : null;
 
-/** The host without port and brackets; null if it is not valid. */
-function hostName(host: string): string | null {
+/** Returns the host name without port and brackets, or null if the Host header is invalid. */
+function parseHostName(host: string): string | null {
   const [, bracketed, plain] = /^(?:\[([0-9a-f:.]+)\]|([^:[\]]+))(?::\d{1,5})?$/i.exec(host) ?? [];
   return (bracketed ?? plain)?.toLowerCase().replace(/\.$/, '') ?? null;
 }
@@ -175,27 +185,27 @@ function isLoopbackName(name: string): boolean {
   return (isIPv4(name) && name.startsWith('127.')) || (isIPv6(name) && name === '::1');
 }
 
-/** The sender of a request, and its permissions. */
+/** An authenticated client and its permissions. */
 export interface Caller {
-  /** The name in the audit and in the events of tasks. It is never the token itself (I11). */
+  /** The caller's name in the audit log and in task events. Never contains the token itself (I11). */
   readonly by: string;
   readonly role: Role;
-  /** Null if the caller may reach all tasks. */
+  /** The tags that the token is scoped to, or null if it is not scoped by tag. */
   readonly tags: readonly string[] | null;
-  /** Null if the token belongs to no namespace. */
+  /** The namespace that the token is scoped to, or null if it has none. */
   readonly namespace: string | null;
   readonly cursorKey: string | null;
-  /** The names under which it may receive callbacks. Null if it is no token for that. */
+  /** The receiver names that the token may connect as, or null if it is not a receiver token. */
   readonly receivers: readonly string[] | null;
   readonly expiresAtMs: number | null;
   /** Whether the token may be revoked or expire. */
   readonly isRevocable: boolean;
-  /** Whether the token still works. If not, the request has to be admitted again. */
-  isStill(): boolean;
+  /** Whether the token is still valid. If not, the request must be authenticated again. */
+  isStillValid(): boolean;
 }
 
-/** A caller with all permissions: it has the token that the node was started with, or the node needs none. */
-const admin = (by: string): Caller => ({
+/** Creates a caller with all permissions: either it presented the node's own token, or the node requires no token. */
+const adminCaller = (by: string): Caller => ({
   by,
   role: 'admin',
   tags: null,
@@ -204,10 +214,10 @@ const admin = (by: string): Caller => ({
   receivers: null,
   expiresAtMs: null,
   isRevocable: false,
-  isStill: () => true,
+  isStillValid: () => true,
 });
-export const ANONYMOUS = admin('anonymous');
-const WITH_NODE_TOKEN = admin('token');
+export const ANONYMOUS_CALLER = adminCaller('anonymous');
+const NODE_TOKEN_CALLER = adminCaller('token');
 
 function callerOf(
   { name, hash, role, tags, namespace, cursorKey, receivers, expiresAtMs }: ClusterToken,
@@ -222,24 +232,24 @@ function callerOf(
     receivers: receivers ?? null,
     expiresAtMs: expiresAtMs ?? null,
     isRevocable: true,
-    isStill: () => tokens().isValid(hash),
+    isStillValid: () => tokens().isValid(hash),
   };
 }
 
-const TOKEN_PROBLEMS: Readonly<Record<Exclude<TokenCheckResult['kind'], 'good' | 'unsure'>, string>> = {
+const TOKEN_ERRORS: Readonly<Record<Exclude<TokenCheckResult['kind'], 'good' | 'unsure'>, string>> = {
   unknown: 'the token is wrong, or it was revoked',
   expired: 'the token has expired',
 };
 
 /**
- * The form of a token of the cluster. Its beginning lets scanners find a token that was published by mistake, and tells it
- * from the token that a node was started with.
+ * The prefix of cluster tokens. It lets secret scanners find leaked tokens, and distinguishes cluster tokens from the
+ * node's own token.
  */
 const PREFIX = 'xcron_';
 const RANDOM_BYTES = 32;
 const CLUSTER_TOKEN = /^xcron_[A-Za-z0-9_-]{43}$/;
 
-export const newToken = (): string => `${PREFIX}${randomBytes(RANDOM_BYTES).toString('base64url')}`;
+export const generateToken = (): string => `${PREFIX}${randomBytes(RANDOM_BYTES).toString('base64url')}`;
 
-/** The token is random, so a plain hash is enough: there is nothing to guess. */
-export const hashOfToken = (token: string): string => hash('sha256', token);
+/** Hashes a token for storage. Tokens are random and cannot be guessed, so a single SHA-256 is sufficient. */
+export const hashToken = (token: string): string => hash('sha256', token);

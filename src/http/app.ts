@@ -7,18 +7,24 @@ import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest }
 import type { Logger } from 'pino';
 import { encodingOf } from '../decoded-text.ts';
 import { invariant } from '../invariant.ts';
-import { type Admission, type Admitted, ANONYMOUS, type Caller } from './admission.ts';
-import { type Answering, answer, type ErrorForm, errorAnswer, unexpected } from './answers/answering.ts';
-import { type ApiError, apiError, tooMuchHeld } from './answers/api-error.ts';
-import { secureServer } from './connections/certificates.ts';
-import { compress, compressedStream, isCompressed } from './connections/compression.ts';
-import { type DirectRoute, isDirect } from './connections/direct-connections.ts';
-import type { HeldAnswers } from './connections/held-answers.ts';
-import { createMalformedRequests } from './connections/malformed.ts';
-import { takeSpecialRequests } from './connections/special-requests.ts';
+import { ANONYMOUS_CALLER, type Authenticator, type AuthResult, type Caller } from './admission.ts';
+import {
+  type ErrorFormat,
+  errorResponse,
+  type HandlerDeps,
+  handleRequest,
+  reportInternalError,
+} from './answers/answering.ts';
+import { type ApiError, apiError, backpressureError } from './answers/api-error.ts';
+import { httpsServerFactory } from './connections/certificates.ts';
+import { compress, createCompressedStream, shouldCompress } from './connections/compression.ts';
+import { type FastRoute, isFastPathRoute } from './connections/direct-connections.ts';
+import type { ResponseBudget } from './connections/held-answers.ts';
+import { createMalformedRequestHandler } from './connections/malformed.ts';
+import { handleExpectAndConnect } from './connections/special-requests.ts';
 import {
   BULK_BODY_BYTES_MAX,
-  CONNECTIONS_CHECKED_EVERY_MS,
+  CONNECTION_CHECK_INTERVAL_MS,
   type ConnectionLimits,
   HEAD_BYTES_MAX,
   HEADERS_MAX,
@@ -26,100 +32,113 @@ import {
   URL_CHARS_MAX,
 } from './limits.ts';
 import {
-  type Answer,
-  type AnswerStream,
   type ApiRequest,
-  isStreamed,
-  JSON_TYPE,
-  type Operation,
-  type StreamedAnswer,
+  type ApiResponse,
+  type ApiRoute,
+  isStreamingResponse,
+  JSON_CONTENT_TYPE,
+  type ResponseStream,
+  type StreamingResponse,
 } from './operation.ts';
 import { createPathTable } from './path-table.ts';
-import { refuseCaller } from './permissions.ts';
-import { unlessKnown } from './requests/conditions.ts';
+import { authorize } from './permissions.ts';
+import { applyIfNoneMatch } from './requests/conditions.ts';
 import { type JsonBody, parseJsonBody } from './requests/json-body.ts';
 import { parseOriginalBody } from './requests/original-body.ts';
-import { fieldErrors, type SchemaViolation, schemaChecks } from './requests/schema-checks.ts';
-import { inWords } from './requests/task-draft.ts';
-import { ORIGINAL_PREFIX } from './routes/original-api.ts';
+import { lazyValidatorCompiler, type SchemaViolation, toFieldErrors } from './requests/schema-checks.ts';
+import { formatFieldErrors } from './requests/task-draft.ts';
+import { ORIGINAL_API_PREFIX } from './routes/original-api.ts';
 import { serveUi, type UiFiles } from './routes/ui-files.ts';
 
-/** Connects the operations to the web framework. The answers are already complete when they get here. */
+/**
+ * Options of `createApp`, which registers the API routes with Fastify. Route handlers return fully serialized
+ * responses.
+ */
 interface AppOptions {
-  readonly answeringOf: (caller: Caller, namespace?: string) => Answering;
+  readonly handlerDepsFor: (caller: Caller, namespace?: string) => HandlerDeps;
   readonly basePath: string;
-  readonly heldAnswers: HeldAnswers;
+  readonly responseBudget: ResponseBudget;
   readonly logger: Logger;
-  readonly operations: readonly Operation[];
-  readonly admission: Admission;
+  readonly routes: readonly ApiRoute[];
+  readonly authenticator: Authenticator;
   readonly limits: ConnectionLimits;
-  /** Null for plain HTTP. */
+  /** The TLS certificate, or null for unencrypted HTTP. */
   readonly certificate: SecureContextOptions | null;
   readonly ui: UiFiles;
-  /** True once the server is closing. Each answer then ends its connection. */
+  /** Returns true during shutdown, when every response closes its connection. */
   readonly isClosing: () => boolean;
 }
 
 interface App {
   readonly framework: FastifyInstance;
-  /** The routes by path. They are complete once the framework is ready. */
-  readonly directRoutes: ReadonlyMap<string, DirectRoute>;
-  /** Whether a request on this connection is being read or answered. */
+  /** The fast-path routes by path. The map is complete once Fastify is ready. */
+  readonly fastRoutes: ReadonlyMap<string, FastRoute>;
+  /** Whether a request is in flight on this connection. */
   isBusy(socket: Socket): boolean;
-  /** Ends all answers that are streams. */
+  /** Ends all streaming responses. */
   endStreams(): void;
 }
 
 export function createApp(options: AppOptions): App {
-  const { operations, answeringOf, basePath, heldAnswers, admission, logger, limits, ui, isClosing, certificate } =
-    options;
-  const malformed = createMalformedRequests();
+  const {
+    routes,
+    handlerDepsFor,
+    basePath,
+    responseBudget,
+    authenticator,
+    logger,
+    limits,
+    ui,
+    isClosing,
+    certificate,
+  } = options;
+  const malformed = createMalformedRequestHandler();
   const http = {
     maxHeaderSize: HEAD_BYTES_MAX,
     headersTimeout: limits.headMs,
-    connectionsCheckingInterval: CONNECTIONS_CHECKED_EVERY_MS,
-    // The admission refuses such a request in words.
+    connectionsCheckingInterval: CONNECTION_CHECK_INTERVAL_MS,
+    // The authenticator rejects a missing Host header with a descriptive error.
     requireHostHeader: false,
   };
   const app = fastify({
-    // Our own logger records the errors. The framework's log line and child logger for each request would cost more
-    // than the request itself.
+    // Errors go to xcron's own logger. Fastify's per-request log line and child logger would cost more than the request
+    // itself.
     logger: false,
     bodyLimit: REQUEST_BODY_BYTES_MAX,
     return503OnClosing: false,
     requestTimeout: limits.requestMs,
     keepAliveTimeout: limits.keepAliveMs,
     http,
-    ...(certificate === null ? {} : { serverFactory: secureServer({ ...http, ...certificate }, limits) }),
+    ...(certificate === null ? {} : { serverFactory: httpsServerFactory({ ...http, ...certificate }, limits) }),
     routerOptions: { maxParamLength: URL_CHARS_MAX },
-    clientErrorHandler: malformed.answer,
+    clientErrorHandler: malformed.respond,
     frameworkErrors: (_error, request, reply) => {
       const detail = 'the path is not correctly percent-encoded';
       fail(request, reply, apiError('http_malformed', detail));
     },
   });
-  app.setValidatorCompiler(schemaChecks);
-  // One more than the allowed number, because node:http silently drops headers beyond its limit. This way we notice the
-  // extra one and refuse the request.
+  app.setValidatorCompiler(lazyValidatorCompiler);
+  // node:http silently drops headers beyond its limit. Allowing one extra header lets the server detect the excess and
+  // reject the request.
   app.server.maxHeadersCount = HEADERS_MAX + 1;
-  app.server.on('request', malformed.note);
-  takeSpecialRequests(app.server);
+  app.server.on('request', malformed.track);
+  handleExpectAndConnect(app.server);
 
-  const formOf = (request: FastifyRequest): ErrorForm =>
-    request.url.startsWith(basePath + ORIGINAL_PREFIX) ? 'envelope' : 'problem';
+  const errorFormatOf = (request: FastifyRequest): ErrorFormat =>
+    request.url.startsWith(basePath + ORIGINAL_API_PREFIX) ? 'envelope' : 'problem';
 
   const fail = (request: FastifyRequest, reply: FastifyReply, error: ApiError): void =>
-    send(reply, errorAnswer(error, formOf(request)), isClosing());
+    send(reply, errorResponse(error, errorFormatOf(request)), isClosing());
 
-  app.setErrorHandler((error, request, reply) => fail(request, reply, explain(error, request, logger)));
+  app.setErrorHandler((error, request, reply) => fail(request, reply, toApiError(error, request, logger)));
 
   const pages = ui.paths.map((path) => ({ path, method: 'GET' as const }));
-  const table = createPathTable([...operations, ...pages], basePath);
-  /** Explains what is wrong with a request that no operation handles. */
-  const explainMissing = async ({ raw }: FastifyRequest, allowed: readonly string[]): Promise<ApiError> => {
-    const admitted = admission.refuseHead(raw) ?? (await admission.admit(raw));
-    if ('failed' in admitted) return admitted;
-    if (allowed.length === 0) return apiError('route_not_found', missingPath(raw.url ?? '', table));
+  const table = createPathTable([...routes, ...pages], basePath);
+  /** Returns the error for a request that matches no route. */
+  const unknownRouteError = async ({ raw }: FastifyRequest, allowed: readonly string[]): Promise<ApiError> => {
+    const authResult = authenticator.validateHead(raw) ?? (await authenticator.authenticate(raw));
+    if ('failed' in authResult) return authResult;
+    if (allowed.length === 0) return apiError('route_not_found', describeUnknownPath(raw.url ?? '', table));
     const methods = allowed.join(', ');
     const error = apiError(
       'method_not_allowed',
@@ -128,109 +147,122 @@ export function createApp(options: AppOptions): App {
     return { ...error, headers: { allow: methods } };
   };
   const notFound = (request: FastifyRequest, reply: FastifyReply): void => {
-    const allowed = table.methodsAt(request.url);
-    // The answer has no CORS headers, so that the preflight of a browser fails.
+    const allowed = table.allowedMethods(request.url);
+    // The response has no CORS headers, so a browser's preflight fails.
     if (request.method === 'OPTIONS' && allowed.length > 0) reply.code(204).header('allow', allowed.join(', ')).send();
-    else void explainMissing(request, allowed).then((error) => fail(request, reply, error));
+    else void unknownRouteError(request, allowed).then((error) => fail(request, reply, error));
   };
   app.setNotFoundHandler(notFound);
-  // Answered early, before the framework reads the body of such a request and reports an error in it.
+  // Respond to unknown routes before Fastify reads the body, so that a body error cannot mask the 404.
   app.addHook('onRequest', (request, reply, done) => (request.is404 ? notFound(request, reply) : done()));
 
   const openStreams = createOpenStreams();
-  const directRoutes = new Map<string, DirectRoute>();
+  const fastRoutes = new Map<string, FastRoute>();
 
-  const addRoute = (scope: FastifyInstance, operation: Operation): void => {
-    const { query, bodyOptional, path, method, takesMany, file } = operation;
-    // Files are read by the operation.
-    const body = file === undefined ? operation.body : undefined;
+  const addRoute = (scope: FastifyInstance, route: ApiRoute): void => {
+    const { query, bodyOptional, path, method, isBulk, file } = route;
+    // Routes that accept files parse the body themselves.
+    const body = file === undefined ? route.body : undefined;
     scope.route({
       method,
       url: basePath + path.replace(/\{(\w+)\}/g, ':$1'),
-      config: { operation },
-      ...(takesMany === true ? { bodyLimit: BULK_BODY_BYTES_MAX } : {}),
+      config: { route },
+      ...(isBulk === true ? { bodyLimit: BULK_BODY_BYTES_MAX } : {}),
       schema: {
         ...(body === undefined ? {} : { body: bodyOptional === true ? { ...body, type: ['object', 'null'] } : body }),
         ...(query === undefined ? {} : { querystring: query }),
       },
       handler(request, reply) {
         const params = request.params as Readonly<Record<string, string>>;
-        const asked = request.query as Readonly<Record<string, string>>;
-        const asking = { params, query: asked, headers: request.headers, json: request.json, file: request.file };
-        const carryOut = (caller: Caller): void =>
-          answer(operation, asking, answeringOf(caller, params.namespace), (told) => {
-            if (isStreamed(told)) return openStreams.open(reply, told);
-            // The answer to a write is always sent, because the change was already made.
-            if (method === 'GET' && !heldAnswers.hasRoomFor(told.body)) return fail(request, reply, tooMuchHeld());
+        const queryParams = request.query as Readonly<Record<string, string>>;
+        const apiRequest = {
+          params,
+          query: queryParams,
+          headers: request.headers,
+          json: request.json,
+          file: request.file,
+        };
+        const execute = (caller: Caller): void =>
+          handleRequest(route, apiRequest, handlerDepsFor(caller, params.namespace), (response) => {
+            if (isStreamingResponse(response)) return openStreams.open(reply, response);
+            // Backpressure applies only to reads. The response to a write is always sent, because the change is already
+            // made.
+            if (method === 'GET' && !responseBudget.canSend(response.body))
+              return fail(request, reply, backpressureError());
             const finish = (compressed: Buffer | null = null): void => {
-              send(reply, method === 'GET' ? unlessKnown(told, request.headers) : told, isClosing(), compressed);
-              heldAnswers.written(reply.raw, request.raw.socket);
+              send(
+                reply,
+                method === 'GET' ? applyIfNoneMatch(response, request.headers) : response,
+                isClosing(),
+                compressed,
+              );
+              responseBudget.track(reply.raw, request.raw.socket);
             };
-            if (method !== 'GET' || !isCompressed(told, request.headers)) return finish();
-            const { length } = told.body;
-            heldAnswers.add(length);
-            compress(told.body, (compressed) => {
-              heldAnswers.add(-length);
+            if (method !== 'GET' || !shouldCompress(response, request.headers)) return finish();
+            const { length } = response.body;
+            responseBudget.add(length);
+            compress(response.body, (compressed) => {
+              responseBudget.add(-length);
               finish(compressed);
             });
           });
-        const caller = request.caller ?? ANONYMOUS;
-        // The token may have been revoked while the body was on its way.
-        if (caller.isStill()) carryOut(caller);
-        else admit(request, reply, carryOut);
+        const caller = request.caller ?? ANONYMOUS_CALLER;
+        // The token may have been revoked while the body was being received.
+        if (caller.isStillValid()) execute(caller);
+        else authorizeRequest(request, reply, execute);
       },
     });
   };
 
-  const addDirectRoute = (scope: FastifyInstance, operation: Operation): void => {
-    const { method, path, body } = operation;
+  const addFastRoute = (scope: FastifyInstance, route: ApiRoute): void => {
+    const { method, path, body } = route;
     const compiled = scope.validatorCompiler?.({ schema: body, method, url: basePath + path, httpPart: 'body' });
     invariant(compiled !== undefined, 'I10', `the body of ${path} has no check`);
-    const fits = (value: unknown): boolean => compiled(value) === true;
-    directRoutes.set(basePath + path, { operation, parse: parserOf(operation), fits });
+    const isValid = (value: unknown): boolean => compiled(value) === true;
+    fastRoutes.set(basePath + path, { route, parse: parserOf(route), isValid });
   };
 
-  /** Calls `then` if the caller may do this, and answers the request otherwise. */
-  const admit = (request: FastifyRequest, reply: FastifyReply, then: (caller: Caller) => void): void => {
-    const { operation } = request.routeOptions.config;
-    const asked = request as Pick<ApiRequest, 'params' | 'query'>;
-    const judge = (admitted: Admitted): void => {
-      if ('failed' in admitted) fail(request, reply, admitted);
+  /** Authenticates and authorizes the request. Calls `then` on success, and sends an error response otherwise. */
+  const authorizeRequest = (request: FastifyRequest, reply: FastifyReply, then: (caller: Caller) => void): void => {
+    const { route } = request.routeOptions.config;
+    const requestParams = request as Pick<ApiRequest, 'params' | 'query'>;
+    const onAuthenticated = (authResult: AuthResult): void => {
+      if ('failed' in authResult) fail(request, reply, authResult);
       else {
-        const refusal = operation === undefined ? null : refuseCaller(operation, admitted, asked);
-        if (refusal === null) then(admitted);
+        const refusal = route === undefined ? null : authorize(route, authResult, requestParams);
+        if (refusal === null) then(authResult);
         else fail(request, reply, refusal);
       }
     };
-    const admitted = admission.admit(request.raw);
-    if (admitted instanceof Promise) void admitted.then(judge);
-    else judge(admitted);
+    const authResult = authenticator.authenticate(request.raw);
+    if (authResult instanceof Promise) void authResult.then(onAuthenticated);
+    else onAuthenticated(authResult);
   };
 
-  const serve = (scope: FastifyInstance, open: boolean): void => {
-    takeJsonBodies(scope);
+  const registerRoutes = (scope: FastifyInstance, open: boolean): void => {
+    registerJsonParser(scope);
     scope.addHook('onRequest', (request, reply, done) => {
       const { raw } = request;
-      const refusal = admission.refuseHead(raw);
-      const goOn = (): void => {
-        if (formOf(request) === 'envelope') takeAnyType(raw.headers);
+      const refusal = authenticator.validateHead(raw);
+      const proceed = (): void => {
+        if (errorFormatOf(request) === 'envelope') forceJsonContentType(raw.headers);
         done();
       };
       if (refusal !== null) fail(request, reply, refusal);
-      else if (open) goOn();
+      else if (open) proceed();
       else
-        admit(request, reply, (caller) => {
+        authorizeRequest(request, reply, (caller) => {
           request.caller = caller;
-          goOn();
+          proceed();
         });
     });
-    for (const operation of operations) {
-      if ((operation.open === true) === open && operation.file === undefined) addRoute(scope, operation);
+    for (const route of routes) {
+      if ((route.isPublic === true) === open && route.file === undefined) addRoute(scope, route);
     }
     scope.register((files, _options, done) => {
-      takeFiles(files);
-      for (const operation of operations)
-        if ((operation.open === true) === open && operation.file !== undefined) addRoute(files, operation);
+      registerFileParser(files);
+      for (const route of routes)
+        if ((route.isPublic === true) === open && route.file !== undefined) addRoute(files, route);
       done();
     });
   };
@@ -238,29 +270,29 @@ export function createApp(options: AppOptions): App {
     app.route({ method, url: basePath + path, onRequest: notFound, handler: notFound });
   }
   app.register((scope, _options, done) => {
-    serve(scope, true);
-    serveUi(scope, ui, basePath, { isClosing, stuckMs: limits.stuckMs });
+    registerRoutes(scope, true);
+    serveUi(scope, ui, basePath, { isClosing, stallTimeoutMs: limits.stallTimeoutMs });
     done();
   });
   app.register((scope, _options, done) => {
-    serve(scope, false);
-    // When the server is ready, the check of each body has been compiled, and is only looked up here.
+    registerRoutes(scope, false);
+    // By the time the server is ready, every body validator is compiled, so this only retrieves it.
     scope.addHook('onReady', (ready) => {
-      for (const operation of operations) if (isDirect(operation)) addDirectRoute(scope, operation);
+      for (const route of routes) if (isFastPathRoute(route)) addFastRoute(scope, route);
       ready();
     });
     done();
   });
-  return { framework: app, directRoutes, isBusy: malformed.isBusy, endStreams: openStreams.endAll };
+  return { framework: app, fastRoutes, isBusy: malformed.isBusy, endStreams: openStreams.endAll };
 }
 
 /**
- * Writes directly to node:http. The framework's own way (serializers, hooks, header map) would take a fifth of the time
- * of a request and add nothing, because the answer is already complete.
+ * Writes a response directly to node:http. Fastify's pipeline (serializers, hooks, header map) would take a fifth of
+ * the request time and add nothing, because the response is already serialized.
  */
 function send(
   reply: FastifyReply,
-  { status, body, headers, contentType = JSON_TYPE }: Answer,
+  { status, body, headers, contentType = JSON_CONTENT_TYPE }: ApiResponse,
   closing: boolean,
   compressed: Buffer | null = null,
 ): void {
@@ -268,7 +300,7 @@ function send(
   const head: OutgoingHttpHeaders =
     status === 304 ? {} : { 'content-type': contentType, 'content-length': Buffer.byteLength(sent) };
   if (compressed !== null) head['content-encoding'] = 'gzip';
-  // Caches may keep answers to reads unless they are told not to.
+  // Caches may store responses to GET and HEAD unless this header forbids it.
   if (reply.request.method === 'GET' || reply.request.method === 'HEAD') head['cache-control'] = 'no-store';
   if (headers !== undefined) Object.assign(head, headers);
   // The framework sets this header to close a connection whose request was not read completely.
@@ -277,18 +309,18 @@ function send(
   reply.raw.writeHead(status, head).end(sent);
 }
 
-function missingPath(url: string, { methodsAt }: ReturnType<typeof createPathTable>): string {
+function describeUnknownPath(url: string, { allowedMethods }: ReturnType<typeof createPathTable>): string {
   const [path = ''] = url.split('?', 1);
-  return path.endsWith('/') && methodsAt(path.slice(0, -1)).length > 0
+  return path.endsWith('/') && allowedMethods(path.slice(0, -1)).length > 0
     ? 'this path exists only without the slash at its end'
     : 'there is no such path; /openapi.json has all of them';
 }
 
-/** `curl -d` sends a form, unless it is told otherwise. */
-const wrongType = (type: string | undefined): string =>
+/** The error message for an unsupported content type. The usual cause is `curl -d`, which sends a form by default. */
+const describeWrongContentType = (type: string | undefined): string =>
   `${type ? `the content type is ${JSON.stringify(type.slice(0, 40))}` : 'the body has no content type'}: send the header "content-type: application/json"`;
 
-function explain(error: unknown, request: FastifyRequest, logger: Logger): ApiError {
+function toApiError(error: unknown, request: FastifyRequest, logger: Logger): ApiError {
   if (error instanceof ApiFailure) return error.error;
   const { code, statusCode, validation, validationContext } = error as {
     readonly code?: string;
@@ -300,86 +332,85 @@ function explain(error: unknown, request: FastifyRequest, logger: Logger): ApiEr
     if (validationContext === 'body' && request.json === null) {
       return apiError('body_missing', 'Send a JSON object as the body.');
     }
-    const errors = fieldErrors(validation);
-    return apiError('validation_failed', inWords(errors), errors);
+    const errors = toFieldErrors(validation);
+    return apiError('validation_failed', formatFieldErrors(errors), errors);
   }
   switch (code) {
     case 'FST_ERR_CTP_BODY_TOO_LARGE':
       return apiError('body_too_large', `at most ${request.routeOptions.bodyLimit} bytes are allowed`);
     case 'FST_ERR_CTP_INVALID_MEDIA_TYPE':
-      return apiError('content_type_refused', wrongType(request.headers['content-type']));
+      return apiError('content_type_refused', describeWrongContentType(request.headers['content-type']));
     case 'FST_ERR_CTP_INVALID_CONTENT_LENGTH':
       return apiError('http_malformed', 'the length of the body differs from content-length');
     case 'ECONNRESET':
-      // The client is gone, so nobody reads this answer.
+      // The client has disconnected, so this response is never read.
       return apiError('http_malformed', 'the connection was closed during the request');
     default:
-      // All other framework errors below status 500 are caused by the request and not by this node.
+      // All other Fastify errors with a status below 500 are client errors.
       if (code?.startsWith('FST_ERR_') === true && statusCode !== undefined && statusCode < 500) {
         return apiError('http_malformed', 'the request is not valid for this path');
       }
-      return unexpected(error, request.method, request.routeOptions.url, logger);
+      return reportInternalError(error, request.method, request.routeOptions.url, logger);
   }
 }
 
-/**
- * Answers that are streams, as node:http sends them. They would never finish by themselves, so an orderly shutdown ends
- * them.
- */
+/** Tracks the open streaming responses. They never finish on their own, so graceful shutdown has to end them. */
 interface OpenStreams {
-  open(reply: FastifyReply, answer: StreamedAnswer): void;
+  open(reply: FastifyReply, response: StreamingResponse): void;
   endAll(): void;
 }
 
 export function createOpenStreams(): OpenStreams {
   const open = new Set<Writable>();
-  let areEnded = false;
+  let isShuttingDown = false;
   return {
     open(reply, { status, contentType, headers, stream }) {
       reply.hijack();
       const { raw, request } = reply;
-      const compressed = compressedStream(raw, request.headers);
-      const packed = compressed === null ? {} : { 'content-encoding': 'gzip' };
-      // Nothing follows on this connection, because the end of a stream is the end of its connection.
-      raw.writeHead(status, { 'content-type': contentType, connection: 'close', ...packed, ...headers });
+      const compressed = createCompressedStream(raw, request.headers);
+      const encodingHeaders = compressed === null ? {} : { 'content-encoding': 'gzip' };
+      // The connection is not reused: it closes when the stream ends.
+      raw.writeHead(status, { 'content-type': contentType, connection: 'close', ...encodingHeaders, ...headers });
       raw.flushHeaders();
-      const written = compressed ?? raw;
-      stream(streamTo(raw, written));
-      // An answer may be ready only after all streams were ended, or after the client has gone.
-      if (request.method === 'HEAD' || areEnded) written.end();
-      if (written.writableEnded || raw.destroyed) return;
-      open.add(written);
-      raw.once('close', () => open.delete(written));
+      const output = compressed ?? raw;
+      stream(toResponseStream(raw, output));
+      // The response may become ready after shutdown has ended all streams, or after the client has disconnected.
+      if (request.method === 'HEAD' || isShuttingDown) output.end();
+      if (output.writableEnded || raw.destroyed) return;
+      open.add(output);
+      raw.once('close', () => open.delete(output));
     },
     endAll() {
-      areEnded = true;
-      for (const written of open) written.end();
+      isShuttingDown = true;
+      for (const output of open) output.end();
     },
   };
 }
 
-/** `written` is the answer itself, or what compresses it. */
-const streamTo = (raw: ServerResponse, written: Writable): AnswerStream => ({
-  // After it was told to end, something may still be written before it closes.
-  write: (text) => written.writableEnded || written.destroyed || raw.destroyed || written.write(text),
-  end: () => void written.end(),
-  cutOff: () => void raw.destroy(),
-  onDrained: (run) => void written.on('drain', run),
-  // The client may have gone before there was an answer.
+/**
+ * Adapts a node:http response to a `ResponseStream`. `output` is either the response or the gzip stream that feeds it.
+ */
+const toResponseStream = (raw: ServerResponse, output: Writable): ResponseStream => ({
+  // Writes can still arrive between `end` and the close of the stream. They are ignored.
+  write: (text) => output.writableEnded || output.destroyed || raw.destroyed || output.write(text),
+  end: () => void output.end(),
+  destroy: () => void raw.destroy(),
+  onDrained: (run) => void output.on('drain', run),
+  // The client may have disconnected before the response was ready.
   onClosed: (run) => void (raw.destroyed ? run() : raw.once('close', run)),
 });
 
 declare module 'fastify' {
   interface FastifyRequest {
-    /** The parsed body together with its text; null if there is none. */
+    /** The parsed body and its source text, or null if the request has no body. */
     json: JsonBody | null;
-    /** Only for operations that take files. */
+    /** The raw body. Set only for routes that accept files. */
     file: Uint8Array | undefined;
-    /** Null until the request is admitted. Open operations need no caller. */
+    /** The caller, or null until the request is authenticated. Public routes have no caller. */
     caller: Caller | null;
   }
   interface FastifyContextConfig {
-    operation?: Operation;
+    route?: ApiRoute;
   }
 }
 
@@ -392,14 +423,14 @@ class ApiFailure extends Error {
   }
 }
 
-const parserOf = ({ path, takesMany }: Operation): DirectRoute['parse'] =>
-  path.startsWith(ORIGINAL_PREFIX) ? parseOriginalBody : (bytes) => parseJsonBody(bytes, takesMany === true);
+const parserOf = ({ path, isBulk }: ApiRoute): FastRoute['parse'] =>
+  path.startsWith(ORIGINAL_API_PREFIX) ? parseOriginalBody : (bytes) => parseJsonBody(bytes, isBulk === true);
 
 /**
- * Accepts application/json, which no HTML form can send, and for PATCH also its merge type. All other types are
- * answered with 415.
+ * Registers the parser for application/json, which HTML forms cannot send, and for the merge-patch type on PATCH. All
+ * other content types get a 415.
  */
-function takeJsonBodies(app: FastifyInstance): void {
+function registerJsonParser(app: FastifyInstance): void {
   app.removeAllContentTypeParsers();
   app.decorateRequest('json', null);
   app.decorateRequest('file', undefined);
@@ -408,12 +439,12 @@ function takeJsonBodies(app: FastifyInstance): void {
     ['application/json', 'application/merge-patch+json'],
     { parseAs: 'buffer' },
     (request, bytes, done) => {
-      const refusal = refuseHeaders(request, bytes);
+      const refusal = validateContentHeaders(request, bytes);
       if (refusal !== null) return done(new ApiFailure(refusal));
-      // Each operation decides whether the body may be missing.
+      // Each route decides whether its body is optional.
       if (bytes.length === 0) return done(null, undefined);
-      const { operation } = request.routeOptions.config;
-      const parsed = operation === undefined ? parseJsonBody(bytes) : parserOf(operation)(bytes);
+      const { route } = request.routeOptions.config;
+      const parsed = route === undefined ? parseJsonBody(bytes) : parserOf(route)(bytes);
       if (!parsed.ok) return done(new ApiFailure(parsed.error));
       request.json = parsed.value;
       done(null, parsed.value.value);
@@ -421,8 +452,11 @@ function takeJsonBodies(app: FastifyInstance): void {
   );
 }
 
-/** A file has whatever type a program gives it, often none. The operation reads it. */
-function takeFiles(app: FastifyInstance): void {
+/**
+ * Registers a parser that accepts any content type, because uploads often have an arbitrary type or none. The route
+ * parses the bytes.
+ */
+function registerFileParser(app: FastifyInstance): void {
   app.removeAllContentTypeParsers();
   app.addContentTypeParser<Buffer>('*', { parseAs: 'buffer' }, (request, bytes, done) => {
     request.file = bytes;
@@ -431,15 +465,16 @@ function takeFiles(app: FastifyInstance): void {
 }
 
 /**
- * The original API read every body as JSON, whatever its type, and `curl -d` says that it sends a form. Browsers are the
- * exception, because a page of another site can send a form: they always add one of these two headers to a POST.
+ * Treats the body as JSON whatever its content type, as the first xcron did (`curl -d` declares a form). Browser
+ * requests are excluded, because a page on another site can submit a form. Browsers always add one of these two headers
+ * to a POST.
  */
-function takeAnyType(headers: IncomingHttpHeaders): void {
+function forceJsonContentType(headers: IncomingHttpHeaders): void {
   const isBrowser = headers.origin !== undefined || headers['sec-fetch-site'] !== undefined;
   if (!isBrowser && !/json/i.test(headers['content-type'] ?? '')) headers['content-type'] = 'application/json';
 }
 
-function refuseHeaders({ headers, method }: FastifyRequest, bytes: Buffer): ApiError | null {
+function validateContentHeaders({ headers, method }: FastifyRequest, bytes: Buffer): ApiError | null {
   const type = headers['content-type'];
   const encoding = headers['content-encoding'];
   if (encoding !== undefined && encoding.toLowerCase() !== 'identity') {
@@ -450,10 +485,10 @@ function refuseHeaders({ headers, method }: FastifyRequest, bytes: Buffer): ApiE
   }
   if (type === 'application/json' || type === undefined) return null;
   const [, charset = 'utf-8'] = /;\s*charset\s*=\s*"?([^\s;"]*)/i.exec(type) ?? [];
-  // Some older Java and .NET libraries name another charset by default. That does no harm if the body is ASCII, which
-  // is the same in nearly all of them, or UTF-16, which is recognized by itself.
-  const isPlain = isAscii(bytes) || encodingOf(bytes) !== 'utf-8';
-  if (!isPlain && !/^(?:utf-?8|us-ascii)$/i.test(charset)) {
+  // Some older Java and .NET libraries declare another charset by default. That is harmless if the body is ASCII, which
+  // almost all charsets encode identically, or UTF-16, which is detected automatically.
+  const ignoresCharset = isAscii(bytes) || encodingOf(bytes) !== 'utf-8';
+  if (!ignoresCharset && !/^(?:utf-?8|us-ascii)$/i.test(charset)) {
     return apiError(
       'content_type_refused',
       `charset ${JSON.stringify(charset.slice(0, 40))} is not supported; use utf-8`,

@@ -6,22 +6,22 @@ import {
   failureGroupSchema,
   healthSchema,
   listedTaskSchema,
-  missedSchema,
-  pageOf,
+  missedRunsSchema,
+  pageSchema,
   previewSchema,
   problemSchema,
-  recordSchema,
   taskPageSchema,
+  taskRecordSchema,
   taskSchema,
 } from './answers/answer-schema.ts';
-import type { Operation } from './operation.ts';
+import type { ApiRoute } from './operation.ts';
 import { createTaskBody, updateTaskBody } from './requests/task-schema.ts';
 
 /**
- * Names for the schemas in /openapi.json, so that generated clients have a type `Task` instead of the same long list of
- * fields at each operation.
+ * Component names for the schemas in /openapi.json, so that generated clients get one type `Task` instead of the same
+ * inline fields on every route.
  */
-const OF_THE_DOMAIN: Readonly<Record<string, TSchema>> = {
+const DOMAIN_SCHEMAS: Readonly<Record<string, TSchema>> = {
   Task: taskSchema,
   TaskCallback: taskSchema.properties.callback,
   TaskRetry: taskSchema.properties.retry,
@@ -29,7 +29,7 @@ const OF_THE_DOMAIN: Readonly<Record<string, TSchema>> = {
   ListedTask: listedTaskSchema,
   TaskPage: taskPageSchema,
   Execution: executionSchema,
-  ExecutionPage: pageOf(executionSchema),
+  ExecutionPage: pageSchema(executionSchema),
   Attempt: itemOf(executionSchema.properties.attempts),
   CreateTask: createTaskBody,
   NewCallback: createTaskBody.properties.callback,
@@ -38,53 +38,56 @@ const OF_THE_DOMAIN: Readonly<Record<string, TSchema>> = {
   DeadLetter: deadLetterSchema,
   FailureGroup: failureGroupSchema,
   TaskReference: deadLetterSchema.properties.task,
-  MissedRuns: missedSchema,
-  TaskRecord: recordSchema,
+  MissedRuns: missedRunsSchema,
+  TaskRecord: taskRecordSchema,
   SchedulePreview: previewSchema,
   ClusterStatus: statusSchema,
   Health: healthSchema,
   Problem: problemSchema,
 };
 
-/** All other schemas have the name of their operation: `WriteTasksRequest`, `WriteTasksResponse`. */
-function namesOf(operations: readonly Operation[]): readonly (readonly [name: string, schema: TSchema])[] {
-  const ofOperations = operations.flatMap(({ id, body, success }) => {
+/**
+ * Lists the named schemas. Those that are not domain types are named after their route: `WriteTasksRequest`,
+ * `WriteTasksResponse`.
+ */
+function listNamedSchemas(routes: readonly ApiRoute[]): readonly (readonly [name: string, schema: TSchema])[] {
+  const routeSchemas = routes.flatMap(({ id, body, success }) => {
     const name = `${id.charAt(0).toUpperCase()}${id.slice(1)}`;
     return [
       ...(body === undefined ? [] : [[`${name}Request`, body] as const]),
       [`${name}Response`, success.schema] as const,
     ];
   });
-  return [...Object.entries(OF_THE_DOMAIN), ...ofOperations.filter(([, schema]) => hasFields(schema))];
+  return [...Object.entries(DOMAIN_SCHEMAS), ...routeSchemas.filter(([, schema]) => hasFields(schema))];
 }
 
 export interface NamedSchemas {
-  /** For `components.schemas`. */
+  /** The value of `components.schemas`. */
   readonly schemas: Readonly<Record<string, unknown>>;
-  /** Returns the same value with references in place of all schemas that have a name. */
-  referring(value: unknown): unknown;
+  /** Returns a copy of the value in which every named schema is replaced by a `$ref`. */
+  replaceWithRefs(value: unknown): unknown;
 }
 
-export function namedSchemas(operations: readonly Operation[]): NamedSchemas {
+export function buildNamedSchemas(routes: readonly ApiRoute[]): NamedSchemas {
   // Schemas are compared by their text, because the schema library copies them when it marks a field as optional.
   const names = new Map<string, string>();
   const schemas = new Map<string, TSchema>();
-  for (const [name, schema] of namesOf(operations)) {
+  for (const [name, schema] of listNamedSchemas(routes)) {
     const text = JSON.stringify(schema);
     if (names.has(text)) continue;
     names.set(text, name);
     schemas.set(name, schema);
   }
-  const referring = (value: unknown, isDefinition = false): unknown => {
+  const replaceWithRefs = (value: unknown, isDefinition = false): unknown => {
     if (typeof value !== 'object' || value === null) return value;
-    if (Array.isArray(value)) return value.map((item) => referring(item));
+    if (Array.isArray(value)) return value.map((item) => replaceWithRefs(item));
     const name = isDefinition ? undefined : names.get(JSON.stringify(value));
     if (name !== undefined) return { $ref: `#/components/schemas/${name}` };
-    return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, referring(inner)]));
+    return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, replaceWithRefs(inner)]));
   };
   return {
-    schemas: Object.fromEntries([...schemas].map(([name, schema]) => [name, referring(schema, true)])),
-    referring: (value) => referring(value),
+    schemas: Object.fromEntries([...schemas].map(([name, schema]) => [name, replaceWithRefs(schema, true)])),
+    replaceWithRefs: (value) => replaceWithRefs(value),
   };
 }
 

@@ -1,23 +1,25 @@
 import { type TSchema, Type } from 'typebox';
 import { TASK_NAME_PATTERN } from '../tasks/task-name.ts';
-import { CATALOGUE, type ErrorCode } from './answers/error-catalogue.ts';
-import { namedSchemas } from './named-schemas.ts';
+import { ERROR_CATALOGUE, type ErrorCode } from './answers/error-catalogue.ts';
+import { buildNamedSchemas } from './named-schemas.ts';
 import { NAMESPACE_PATTERN } from './namespaces.ts';
-import type { Operation } from './operation.ts';
-import { roleFor } from './permissions.ts';
-import { ORIGINAL_PREFIX } from './routes/original-api.ts';
+import type { ApiRoute } from './operation.ts';
+import { requiredRole } from './permissions.ts';
+import { ORIGINAL_API_PREFIX } from './routes/original-api.ts';
 
-/** Generates /openapi.json from the same objects that serve and check the requests, so it cannot differ from them. */
+/**
+ * Generates /openapi.json from the route definitions that also serve and validate requests, so the two cannot diverge.
+ */
 
-/** The errors that any operation may have, depending on its input. */
-const ANY: readonly ErrorCode[] = [
+/** Error codes that any route can return. The following lists apply depending on the route's definition. */
+const COMMON_ERRORS: readonly ErrorCode[] = [
   'http_malformed',
   'head_too_large',
   'url_too_long',
   'request_timeout',
   'internal_error',
 ];
-const ANY_GUARDED: readonly ErrorCode[] = [
+const AUTH_ERRORS: readonly ErrorCode[] = [
   'unauthorized',
   'forbidden',
   'namespace_refused',
@@ -25,7 +27,7 @@ const ANY_GUARDED: readonly ErrorCode[] = [
   'origin_refused',
   'too_many_connections',
 ];
-const ANY_WITH_BODY: readonly ErrorCode[] = [
+const BODY_ERRORS: readonly ErrorCode[] = [
   'json_malformed',
   'json_not_utf8',
   'json_too_deep',
@@ -35,30 +37,30 @@ const ANY_WITH_BODY: readonly ErrorCode[] = [
   'content_encoding_refused',
   'validation_failed',
 ];
-const ANY_OF_NODE: readonly ErrorCode[] = ['starting', 'no_leader', 'stopping', 'storage_failed', 'overloaded'];
+const NODE_ERRORS: readonly ErrorCode[] = ['starting', 'no_leader', 'stopping', 'storage_failed', 'overloaded'];
 
-export function errorsOf(operation: Operation): readonly ErrorCode[] {
-  const asksNode = operation.errors.length > 0;
+export function errorCodesOf(route: ApiRoute): readonly ErrorCode[] {
+  const usesNode = route.errors.length > 0;
   return [
     ...new Set([
-      ...operation.errors,
-      ...ANY,
-      ...(operation.open === true ? [] : ANY_GUARDED),
-      ...(operation.body === undefined ? [] : ANY_WITH_BODY),
-      ...(operation.query === undefined ? [] : (['validation_failed'] as const)),
-      ...(asksNode ? ANY_OF_NODE : []),
+      ...route.errors,
+      ...COMMON_ERRORS,
+      ...(route.isPublic === true ? [] : AUTH_ERRORS),
+      ...(route.body === undefined ? [] : BODY_ERRORS),
+      ...(route.query === undefined ? [] : (['validation_failed'] as const)),
+      ...(usesNode ? NODE_ERRORS : []),
     ]),
   ];
 }
 
-export function openApiDocument(operations: readonly Operation[], version: string, basePath: string) {
+export function buildOpenApiDocument(routes: readonly ApiRoute[], version: string, basePath: string) {
   const paths: Record<string, Record<string, unknown>> = {};
-  for (const operation of operations) {
-    const item = paths[operation.path] ?? {};
-    item[operation.method.toLowerCase()] = operationObject(operation);
-    paths[operation.path] = item;
+  for (const route of routes) {
+    const item = paths[route.path] ?? {};
+    item[route.method.toLowerCase()] = operationObject(route);
+    paths[route.path] = item;
   }
-  const named = namedSchemas(operations);
+  const named = buildNamedSchemas(routes);
   return {
     openapi: '3.1.0',
     info: {
@@ -69,7 +71,7 @@ export function openApiDocument(operations: readonly Operation[], version: strin
     },
     servers: [{ url: basePath === '' ? '/' : basePath }],
     security: [{ token: [] }, {}],
-    paths: named.referring(paths),
+    paths: named.replaceWithRefs(paths),
     components: {
       securitySchemes: {
         token: { type: 'http', scheme: 'bearer' },
@@ -81,7 +83,7 @@ export function openApiDocument(operations: readonly Operation[], version: strin
       },
       schemas: { ...named.schemas, OriginalError: originalErrorSchema },
     },
-    'x-error-codes': CATALOGUE,
+    'x-error-codes': ERROR_CATALOGUE,
   };
 }
 
@@ -95,29 +97,29 @@ const originalErrorSchema = Type.Object(
   { additionalProperties: false },
 );
 
-function operationObject(operation: Operation) {
-  const { id, summary, body, bodyOptional, open, ofCallback } = operation;
-  const parameters = [...pathParameters(operation), ...queryParameters(operation), ...headerParameters(operation)];
+function operationObject(route: ApiRoute) {
+  const { id, summary, body, bodyOptional, isPublic, usesReportToken } = route;
+  const parameters = [...pathParameters(route), ...queryParameters(route), ...headerParameters(route)];
   return {
     operationId: id,
     summary,
-    ...(open === true ? { security: [ofCallback === true ? { callback: [] } : {}] } : { 'x-role': roleFor(operation) }),
+    ...(isPublic === true
+      ? { security: [usesReportToken === true ? { callback: [] } : {}] }
+      : { 'x-role': requiredRole(route) }),
     ...(parameters.length === 0 ? {} : { parameters }),
-    ...(body === undefined
-      ? {}
-      : { requestBody: { required: bodyOptional !== true, content: requestContent(operation) } }),
-    responses: responses(operation),
-    'x-error-codes': errorsOf(operation),
+    ...(body === undefined ? {} : { requestBody: { required: bodyOptional !== true, content: requestContent(route) } }),
+    responses: responses(route),
+    'x-error-codes': errorCodesOf(route),
   };
 }
 
-function requestContent({ method, body, file = {} }: Operation) {
+function requestContent({ method, body, file = {} }: ApiRoute) {
   const files = Object.entries(file).map(([type, description]) => [type, { schema: { type: 'string', description } }]);
   const json = { 'application/json': { schema: body }, ...Object.fromEntries(files) };
   return method === 'PATCH' ? { ...json, 'application/merge-patch+json': { schema: body } } : json;
 }
 
-function pathParameters({ path, params = {} }: Operation) {
+function pathParameters({ path, params = {} }: ApiRoute) {
   const schemas: Readonly<Record<string, TSchema>> = { ...PATH_PARAMETERS, ...params };
   return [...path.matchAll(/\{(\w+)\}/g)].map(([, name = '']) => {
     const { description, ...schema } = schemas[name] as TSchema & { readonly description?: string };
@@ -142,7 +144,7 @@ const PATH_PARAMETERS = {
   }),
 };
 
-function queryParameters({ query }: Operation) {
+function queryParameters({ query }: ApiRoute) {
   const { properties = {}, required = [] } = (query ?? {}) as {
     readonly properties?: Readonly<Record<string, { readonly description?: string }>>;
     readonly required?: readonly string[];
@@ -156,7 +158,7 @@ function queryParameters({ query }: Operation) {
   }));
 }
 
-const headerParameters = ({ headers = [] }: Operation) =>
+const headerParameters = ({ headers = [] }: ApiRoute) =>
   headers.map(({ name, description, form }) => ({
     name,
     in: 'header',
@@ -165,45 +167,49 @@ const headerParameters = ({ headers = [] }: Operation) =>
     schema: { type: 'string', ...form },
   }));
 
-function responses(operation: Operation) {
-  const { status, description, schema, headers = {}, contentType = 'application/json' } = operation.success;
-  const found: Record<string, unknown> = {};
+function responses(route: ApiRoute) {
+  const { status, description, schema, headers = {}, contentType = 'application/json' } = route.success;
+  const byStatusCode: Record<string, unknown> = {};
   const headerObjects = Object.entries(headers).map(([name, text]) => [
     name,
     { description: text, schema: { type: 'string' } },
   ]);
-  found[status] = {
+  byStatusCode[status] = {
     description,
     ...(headerObjects.length === 0 ? {} : { headers: Object.fromEntries(headerObjects) }),
     content: { [contentType]: { schema } },
   };
-  if (operation.method === 'GET' && headers.ETag !== undefined)
-    found[304] = { description: 'The answer is still the one with the ETag in If-None-Match. There is no body.' };
-  const { otherwise } = operation;
-  if (otherwise !== undefined) {
-    found[otherwise.status] = { description: otherwise.description, content: { [contentType]: { schema } } };
+  if (route.method === 'GET' && headers.ETag !== undefined)
+    byStatusCode[304] = {
+      description: 'The answer is still the one with the ETag in If-None-Match. There is no body.',
+    };
+  const { alternateStatus } = route;
+  if (alternateStatus !== undefined) {
+    byStatusCode[alternateStatus.status] = {
+      description: alternateStatus.description,
+      content: { [contentType]: { schema } },
+    };
   }
-  const original = operation.path.startsWith(ORIGINAL_PREFIX);
-  for (const [errorStatus, codes] of codesByStatus(operation, original)) {
-    // The original API also reports errors with status 200, in the envelope that the schema for success already
-    // describes.
-    if (found[errorStatus] !== undefined) continue;
-    found[errorStatus] = {
-      description: codes.map((code) => `\`${code}\`: ${CATALOGUE[code].title}.`).join(' '),
+  const original = route.path.startsWith(ORIGINAL_API_PREFIX);
+  for (const [errorStatus, codes] of codesByStatus(route, original)) {
+    // The original API also reports errors with status 200, in the envelope that the success schema already describes.
+    if (byStatusCode[errorStatus] !== undefined) continue;
+    byStatusCode[errorStatus] = {
+      description: codes.map((code) => `\`${code}\`: ${ERROR_CATALOGUE[code].title}.`).join(' '),
       content: original
         ? { 'application/json': { schema: { $ref: '#/components/schemas/OriginalError' } } }
         : { 'application/problem+json': { schema: { $ref: '#/components/schemas/Problem' } } },
     };
   }
-  return found;
+  return byStatusCode;
 }
 
-function codesByStatus(operation: Operation, original: boolean): Map<number, ErrorCode[]> {
+function codesByStatus(route: ApiRoute, original: boolean): Map<number, ErrorCode[]> {
   const byStatus = new Map<number, ErrorCode[]>();
-  for (const code of errorsOf(operation)) {
-    const { status, wholeServer } = CATALOGUE[code];
-    const told = original && wholeServer !== true ? 200 : status;
-    byStatus.set(told, [...(byStatus.get(told) ?? []), code]);
+  for (const code of errorCodesOf(route)) {
+    const { status, wholeServer } = ERROR_CATALOGUE[code];
+    const responseStatus = original && wholeServer !== true ? 200 : status;
+    byStatus.set(responseStatus, [...(byStatus.get(responseStatus) ?? []), code]);
   }
   return byStatus;
 }

@@ -8,37 +8,37 @@ import type { Role } from '../tasks/grant.ts';
 import type { Caller } from './admission.ts';
 import type { ApiError } from './answers/api-error.ts';
 import type { ErrorCode } from './answers/error-catalogue.ts';
-import type { HeldAnswers } from './connections/held-answers.ts';
+import type { ResponseBudget } from './connections/held-answers.ts';
 import type { JsonBody } from './requests/json-body.ts';
 import type { TaskDefaults } from './requests/task-draft.ts';
 
 /**
- * One operation of the API. The same value defines its route, the checks of its input and its part of /openapi.json. A
- * handler gets a request that matches the schemas and returns a value; it does not know the web framework.
+ * An API route. One definition drives routing, input validation and the route's entry in /openapi.json. The handler
+ * receives a validated request and returns a value; it does not depend on Fastify.
  */
-export interface Operation {
+export interface ApiRoute {
   readonly id: string;
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   /** The path as in OpenAPI, such as `/v1/tasks/{task_id}`. */
   readonly path: string;
   readonly summary: string;
-  /** Parameters of the path that differ from those of the same name in other paths (openapi.ts). */
+  /** Schemas of path parameters that override the shared defaults in openapi.ts. */
   readonly params?: Readonly<Record<string, TSchema>>;
   readonly query?: TSchema;
   readonly body?: TSchema;
-  /** Allowed without a token and with any Host header, because health probes know neither. */
-  readonly open?: true;
-  /** The lowest role that may use it. By default, `viewer` for GET and `editor` for everything else. */
+  /** The route is public: it needs no token and accepts any Host header, because health probes know neither. */
+  readonly isPublic?: true;
+  /** The minimum role for the route. Defaults to `viewer` for GET and `editor` for all other methods. */
   readonly role?: Role;
-  /** It tells about all tasks together, so a token that is restricted to tags may not use it. */
-  readonly ofAllTasks?: true;
-  /** Needs the token that came with a callback, in place of one of the API. */
-  readonly ofCallback?: true;
-  /** For requests with many tasks. Their bodies may be larger, and the handler checks each task itself. */
-  readonly takesMany?: true;
-  /** Other types of body that it takes besides JSON, with their descriptions. The handler reads all of them itself. */
+  /** The route exposes data about all tasks, so scoped tokens may not use it. */
+  readonly coversAllTasks?: true;
+  /** The route is authenticated with the report token of a callback instead of an API token. */
+  readonly usesReportToken?: true;
+  /** Marks a bulk route. Its body may be larger, and the handler validates each task itself. */
+  readonly isBulk?: true;
+  /** Content types accepted in addition to JSON, with their descriptions. The handler parses every body itself. */
   readonly file?: Readonly<Record<string, string>>;
-  /** The body may be left out. Actions such as "pause" need none. */
+  /** The request body is optional, as for actions such as "pause". */
   readonly bodyOptional?: true;
   readonly headers?: readonly HeaderParameter[];
   readonly success: {
@@ -46,23 +46,23 @@ export interface Operation {
     readonly description: string;
     readonly schema: TSchema;
     readonly headers?: Readonly<Record<string, string>>;
-    /** JSON by default. */
+    /** The content type of the response. Defaults to JSON. */
     readonly contentType?: string;
   };
-  /** A second status that has the same kind of answer. */
-  readonly otherwise?: { readonly status: number; readonly description: string };
-  /** The errors of this operation, in addition to those that any operation may have. */
+  /** A second status code with the same response schema. */
+  readonly alternateStatus?: { readonly status: number; readonly description: string };
+  /** Error codes specific to this route, in addition to the common ones. */
   readonly errors: readonly ErrorCode[];
   handle(
     request: ApiRequest,
     context: ApiContext,
-  ): Answer | StreamedAnswer | ApiError | Promise<Answer | StreamedAnswer | ApiError>;
+  ): ApiResponse | StreamingResponse | ApiError | Promise<ApiResponse | StreamingResponse | ApiError>;
 }
 
 export interface HeaderParameter {
   readonly name: string;
   readonly description: string;
-  /** The form of its value. The code that reads it checks that. */
+  /** The format of the header value, for documentation. The code that reads the header validates it. */
   readonly form?: { readonly pattern: string; readonly maxLength?: number };
 }
 
@@ -70,9 +70,9 @@ export interface ApiRequest {
   readonly params: Readonly<Record<string, string>>;
   readonly query: Readonly<Record<string, string>>;
   readonly headers: IncomingHttpHeaders;
-  /** Null only if the operation has no body, or an optional one. */
+  /** The parsed body. Null only if the route has no body or an optional one. */
   readonly json: JsonBody | null;
-  /** Only for operations that take files. */
+  /** The raw body. Set only for routes that accept files. */
   readonly file?: Uint8Array | undefined;
 }
 
@@ -82,46 +82,49 @@ export interface ApiContext {
   readonly rules: CallbackRules;
   readonly defaults: TaskDefaults;
   readonly caller: Caller;
-  readonly asked: RequestContext;
+  readonly requestContext: RequestContext;
   readonly host: HostControls;
-  readonly heldAnswers: HeldAnswers;
-  /** The prefix of every path in our answers. */
+  readonly responseBudget: ResponseBudget;
+  /** The prefix of every path that appears in a response. */
   readonly basePath: string;
 }
 
-export interface Answer {
+export interface ApiResponse {
   readonly status: number;
-  /** JSON text, unless `contentType` says otherwise. */
+  /** The serialized body: JSON unless `contentType` specifies another type. */
   readonly body: string;
   readonly contentType?: string;
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** An answer that is a stream. `stream` is called once, after the head was sent. */
-export interface StreamedAnswer {
+/** A streaming response. `stream` is called once, after the headers have been sent. */
+export interface StreamingResponse {
   readonly status: number;
   readonly contentType: string;
   readonly headers: Readonly<Record<string, string>>;
-  readonly stream: (to: AnswerStream) => void;
+  readonly stream: (to: ResponseStream) => void;
 }
 
-/** Writes to the client of a stream. */
-export interface AnswerStream {
+/** The writable side of a streaming response. */
+export interface ResponseStream {
   /**
-   * Returns false if the text was accepted, but the client reads too slowly. Write no more until `onDrained` reports.
+   * Returns false to signal backpressure: the text was buffered, and the caller should wait for `onDrained` before it
+   * writes more.
    */
   write(text: string): boolean;
   end(): void;
-  /** Closes the connection immediately, because the client reads nothing. */
-  cutOff(): void;
+  /** Destroys the connection immediately. Used when the client has stopped reading. */
+  destroy(): void;
   onDrained(run: () => void): void;
-  /** Calls `run` once when the connection is closed, no matter by whom. */
+  /** Calls `run` once when either side closes the connection. */
   onClosed(run: () => void): void;
 }
 
-export const isStreamed = (answer: Answer | StreamedAnswer): answer is StreamedAnswer => 'stream' in answer;
+export const isStreamingResponse = (response: ApiResponse | StreamingResponse): response is StreamingResponse =>
+  'stream' in response;
 
-/** The content type of an answer that names no other. */
-export const JSON_TYPE = 'application/json; charset=utf-8';
+/** The default content type of responses. */
+export const JSON_CONTENT_TYPE = 'application/json; charset=utf-8';
 
-export const isFailed = (answer: Answer | StreamedAnswer | ApiError): answer is ApiError => 'failed' in answer;
+export const isApiError = (response: ApiResponse | StreamingResponse | ApiError): response is ApiError =>
+  'failed' in response;

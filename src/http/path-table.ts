@@ -1,42 +1,45 @@
-import type { Operation } from './operation.ts';
+import type { ApiRoute } from './operation.ts';
 
-type Route = Pick<Operation, 'path' | 'method'>;
+type RouteKey = Pick<ApiRoute, 'path' | 'method'>;
 
-/** Knows which methods each path supports, to decide between 404 and 405. */
+/** Maps each path to its supported methods, to choose between 404 and 405. */
 interface PathTable {
-  /** Empty if the path does not exist. `*` stands for all paths (RFC 9110, section 9.3.7). */
-  methodsAt(url: string): readonly string[];
   /**
-   * Methods that a path does not support, but another one that it fits. `GET /v1/tasks/bulk` would otherwise look for a
-   * task with the name `bulk`.
+   * Returns the methods allowed for a URL, or none if the path does not exist. `*` means all paths (RFC 9110, section
+   * 9.3.7).
    */
-  readonly unsupported: readonly Route[];
+  allowedMethods(url: string): readonly string[];
+  /**
+   * Methods that a static path does not support, but a matching parameterized path does. They must be rejected
+   * explicitly, or `GET /v1/tasks/bulk` would look up a task named `bulk`.
+   */
+  readonly unsupported: readonly RouteKey[];
 }
 
-export function createPathTable(routes: readonly Route[], basePath: string): PathTable {
-  const methods = new Map<string, Route['method'][]>();
+export function createPathTable(routes: readonly RouteKey[], basePath: string): PathTable {
+  const methods = new Map<string, RouteKey['method'][]>();
   for (const { path, method } of routes) methods.set(path, [...(methods.get(path) ?? []), method]);
   const patterns = [...methods]
     .filter(([path]) => path.includes('{'))
-    .map(([path, known]) => ({ pattern: new RegExp(`^${path.replace(/\{\w+\}/g, '[^/]+')}$`), known }));
-  const fitting = (path: string): readonly Route['method'][] =>
-    patterns.find(({ pattern }) => pattern.test(path))?.known ?? [];
+    .map(([path, supported]) => ({ pattern: new RegExp(`^${path.replace(/\{\w+\}/g, '[^/]+')}$`), supported }));
+  const methodsByPattern = (path: string): readonly RouteKey['method'][] =>
+    patterns.find(({ pattern }) => pattern.test(path))?.supported ?? [];
 
-  function knownAt(url: string): readonly Route['method'][] {
+  function declaredMethods(url: string): readonly RouteKey['method'][] {
     if (url === '*') return [...new Set([...methods.values()].flat())];
     const [path = ''] = url.split('?', 1);
     if (!path.startsWith(basePath)) return [];
     const rest = path.slice(basePath.length);
-    return methods.get(rest) ?? fitting(rest);
+    return methods.get(rest) ?? methodsByPattern(rest);
   }
 
   return {
-    methodsAt: (url) => knownAt(url).flatMap((method) => (method === 'GET' ? ['GET', 'HEAD'] : method)),
+    allowedMethods: (url) => declaredMethods(url).flatMap((method) => (method === 'GET' ? ['GET', 'HEAD'] : method)),
     unsupported: [...methods]
       .filter(([path]) => !path.includes('{'))
-      .flatMap(([path, known]) =>
-        fitting(path)
-          .filter((method) => !known.includes(method))
+      .flatMap(([path, supported]) =>
+        methodsByPattern(path)
+          .filter((method) => !supported.includes(method))
           .map((method) => ({ path, method })),
       ),
   };

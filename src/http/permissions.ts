@@ -1,59 +1,63 @@
 import { createScopedNode, namespaceRefusal } from '../node/restricted-node.ts';
 import { hasRole, type Role } from '../tasks/grant.ts';
 import type { Caller } from './admission.ts';
-import type { Answering } from './answers/answering.ts';
+import type { HandlerDeps } from './answers/answering.ts';
 import { type ApiError, apiError, fieldError, refusalError } from './answers/api-error.ts';
-import { isNamespace, NAMESPACE_IN_WORDS } from './namespaces.ts';
-import type { ApiContext, ApiRequest, Operation } from './operation.ts';
+import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from './namespaces.ts';
+import type { ApiContext, ApiRequest, ApiRoute } from './operation.ts';
 
 /**
- * The node as a caller sees it. For a token that is restricted, other tasks do not exist, and neither do they for a
- * request whose path names another namespace.
+ * Returns a function that provides the handler dependencies for a caller, with a view of the node that is limited to
+ * the caller's scope. Tasks outside the token's tags or namespace, or outside the namespace in the path, appear not to
+ * exist.
  */
-export function createAnswering(
-  shared: Omit<ApiContext, 'caller' | 'asked'>,
-  others: Omit<Answering, 'context'>,
-): (caller: Caller, namespace?: string) => Answering {
-  const known = new WeakMap<Caller, Answering>();
-  const answeringFor = (caller: Caller, named?: string): Answering => {
+export function createHandlerDepsProvider(
+  shared: Omit<ApiContext, 'caller' | 'requestContext'>,
+  rest: Omit<HandlerDeps, 'context'>,
+): (caller: Caller, namespace?: string) => HandlerDeps {
+  const cache = new WeakMap<Caller, HandlerDeps>();
+  const buildDeps = (caller: Caller, pathNamespace?: string): HandlerDeps => {
     const { tags, namespace } = caller;
-    const only = named ?? namespace;
-    const reach = { ...(tags === null ? {} : { within: tags }), ...(only === null ? {} : { namespace: only }) };
-    const isFree = tags === null && only === null;
-    const node = isFree ? shared.node : createScopedNode(shared.node, reach, named);
-    return { ...others, context: { ...shared, node, caller, asked: { by: caller.by } } };
+    const effectiveNamespace = pathNamespace ?? namespace;
+    const scope = {
+      ...(tags === null ? {} : { within: tags }),
+      ...(effectiveNamespace === null ? {} : { namespace: effectiveNamespace }),
+    };
+    const isUnscoped = tags === null && effectiveNamespace === null;
+    const node = isUnscoped ? shared.node : createScopedNode(shared.node, scope, pathNamespace);
+    return { ...rest, context: { ...shared, node, caller, requestContext: { by: caller.by } } };
   };
   return (caller, namespace) => {
-    if (namespace !== undefined) return answeringFor(caller, namespace);
-    const answering = known.get(caller) ?? answeringFor(caller);
-    known.set(caller, answering);
-    return answering;
+    if (namespace !== undefined) return buildDeps(caller, namespace);
+    const deps = cache.get(caller) ?? buildDeps(caller);
+    cache.set(caller, deps);
+    return deps;
   };
 }
 
-/** The lowest role that may use an operation. */
-export const roleFor = ({ role, method }: Pick<Operation, 'role' | 'method'>): Role =>
+/** Returns the minimum role for a route. */
+export const requiredRole = ({ role, method }: Pick<ApiRoute, 'role' | 'method'>): Role =>
   role ?? (method === 'GET' ? 'viewer' : 'editor');
 
-export function refuseCaller(
-  operation: Operation,
+export function authorize(
+  route: ApiRoute,
   { role, tags, namespace }: Caller,
   { params, query }: Pick<ApiRequest, 'params' | 'query'>,
 ): ApiError | null {
-  const named = params.namespace;
-  const needed = roleFor(operation);
+  const pathNamespace = params.namespace;
+  const needed = requiredRole(route);
   if (!hasRole(role, needed)) return apiError('forbidden', `this needs the role ${needed}, and your token has ${role}`);
-  if (named !== undefined && !isNamespace(named))
-    return fieldError('validation_failed', '/namespace', NAMESPACE_IN_WORDS);
-  // The query was not checked yet, and may have a list in place of a text.
+  if (pathNamespace !== undefined && !isNamespace(pathNamespace))
+    return fieldError('validation_failed', '/namespace', NAMESPACE_FORMAT_MESSAGE);
+  // The query is not validated yet, so a parameter may be an array instead of a string.
   const isByKey = String(params.task_id ?? query.task_id).startsWith('key:') || query.key !== undefined;
-  if (isByKey && named === undefined && namespace !== null) return refusalError(namespaceRefusal(namespace));
-  const isOther = named !== undefined && namespace !== null && namespace !== named;
-  if (!isOther && (operation.ofAllTasks !== true || (tags === null && namespace === null))) return null;
-  const only = [
+  if (isByKey && pathNamespace === undefined && namespace !== null) return refusalError(namespaceRefusal(namespace));
+  const isOtherNamespace = pathNamespace !== undefined && namespace !== null && namespace !== pathNamespace;
+  if (!isOtherNamespace && (route.coversAllTasks !== true || (tags === null && namespace === null))) return null;
+  const scopeText = [
     ...(namespace === null ? [] : [`in the namespace ${namespace}`]),
     ...(tags === null ? [] : [`with ${tags.join(', ')}`]),
   ].join(' ');
-  const asked = isOther ? `about the namespace ${named}` : 'about all tasks';
-  return apiError('forbidden', `this is ${asked}, and your token only reaches tasks ${only}`);
+  const subject = isOtherNamespace ? `about the namespace ${pathNamespace}` : 'about all tasks';
+  return apiError('forbidden', `this is ${subject}, and your token only reaches tasks ${scopeText}`);
 }

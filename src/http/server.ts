@@ -7,52 +7,55 @@ import type { Clock, Timer } from '../clock.ts';
 import type { HostControls } from '../control/verb.ts';
 import type { SchedulerNode } from '../node/api.ts';
 import type { CallbackRules } from '../node/sending/callback-guard.ts';
-import { createAdmission } from './admission.ts';
+import { createAuthenticator } from './admission.ts';
 import { apiError } from './answers/api-error.ts';
 import { createApp } from './app.ts';
-import { type Certificate, keepCertificate } from './connections/certificates.ts';
-import { createAnswerText, createDirectConnections } from './connections/direct-connections.ts';
-import { createHeldAnswers } from './connections/held-answers.ts';
-import { endWith } from './connections/malformed.ts';
-import { createNewConnections, longestIdle } from './connections/new-connections.ts';
-import { type ReceiverConnections, takeReceivers } from './connections/receiving.ts';
+import { type Certificate, watchCertificate } from './connections/certificates.ts';
+import { createFastPath, createResponseSerializer } from './connections/direct-connections.ts';
+import { createResponseBudget } from './connections/held-answers.ts';
+import { closeWithError } from './connections/malformed.ts';
+import { createWriteBatcher, findConnectionToEvict } from './connections/new-connections.ts';
+import { handleReceiverUpgrades, type ReceiverConnections } from './connections/receiving.ts';
 import {
-  CLOSE_LOOKS_EVERY_MS,
+  CONNECTION_CHECK_INTERVAL_MS,
   CONNECTION_LIMITS,
-  CONNECTIONS_CHECKED_EVERY_MS,
   type ConnectionLimits,
+  SHUTDOWN_POLL_INTERVAL_MS,
 } from './limits.ts';
-import { openApiDocument } from './openapi.ts';
-import type { Operation } from './operation.ts';
-import { createAnswering } from './permissions.ts';
+import { buildOpenApiDocument } from './openapi.ts';
+import type { ApiRoute } from './operation.ts';
+import { createHandlerDepsProvider } from './permissions.ts';
 import type { TaskDefaults } from './requests/task-draft.ts';
-import { API_OPERATIONS } from './routes/api-operations.ts';
-import { createMetricsRegistry, metricsOperation } from './routes/metrics.ts';
+import { API_ROUTES } from './routes/api-operations.ts';
+import { createMetricsRegistry, createMetricsRoute } from './routes/metrics.ts';
 import { readUiFiles } from './routes/ui-files.ts';
 
 export interface HttpServerOptions {
   readonly node: SchedulerNode;
-  /** Checks callback URLs and headers. The code is in the dispatch room. */
+  /** Validates callback URLs and headers. Implemented in the delivery layer. */
   readonly callbackRules: CallbackRules;
-  /** Null if no token is needed. Then only requests to names of this machine are accepted (admission.ts). */
+  /**
+   * The API token, or null if none is required. Without a token, the Host header must name this machine
+   * (`admission.ts`).
+   */
   readonly token: string | null;
-  /** The certificate for HTTPS. Null for plain HTTP. */
+  /** The TLS certificate, or null for unencrypted HTTP. */
   readonly certificate?: Certificate | null;
-  /** The prefix of every path, such as `/scheduler`, for a proxy that does not remove it. */
+  /** The prefix of every path, such as `/scheduler`, for use behind a proxy that does not strip it. */
   readonly basePath?: string;
   /** Additional names that the Host header may have if no token is set. */
   readonly hostNames?: readonly string[];
   readonly logger: Logger;
-  /** Takes connections of programs that have no address. */
+  /** Accepts connections from receivers: workers that connect to the node instead of exposing a URL. */
   readonly receivers?: ReceiverConnections;
-  /** The parts of this process that cluster operations may change. */
+  /** The settings of this process that admin operations can change. */
   readonly host: HostControls;
   readonly clock: Clock;
   readonly defaults: TaskDefaults;
   readonly version: string;
-  /** The free space of its disk is shown at /metrics. */
+  /** The data directory. /metrics reports the free space on its disk. */
   readonly dataDirectory?: string;
-  /** The directory of the built web pages. */
+  /** The directory of the built dashboard. */
   readonly uiDirectory?: string;
   readonly connectionLimits?: Partial<ConnectionLimits>;
 }
@@ -60,42 +63,39 @@ export interface HttpServerOptions {
 export interface HttpServer {
   /** Resolves to the actual address, because port 0 means any free port. */
   listen(host: string, port: number): Promise<{ readonly host: string; readonly port: number }>;
-  /**
-   * Accepts no new connections, closes idle ones, and closes each of the others after its next answer. It may be called
-   * twice.
-   */
+  /** Stops accepting connections, closes idle ones, and closes busy ones after their next response. Idempotent. */
   stopAccepting(): void;
-  /** Calls stopAccepting, then waits for running requests for up to `closeGraceMs`. It may be called twice. */
+  /** Graceful shutdown: calls `stopAccepting`, then waits up to `closeGraceMs` for in-flight requests. Idempotent. */
   close(): Promise<void>;
   /** Handles a request without a socket. */
   readonly inject: FastifyInstance['inject'];
-  readonly operations: readonly Operation[];
+  readonly routes: readonly ApiRoute[];
 }
 
 export function createHttpServer(options: HttpServerOptions): HttpServer {
   const { node, clock, logger, token, basePath = '', hostNames = [] } = options;
-  const admission = createAdmission({ token, hostNames, tokens: () => node.tokens });
+  const authenticator = createAuthenticator({ token, hostNames, tokens: () => node.tokens });
   const limits = { ...CONNECTION_LIMITS, ...options.connectionLimits };
-  const kept =
+  const certificateWatcher =
     options.certificate == null
       ? null
-      : keepCertificate({
-          first: options.certificate,
+      : watchCertificate({
+          initial: options.certificate,
           clock,
-          renewed({ context, expiresAtMs }) {
+          onRenewed({ context, expiresAtMs }) {
             (app.server as unknown as TlsServer).setSecureContext(context);
             logger.info({ expires: new Date(expiresAtMs).toISOString() }, 'the certificate was renewed');
           },
-          refused: (why) => logger.error({ why }, 'the new certificate cannot be used, so the previous one stays'),
+          onRejected: (why) => logger.error({ why }, 'the new certificate cannot be used, so the previous one stays'),
         });
-  if (kept !== null && kept.current.expiresAtMs <= clock.nowMs()) {
-    const expired = new Date(kept.current.expiresAtMs).toISOString();
+  if (certificateWatcher !== null && certificateWatcher.current.expiresAtMs <= clock.nowMs()) {
+    const expired = new Date(certificateWatcher.current.expiresAtMs).toISOString();
     logger.warn({ expired }, 'the certificate has expired, and clients refuse it: renew its files');
   }
-  const expiresAtMs = kept === null ? null : () => kept.current.expiresAtMs;
-  const operations = operationsOf(options, expiresAtMs);
+  const expiresAtMs = certificateWatcher === null ? null : () => certificateWatcher.current.expiresAtMs;
+  const routes = buildRoutes(options, expiresAtMs);
   let closing = false;
-  const heldAnswers = createHeldAnswers(limits);
+  const responseBudget = createResponseBudget(limits);
   const shared = {
     node,
     clock,
@@ -103,83 +103,83 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
     defaults: options.defaults,
     basePath,
     host: options.host,
-    heldAnswers,
+    responseBudget,
   };
-  const newConnections = createNewConnections(clock);
-  const answeringOf = createAnswering(shared, { logger, newConnections });
+  const writeBatcher = createWriteBatcher(clock);
+  const handlerDepsFor = createHandlerDepsProvider(shared, { logger, writeBatcher });
   const {
     framework: app,
-    directRoutes,
+    fastRoutes,
     isBusy,
     endStreams,
   } = createApp({
-    answeringOf,
+    handlerDepsFor,
     basePath,
-    heldAnswers,
+    responseBudget,
     logger,
-    operations,
-    admission,
+    routes,
+    authenticator,
     limits,
-    certificate: kept?.current.context ?? null,
+    certificate: certificateWatcher?.current.context ?? null,
     ui: readUiFiles(options.uiDirectory ?? null),
     isClosing: () => closing,
   });
   const { server } = app;
-  // With TLS, a connection counts from the end of its handshake.
-  const arrival = kept === null ? 'connection' : 'secureConnection';
-  const [toHttp] = server.listeners(arrival) as [(socket: Socket) => void];
-  const direct = createDirectConnections({
-    answeringOf,
-    routes: directRoutes,
-    admission,
+  // With TLS, a connection is counted once its handshake completes.
+  const connectionEvent = certificateWatcher === null ? 'connection' : 'secureConnection';
+  const [toHttp] = server.listeners(connectionEvent) as [(socket: Socket) => void];
+  const fastPath = createFastPath({
+    handlerDepsFor,
+    routes: fastRoutes,
+    authenticator,
     clock,
     keepAliveMs: limits.keepAliveMs,
-    answerText: createAnswerText(clock, limits.keepAliveMs),
+    serializeResponse: createResponseSerializer(clock, limits.keepAliveMs),
     isClosing: () => closing,
     toHttp: (socket) => toHttp.call(server, socket),
   });
-  server.removeListener(arrival, toHttp).on(arrival, direct.take);
-  let looking: Timer | null = null;
+  server.removeListener(connectionEvent, toHttp).on(connectionEvent, fastPath.accept);
+  let pollTimer: Timer | null = null;
   const open = new Set<Socket>();
-  /** The timer only runs while there are connections. */
-  const lookLater = (): void => {
-    looking ??= clock.setTimer(CONNECTIONS_CHECKED_EVERY_MS, () => {
-      looking = null;
-      direct.look();
-      if (open.size > 0 && !closing) lookLater();
+  /** Schedules the next connection check. The timer runs only while connections are open. */
+  const schedulePoll = (): void => {
+    pollTimer ??= clock.setTimer(CONNECTION_CHECK_INTERVAL_MS, () => {
+      pollTimer = null;
+      fastPath.poll();
+      if (open.size > 0 && !closing) schedulePoll();
     });
   };
-  server.on(arrival, (socket: Socket) => {
-    newConnections.note();
+  server.on(connectionEvent, (socket: Socket) => {
+    writeBatcher.onConnection();
     if (open.size >= limits.openMax) {
-      const idle = longestIdle(open, (one) => direct.isBusy(one) || isBusy(one));
+      const idle = findConnectionToEvict(open, (candidate) => fastPath.isBusy(candidate) || isBusy(candidate));
       if (idle === null) {
         const detail = `all ${limits.openMax} possible connections are busy`;
-        endWith(socket, apiError('too_many_connections', detail));
+        closeWithError(socket, apiError('too_many_connections', detail));
       } else {
         open.delete(idle);
         idle.destroy();
       }
     }
     open.add(socket);
-    if (!closing) lookLater();
+    if (!closing) schedulePoll();
     socket.once('close', () => open.delete(socket));
   });
 
   const { receivers } = options;
   if (receivers !== undefined)
-    takeReceivers({
+    handleReceiverUpgrades({
       server,
       clock,
       basePath,
-      admission,
+      authenticator,
       receivers,
-      takeAnew: (socket) => toHttp.call(server, socket),
-      left: (socket) => open.delete(socket),
+      returnToHttp: (socket) => toHttp.call(server, socket),
+      onUpgraded: (socket) => open.delete(socket),
     });
 
   const closeIdle = (): void => {
-    direct.closeIdle();
+    fastPath.closeIdle();
     server.closeIdleConnections();
   };
 
@@ -187,29 +187,29 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
   const stopAccepting = (): void => {
     if (closing) return;
     closing = true;
-    looking?.cancel();
-    kept?.stop();
+    pollTimer?.cancel();
+    certificateWatcher?.stop();
     if (server.listening) server.close();
     endStreams();
     closeIdle();
   };
   const drain = (): Promise<void> =>
     new Promise((resolve) => {
-      const untilMs = clock.monotonicMs() + limits.closeGraceMs;
-      const look = (): void => {
+      const deadlineMs = clock.monotonicMs() + limits.closeGraceMs;
+      const poll = (): void => {
         closeIdle();
-        if (clock.monotonicMs() >= untilMs) {
-          direct.closeAll();
+        if (clock.monotonicMs() >= deadlineMs) {
+          fastPath.closeAll();
           server.closeAllConnections();
         }
         if (open.size === 0) resolve();
-        else clock.setTimer(CLOSE_LOOKS_EVERY_MS, look);
+        else clock.setTimer(SHUTDOWN_POLL_INTERVAL_MS, poll);
       };
-      look();
+      poll();
     });
 
   return {
-    operations,
+    routes,
     inject: app.inject.bind(app) as FastifyInstance['inject'],
     async listen(host, port) {
       await app.ready();
@@ -220,10 +220,10 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
           resolve();
         });
       });
-      kept?.start();
-      admission.bound(host);
+      certificateWatcher?.start();
+      authenticator.setBoundHost(host);
       const { address, port: boundPort } = server.address() as AddressInfo;
-      admission.bound(address);
+      authenticator.setBoundHost(address);
       return { host: address, port: boundPort };
     },
     stopAccepting,
@@ -235,16 +235,16 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
   };
 }
 
-function operationsOf(
+function buildRoutes(
   { node, version, basePath = '', dataDirectory }: HttpServerOptions,
   certificateExpiresAtMs: (() => number) | null,
-): readonly Operation[] {
+): readonly ApiRoute[] {
   const registry = createMetricsRegistry(node, version, {
     dataDirectory: dataDirectory ?? null,
     certificateExpiresAtMs,
   });
   let document: string | null = null;
-  const readOpenApi: Operation = {
+  const readOpenApi: ApiRoute = {
     id: 'readOpenApi',
     method: 'GET',
     path: '/openapi.json',
@@ -252,10 +252,10 @@ function operationsOf(
     success: { status: 200, description: 'OpenAPI 3.1.', schema: Type.Object({}) },
     errors: [],
     handle() {
-      document ??= JSON.stringify(openApiDocument(operations, version, basePath));
+      document ??= JSON.stringify(buildOpenApiDocument(routes, version, basePath));
       return { status: 200, body: document };
     },
   };
-  const operations: readonly Operation[] = [...API_OPERATIONS, metricsOperation(registry), readOpenApi];
-  return operations;
+  const routes: readonly ApiRoute[] = [...API_ROUTES, createMetricsRoute(registry), readOpenApi];
+  return routes;
 }

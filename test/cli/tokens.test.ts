@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { serving } from '../http/serving.ts';
+import { createTestServer } from '../http/serving.ts';
 import { runHere } from './running.ts';
 
 test('a token is created, used, listed and revoked from the command line', async (t) => {
-  const { http } = serving({ token: 'the-token-of-the-node' });
+  const { http } = createTestServer({ token: 'the-token-of-the-node' });
   const { port } = await http.listen('127.0.0.1', 0);
   t.after(() => http.close());
   const run = (token: string, ...args: readonly string[]) =>
@@ -38,7 +38,7 @@ test('a token is created, used, listed and revoked from the command line', async
 });
 
 test('a token for a program that gets callbacks says which', async (t) => {
-  const { http } = serving({ token: 'the-token-of-the-node' });
+  const { http } = createTestServer({ token: 'the-token-of-the-node' });
   const { port } = await http.listen('127.0.0.1', 0);
   t.after(() => http.close());
   const run = (token: string, ...args: readonly string[]) =>
@@ -53,7 +53,7 @@ test('a token for a program that gets callbacks says which', async (t) => {
 });
 
 test('a node that asks nobody for a token says that a new one restricts nobody', async (t) => {
-  const { http } = serving();
+  const { http } = createTestServer();
   const { port } = await http.listen('127.0.0.1', 0);
   t.after(() => http.close());
   const args = ['token', 'create', 'ci', '--role', 'viewer', '--server', `http://127.0.0.1:${port}`];

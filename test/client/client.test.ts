@@ -157,7 +157,7 @@ test('runs by hand: one with another body, the next one skipped, and a range in 
   const task = { key: 'report' };
   await xcron.create({ ...task, schedule: '@hourly', callback: CALLBACK });
   assert.equal((await xcron.run(task, { body: { day: 1 } })).run_count, 1);
-  assert.match((await api.ask('GET', '/v1/tasks/key:report/executions/1')).text, /"body":\{"day":1\}/);
+  assert.match((await api.inject('GET', '/v1/tasks/key:report/executions/1')).text, /"body":\{"day":1\}/);
   const at = new Date(Date.UTC(2027, 0, 1, 1));
   for (let asked = 0; asked < 2; asked += 1)
     assert.equal((await xcron.skip(task, at)).next_at, '2027-01-01T02:00:00.000Z');

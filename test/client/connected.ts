@@ -1,11 +1,11 @@
 import type { TestContext } from 'node:test';
 import { connect } from '../../src/client/client.ts';
 import { fakeNode } from '../cli/running.ts';
-import { serving } from '../http/serving.ts';
+import { createTestServer } from '../http/serving.ts';
 
 /** Connects the client to the real API. The node refuses the first `unwell` requests. */
 export async function connected(t: TestContext, unwell = 0) {
-  const api = serving();
+  const api = createTestServer();
   let refused = 0;
   const node = await fakeNode(t, async ({ method, url, headers, body }) => {
     if (refused < unwell) {
@@ -19,7 +19,7 @@ export async function connected(t: TestContext, unwell = 0) {
       ...(body === '' ? {} : { text: body }),
       headers: Object.fromEntries(passedOn.map((name) => [name, headers[name]])),
     };
-    const told = await api.ask(method as 'GET', url, options);
+    const told = await api.inject(method as 'GET', url, options);
     return { status: told.status, body: told.text, headers: told.headers as Record<string, string> };
   });
   return { api, node, xcron: connect({ url: node.url }) };

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { FailureCause, Xcron } from '../../src/client/client.ts';
-import { PLAIN_OPERATIONS } from '../../src/http/routes/api-operations.ts';
+import { BASE_ROUTES } from '../../src/http/routes/api-operations.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { JOB_ACCEPTED, responseOutcome } from '../tasks/scenario.ts';
 import { connected } from './connected.ts';
@@ -72,11 +72,11 @@ test('the client has a method for each operation that programs need, and each me
   };
   const told: Record<string, unknown> = {};
   for (const [method, call] of Object.entries(calls)) told[method] = await call();
-  const used = PLAIN_OPERATIONS.filter(({ method, path }) => {
+  const used = BASE_ROUTES.filter(({ method, path }) => {
     const pattern = new RegExp(`^${path.replaceAll(/\{\w+\}/g, '[^/?]+')}(\\?|$)`);
     return node.requests.some((asked) => asked.method === method && pattern.test(asked.url));
   });
-  const left = PLAIN_OPERATIONS.filter(
+  const left = BASE_ROUTES.filter(
     (one) => !used.includes(one) && !one.id.endsWith('Cluster') && !NOT_FOR_PROGRAMS.includes(one.id),
   );
   assert.deepEqual(

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { openApiDocument } from '../../src/http/openapi.ts';
-import { PLAIN_OPERATIONS } from '../../src/http/routes/api-operations.ts';
+import { buildOpenApiDocument } from '../../src/http/openapi.ts';
+import { BASE_ROUTES } from '../../src/http/routes/api-operations.ts';
 import { DEFAULT_RETRY } from '../../src/tasks/limits.ts';
 import { addNotifications } from '../../src/tasks/notice.ts';
 import { decideOutcome } from '../../src/tasks/outcome.ts';
@@ -100,7 +100,7 @@ function noticeOfFailure(): string | null {
 }
 
 test('the types of the client are those of the API', async (t) => {
-  const { schemas } = openApiDocument(PLAIN_OPERATIONS, '', '').components;
+  const { schemas } = buildOpenApiDocument(BASE_ROUTES, '', '').components;
   const lines = Object.entries(schemas).map(([name, schema]) => `type ${name} = ${typeOf(schema as Schema)};`);
   const compare = (ours: string, theirs: string): void => {
     lines.push(
@@ -120,7 +120,7 @@ test('the types of the client are those of the API', async (t) => {
   }
   lines.push("check<PauseTasksRequest['filter']>({} as Sent<C.TaskSelection>);");
   for (const [ours, id] of Object.entries(QUERIES)) {
-    const operation = PLAIN_OPERATIONS.find((one) => one.id === id) ?? assert.fail(id);
+    const operation = BASE_ROUTES.find((one) => one.id === id) ?? assert.fail(id);
     const { properties } = operation.query as Schema;
     const names = Object.keys(properties ?? {}).filter((name) => !OF_PAGES.includes(name));
     const union = names.map((name) => `'${name}'`).join(' | ');

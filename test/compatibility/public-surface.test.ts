@@ -4,13 +4,13 @@ import { test } from 'node:test';
 import { buildProgram } from '../../src/cli/program.ts';
 import { SETTING_NAMES, variableOf } from '../../src/cli/serve/settings.ts';
 import { VERBS } from '../../src/control/verbs.ts';
-import { CATALOGUE, ERROR_CODES } from '../../src/http/answers/error-catalogue.ts';
-import { API_OPERATIONS } from '../../src/http/routes/api-operations.ts';
+import { ERROR_CATALOGUE, ERROR_CODES } from '../../src/http/answers/error-catalogue.ts';
+import { API_ROUTES } from '../../src/http/routes/api-operations.ts';
 import { createMetricsRegistry } from '../../src/http/routes/metrics.ts';
 import { openTypeReader } from './type-reader.ts';
 
 const listRoutes = () =>
-  API_OPERATIONS.map(({ method, path, query }) => {
+  API_ROUTES.map(({ method, path, query }) => {
     const parameters = Object.keys(query?.properties ?? {}).sort();
     return `route ${method} ${path} ${parameters.join(' ')}`.trimEnd();
   });
@@ -50,7 +50,7 @@ test('routes, commands, flags, settings, metrics, error codes and package export
     ...listCommands(buildProgram(async () => {}, { out() {}, err() {} })),
     ...SETTING_NAMES.map((name) => `setting ${variableOf(name)}`),
     ...listMetrics(),
-    ...ERROR_CODES.map((code) => `error ${code} ${CATALOGUE[code].status} ${CATALOGUE[code].number}`),
+    ...ERROR_CODES.map((code) => `error ${code} ${ERROR_CATALOGUE[code].status} ${ERROR_CATALOGUE[code].number}`),
     ...listPackageExports(),
   ];
   t.assert.fileSnapshot(lines.sort(), join(import.meta.dirname, 'public-surface.snap.txt'), {

@@ -2,7 +2,7 @@ import { connect, createInbox, type NatsConnection } from 'nats';
 import type { NatsServer } from '../../ops/scripts/nats-server.ts';
 import { systemClock } from '../../src/clock.ts';
 import { type NatsService, type NatsServiceOptions, offerOperations } from '../../src/control/nats-service.ts';
-import { CATALOGUE } from '../../src/http/answers/error-catalogue.ts';
+import { ERROR_CATALOGUE } from '../../src/http/answers/error-catalogue.ts';
 import { createFakeNode, type FakeNode } from '../http/fake-node.ts';
 import { until } from '../whole/serving.ts';
 
@@ -47,7 +47,7 @@ export async function offering(
     rules: { validateUrl: () => null },
     clock: systemClock,
     offersAdmin: true,
-    statusOf: (code) => CATALOGUE[code].status,
+    statusOf: (code) => ERROR_CATALOGUE[code].status,
     events: {
       offered: () => events.push('offered'),
       withdrawn: (why) => events.push(`withdrawn: ${why}`),

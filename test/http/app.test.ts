@@ -4,10 +4,10 @@ import { test } from 'node:test';
 import type { FastifyReply } from 'fastify';
 import { createOpenStreams } from '../../src/http/app.ts';
 
-const ANSWER = { status: 200, contentType: 'text/plain', headers: {}, stream: () => {} };
+const RESPONSE = { status: 200, contentType: 'text/plain', headers: {}, stream: () => {} };
 
-/** An answer that counts how often it is ended. */
-function reply(destroyed = false) {
+/** Creates a fake Fastify reply that counts calls to `end`. */
+function createFakeReply(destroyed = false) {
   const raw = Object.assign(new EventEmitter(), {
     destroyed,
     writableEnded: false,
@@ -22,21 +22,21 @@ function reply(destroyed = false) {
   return { raw, reply: { hijack() {}, raw, request: { method: 'GET', headers: {} } } as unknown as FastifyReply };
 }
 
-test('a stream is ended with all others, or at once where they were ended before it was opened', () => {
+test('shutdown ends open streams, and immediately ends streams opened afterwards', () => {
   const streams = createOpenStreams();
-  const [first, late] = [reply(), reply()];
-  streams.open(first.reply, ANSWER);
+  const [first, late] = [createFakeReply(), createFakeReply()];
+  streams.open(first.reply, RESPONSE);
   assert.equal(first.raw.ends, 0);
   streams.endAll();
   assert.equal(first.raw.ends, 1);
-  streams.open(late.reply, ANSWER);
+  streams.open(late.reply, RESPONSE);
   assert.equal(late.raw.ends, 1);
 });
 
-test('one whose client went before it was opened is not kept', () => {
+test('a stream whose client disconnected before it opened is not tracked', () => {
   const streams = createOpenStreams();
-  const { raw, reply: gone } = reply(true);
-  streams.open(gone, ANSWER);
+  const { raw, reply: gone } = createFakeReply(true);
+  streams.open(gone, RESPONSE);
   streams.endAll();
   assert.equal(raw.ends, 0);
 });

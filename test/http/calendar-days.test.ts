@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { readCalendar } from '../../src/http/requests/calendar-days.ts';
+import { parseCalendar } from '../../src/http/requests/calendar-days.ts';
 
 const DAY_MS = 86_400_000;
 const NOW_MS = Date.parse('2026-12-22T12:00:00Z');
 const dateOf = (day: number): string => new Date(day * DAY_MS).toISOString().slice(0, 10);
 const dayOf = (date: string): number => Date.parse(date) / DAY_MS;
 
-/** The days as people write them, or the message. */
+/** Parses a calendar and returns its days as ISO dates and ranges, or the error message. */
 async function read(sent: string | Uint8Array, nowMs = NOW_MS): Promise<readonly string[] | string> {
-  const days = await readCalendar(typeof sent === 'string' ? Buffer.from(sent) : sent, nowMs);
+  const days = await parseCalendar(typeof sent === 'string' ? Buffer.from(sent) : sent, nowMs);
   if (!days.ok) return days.error.message;
   return days.value.map(({ fromDay, throughDay }) =>
     fromDay === throughDay ? dateOf(fromDay) : `${dateOf(fromDay)}/${dateOf(throughDay)}`,
@@ -22,37 +22,39 @@ const calendar = (...lines: readonly string[]): string =>
 const event = (...lines: readonly string[]): string => calendar('BEGIN:VEVENT', ...lines, 'END:VEVENT');
 const CHRISTMAS = ['2027-12-25'];
 
-describe('a calendar as JSON or as a list', () => {
+describe('parsing calendars in JSON and list format', () => {
   const BOTH = ['2027-01-01', '2027-12-24/2027-12-31'];
-  const READ: Readonly<Record<string, string>> = {
-    'JSON, out of order': '["2027-12-24/2027-12-31", "2027-01-01"]',
-    'an object': '{"name": "de", "days": ["2027-01-01", "2027-12-24/2027-12-31"]}',
-    'names and comments': '# Days off\n2027-01-01 New Year\n\n2027-12-24/2027-12-31, closed # was 2027-12-27',
-    'line ends of old Macs': '2027-01-01\r2027-12-24/2027-12-31',
-    'a heading, quotation marks and empty rows':
+  const VALID_CALENDARS: Readonly<Record<string, string>> = {
+    'parses an unsorted JSON array': '["2027-12-24/2027-12-31", "2027-01-01"]',
+    'parses a JSON object with a days field': '{"name": "de", "days": ["2027-01-01", "2027-12-24/2027-12-31"]}',
+    'parses a list with labels and comments':
+      '# Days off\n2027-01-01 New Year\n\n2027-12-24/2027-12-31, closed # was 2027-12-27',
+    'parses a list with CR line endings': '2027-01-01\r2027-12-24/2027-12-31',
+    'parses CSV with a heading, quotes and empty rows':
       '\ufeffDate;Name\r\n"2027-01-01";"Neujahr"\r\n;\r\n"2027-12-24/2027-12-31";',
-    'a title with a year, and the name first':
+    'parses CSV with a title and the name column first':
       'Holidays 2027\n\nName,Date\nNew Year,2027-01-01\nClosed,2027-12-24/2027-12-31',
-    'days that touch': '2027-12-24/2027-12-28\n2027-12-27/2027-12-31\n2027-01-01',
-    'dashes, slashes and short numbers': '2027/1/1\n2027‑12‑24 – 2027‑12‑31',
-    'midnights of a database': '2027-01-01 00:00:00\n2027-12-24T00:00:00Z/2027-12-31T00:00:00Z',
-    'what is over': '2020-01-01\n2027-01-01\n2027-12-24/2027-12-31',
-    'a name that begins with a number': '2027-01-01 - 1. Feiertag\n2027-12-24/2027-12-31 2 weeks',
+    'merges overlapping ranges': '2027-12-24/2027-12-28\n2027-12-27/2027-12-31\n2027-01-01',
+    'parses dates with Unicode dashes, slashes and single digits': '2027/1/1\n2027‑12‑24 – 2027‑12‑31',
+    'parses dates with a midnight timestamp': '2027-01-01 00:00:00\n2027-12-24T00:00:00Z/2027-12-31T00:00:00Z',
+    'drops days from long ago': '2020-01-01\n2027-01-01\n2027-12-24/2027-12-31',
+    'parses a label that starts with a number': '2027-01-01 - 1. Feiertag\n2027-12-24/2027-12-31 2 weeks',
   };
-  for (const [name, text] of Object.entries(READ)) test(name, async () => assert.deepEqual(await read(text), BOTH));
+  for (const [name, text] of Object.entries(VALID_CALENDARS))
+    test(name, async () => assert.deepEqual(await read(text), BOTH));
 
-  test('in UTF-16, with and without a byte-order mark', async () => {
+  test('the calendar parser reads UTF-16 with and without a byte-order mark', async () => {
     const text = '2027-01-01 Año Nuevo\n2027-12-24/2027-12-31';
     assert.deepEqual(await read(Buffer.from(text, 'utf16le')), BOTH);
     assert.deepEqual(await read(Buffer.from(`\ufeff${text}`, 'utf16le').swap16()), BOTH);
   });
 
-  test('with names and a heading in Latin-1', async () => {
+  test('the calendar parser tolerates Latin-1 in labels and headings', async () => {
     const text = 'Tag;Grund für alle\n2027-01-01;Año Nuevo\n2027-12-24/2027-12-31;Weihnachten für alle';
     assert.deepEqual(await read(Buffer.from(text, 'latin1')), BOTH);
   });
 
-  test('without days before last year', async () => {
+  test('the calendar parser drops days before last year', async () => {
     assert.deepEqual(await read('2024-12-20/2025-01-06\n2024-05-01\n2027-01-01'), [
       '2025-01-01/2025-01-06',
       '2027-01-01',
@@ -60,7 +62,7 @@ describe('a calendar as JSON or as a list', () => {
   });
 });
 
-describe('a calendar that is refused', () => {
+describe('rejecting invalid calendars', () => {
   const REFUSED: readonly (readonly [text: string, message: RegExp])[] = [
     ['', /is empty/],
     [' \n\n', /is empty/],
@@ -96,32 +98,50 @@ describe('a calendar that is refused', () => {
   for (const [text, message] of REFUSED)
     test(JSON.stringify(text.slice(0, 60)), async () => assert.match(String(await read(text)), message));
 
-  test('with more separate days than a task can skip', async () => {
+  test('a calendar with more than 1,000 separate days is rejected', async () => {
     const days = Array.from({ length: 1_001 }, (_, index) => dateOf(dayOf('2027-01-01') + 2 * index));
     assert.match(String(await read(days.join('\n'))), /1001 separate days or ranges, and at most 1000/);
     assert.equal((await read(days.slice(1).join('\n'))).length, 1_000);
   });
 
-  test('a day is not over before it ends everywhere', async () => {
+  test('a calendar is not rejected as past until its last day has ended in every time zone', async () => {
     assert.deepEqual(await read('2026-12-25', Date.parse('2026-12-26T11:59:59Z')), ['2026-12-25']);
     assert.match(String(await read('2026-12-25', Date.parse('2026-12-26T12:00:00Z'))), /over/);
   });
 });
 
-describe('an iCalendar file', () => {
+describe('parsing iCalendar files', () => {
   const ONE_DAY: Readonly<Record<string, readonly string[]>> = {
-    'with an exclusive end': ['DTSTART;VALUE=DATE:20271225', 'DTEND;VALUE=DATE:20271226', 'TRANSP:TRANSPARENT'],
-    'without an end': ['DTSTART;VALUE=DATE:20271225'],
-    'with an end on the same day': ['DTSTART;VALUE=DATE:20271225', 'DTEND;VALUE=DATE:20271225'],
-    'with a duration': ['DTSTART;VALUE=DATE:20271225', 'DURATION:P1D'],
-    'from Outlook': [
+    'parses an event with an exclusive end': [
+      'DTSTART;VALUE=DATE:20271225',
+      'DTEND;VALUE=DATE:20271226',
+      'TRANSP:TRANSPARENT',
+    ],
+    'parses an event without an end': ['DTSTART;VALUE=DATE:20271225'],
+    'parses an event that ends on its start day': ['DTSTART;VALUE=DATE:20271225', 'DTEND;VALUE=DATE:20271225'],
+    'parses an event with a duration': ['DTSTART;VALUE=DATE:20271225', 'DURATION:P1D'],
+    'parses an all-day event from Outlook': [
       'DTSTART;TZID="(UTC+01:00) Amsterdam, Berlin":20271225T000000',
       'DTEND;TZID="(UTC+01:00) Amsterdam, Berlin":20271226T000000',
     ],
-    'until the last second': ['DTSTART:20271225T000000', 'DTEND:20271225T235959'],
-    'in small letters, and without VALUE': ['dtstart:20271225', 'status:confirmed'],
-    'in broken lines': ['DTSTART;VALUE=', ' DATE:2027', '\t1225', 'DESCRIPTION:closed,', 'all day', '', 'and night'],
-    'with an alarm': ['DTSTART:20271225', 'BEGIN:VALARM', 'TRIGGER:-PT15M', 'DURATION:PT5M', 'END:VALARM'],
+    'parses an event that ends at 23:59:59': ['DTSTART:20271225T000000', 'DTEND:20271225T235959'],
+    'parses lowercase properties without VALUE': ['dtstart:20271225', 'status:confirmed'],
+    'parses folded lines': [
+      'DTSTART;VALUE=',
+      ' DATE:2027',
+      '\t1225',
+      'DESCRIPTION:closed,',
+      'all day',
+      '',
+      'and night',
+    ],
+    'parses an event with an alarm': [
+      'DTSTART:20271225',
+      'BEGIN:VALARM',
+      'TRIGGER:-PT15M',
+      'DURATION:PT5M',
+      'END:VALARM',
+    ],
   };
   for (const [name, lines] of Object.entries(ONE_DAY))
     test(name, async () => {
@@ -129,7 +149,7 @@ describe('an iCalendar file', () => {
       assert.deepEqual(await read(event(...lines).replaceAll('\r\n', '\n')), CHRISTMAS);
     });
 
-  test('of several days, beside events that are cancelled and other entries', async () => {
+  test('the iCalendar parser reads multi-day events and ignores cancelled events and other components', async () => {
     const text = calendar(
       ...[
         'BEGIN:VTIMEZONE',
@@ -146,7 +166,7 @@ describe('an iCalendar file', () => {
     assert.deepEqual(await read(text), ['2027-12-24/2027-12-31']);
   });
 
-  test('with a name in Latin-1, or cut within a letter', async () => {
+  test('the iCalendar parser tolerates Latin-1 and lines folded inside a UTF-8 character', async () => {
     const text = event('SUMMARY:Weihnachten für alle', 'DTSTART:20271225');
     assert.deepEqual(await read(Buffer.from(text, 'latin1')), CHRISTMAS);
     const [before, after] = Buffer.from(text).toString('latin1').split('¼');
@@ -186,23 +206,23 @@ describe('an iCalendar file', () => {
     ],
   ];
   for (const [text, message] of REFUSED)
-    test(`refused: ${text.replace(/^BEGIN:VCALENDAR\s+BEGIN:VEVENT\s+/, '').split(/\s*END:/)[0]}`, async () =>
+    test(`the iCalendar parser rejects ${text.replace(/^BEGIN:VCALENDAR\s+BEGIN:VEVENT\s+/, '').split(/\s*END:/)[0]}`, async () =>
       assert.match(String(await read(text)), message));
 });
 
-describe('repeated events', () => {
+describe('expanding recurring events', () => {
   const fromRule = async (start: string, ...lines: readonly string[]): Promise<readonly string[]> => {
     const days = await read(event(`DTSTART;VALUE=DATE:${start}`, ...lines));
     assert.ok(typeof days !== 'string', String(days));
     return days;
   };
 
-  test('from last year to ten years ahead', async () => {
+  test('a recurring event is expanded from last year to ten years ahead', async () => {
     const days = await fromRule('19001225', 'RRULE:FREQ=YEARLY');
     assert.deepEqual([days[0], days.at(-1), days.length], ['2025-12-25', '2035-12-25', 11]);
   });
 
-  test('holidays that move', async () => {
+  test('BYDAY rules yield the dates of floating holidays', async () => {
     const cases = {
       'FREQ=YEARLY;BYMONTH=11;BYDAY=4TH': ['20201126', '2027-11-25'],
       'FREQ=YEARLY;BYMONTH=5;BYDAY=-1MO': ['20200525', '2027-05-31'],
@@ -212,11 +232,11 @@ describe('repeated events', () => {
       assert.ok((await fromRule(start, `RRULE:${rule}`)).includes(day), rule);
   });
 
-  test('a leap day has no day in other years', async () => {
+  test('a yearly event on 29 February occurs only in leap years', async () => {
     assert.deepEqual(await fromRule('20240229', 'RRULE:FREQ=YEARLY'), ['2028-02-29', '2032-02-29', '2036-02-29']);
   });
 
-  test('every other week, which begins on Monday unless the rule says Sunday', async () => {
+  test('a biweekly rule starts its weeks on Monday unless WKST is Sunday', async () => {
     const rule = 'RRULE:FREQ=WEEKLY;INTERVAL=2;COUNT=4;BYDAY=TU,SU';
     const onward = 'RDATE:20270101';
     const [monday, sunday] = [
@@ -227,17 +247,17 @@ describe('repeated events', () => {
     assert.deepEqual(sunday, ['2025-08-05', '2025-08-17', '2025-08-19', '2025-08-31', '2027-01-01']);
   });
 
-  test('that begin before last year and end in it', async () => {
+  test('an occurrence that spans the start of last year is clipped to the window', async () => {
     const [first] = await fromRule('20201224', 'DTEND:20210103', 'RRULE:FREQ=YEARLY');
     assert.equal(first, '2025-01-01/2025-01-02');
   });
 
-  test('except for some days, and on others as well', async () => {
+  test('EXDATE removes occurrences and RDATE adds them', async () => {
     const lines = ['RRULE:FREQ=YEARLY;COUNT=4', 'EXDATE;VALUE=DATE:20271225,20261225', 'RDATE;VALUE=DATE:20271227'];
     assert.deepEqual(await fromRule('20251225', ...lines), ['2025-12-25', '2027-12-27', '2028-12-25']);
   });
 
-  test('with days that were moved or cancelled', async () => {
+  test('RECURRENCE-ID moves or cancels a single occurrence', async () => {
     const text = calendar(
       ...['BEGIN:VEVENT', 'UID:a', 'DTSTART:20260501', 'RRULE:FREQ=YEARLY;COUNT=4', 'END:VEVENT'],
       ...['BEGIN:VEVENT', 'UID:a', 'RECURRENCE-ID:20270501', 'DTSTART:20270503', 'END:VEVENT'],
@@ -247,7 +267,7 @@ describe('repeated events', () => {
     assert.deepEqual(await read(text), ['2026-05-01', '2027-05-03', '2028-05-02', '2029-05-01']);
   });
 
-  test('with ends and exceptions that Outlook writes in UTC, in the west and in the east', async () => {
+  test('Outlook’s UTC values for UNTIL and EXDATE map to the local day in western and eastern zones', async () => {
     // Midnight of 25 December in Honolulu, New York, Berlin and Auckland.
     for (const midnight of ['25T100000Z', '25T050000Z', '24T230000Z', '24T110000Z']) {
       const lines = [
@@ -265,7 +285,7 @@ describe('repeated events', () => {
     ]);
   });
 
-  test('rules without an end, or without a day, cost nothing', async () => {
+  test('rule expansion is bounded for huge intervals, impossible dates and huge counts', async () => {
     for (const rule of [
       'FREQ=DAILY;INTERVAL=2000000000',
       'FREQ=DAILY;BYMONTH=2;BYMONTHDAY=30',
@@ -276,7 +296,7 @@ describe('repeated events', () => {
     assert.match(String(await read(calendar(...old))), /too many repeated events/);
   });
 
-  test('any rule gives the days that a look at every single day finds', async () => {
+  test('expansion of random rules matches a brute-force reference implementation', async () => {
     const some = <T>(values: readonly T[], maxLength = 3) =>
       fc.uniqueArray(fc.constantFrom(...values), { minLength: 1, maxLength });
     const numbers = (through: number) => some([...Array(through).keys()].flatMap((index) => [index + 1, -index - 1]));
@@ -297,28 +317,28 @@ describe('repeated events', () => {
         const rule = Object.entries(parts).flatMap(([name, value]) =>
           value === undefined ? [] : [`${name}=${value}`],
         );
-        // The last day is there so that the calendar is never over.
+        // The RDATE keeps the calendar from being rejected as entirely in the past.
         const text = event(
           `DTSTART:${dateOf(startDay).replaceAll('-', '')}`,
           `RRULE:${rule.join(';')}`,
           'RDATE:20990101',
         );
         const days = await read(text);
-        const expected = [...slowDays(parts, startDay), '2099-01-01'].filter((date) => date >= '2025-01-01');
+        const expected = [...expandByBruteForce(parts, startDay), '2099-01-01'].filter((date) => date >= '2025-01-01');
         if (typeof days === 'string') assert.match(days, /separate days/);
-        else assert.deepEqual(days.flatMap(everyDay), expected, text);
+        else assert.deepEqual(days.flatMap(expandRange), expected, text);
       }),
       { numRuns: 100, ...fc.readConfigureGlobal() },
     );
   });
 });
 
-function everyDay(written: string): readonly string[] {
-  const [from = '', through = from] = written.split('/');
+function expandRange(text: string): readonly string[] {
+  const [from = '', through = from] = text.split('/');
   return Array.from({ length: dayOf(through) - dayOf(from) + 1 }, (_, index) => dateOf(dayOf(from) + index));
 }
 
-interface Parts {
+interface RuleParts {
   readonly FREQ: string;
   readonly INTERVAL: number;
   readonly WKST: string;
@@ -331,31 +351,31 @@ interface Parts {
 
 const weekdayOf = (day: number): string => ['TH', 'FR', 'SA', 'SU', 'MO', 'TU', 'WE'][day % 7] ?? '';
 
-/** Looks at each day from the first one on, and knows no shortcut. */
-function slowDays(rule: Parts, startDay: number): readonly string[] {
-  const begins = (day: number): boolean =>
+/** The reference implementation: checks every day from the start day, without shortcuts. */
+function expandByBruteForce(rule: RuleParts, startDay: number): readonly string[] {
+  const startsPeriod = (day: number): boolean =>
     rule.FREQ === 'DAILY' ||
     (rule.FREQ === 'WEEKLY' && weekdayOf(day) === rule.WKST) ||
     (rule.FREQ === 'MONTHLY' && dateOf(day).endsWith('-01')) ||
     (rule.FREQ === 'YEARLY' && dateOf(day).endsWith('-01-01'));
   let day = startDay;
-  while (!begins(day)) day -= 1;
+  while (!startsPeriod(day)) day -= 1;
   const found = [startDay];
   for (let period = 0; day <= dayOf('2036-12-22'); period += 1) {
-    const fitting: number[] = [];
+    const matching: number[] = [];
     do {
-      if (period % rule.INTERVAL === 0 && isIn(rule, day, startDay)) fitting.push(day);
+      if (period % rule.INTERVAL === 0 && matchesRule(rule, day, startDay)) matching.push(day);
       day += 1;
-    } while (!begins(day));
-    const chosen = fitting.filter(
-      (_, at) => rule.BYSETPOS?.some((place) => place === at + 1 || place === at - fitting.length) !== false,
+    } while (!startsPeriod(day));
+    const chosen = matching.filter(
+      (_, at) => rule.BYSETPOS?.some((position) => position === at + 1 || position === at - matching.length) !== false,
     );
     found.push(...chosen.filter((one) => one > startDay && one <= dayOf('2036-12-22')));
   }
   return found.slice(0, rule.COUNT).map(dateOf);
 }
 
-function isIn({ FREQ, BYMONTH, BYMONTHDAY, BYDAY }: Parts, day: number, startDay: number): boolean {
+function matchesRule({ FREQ, BYMONTH, BYMONTHDAY, BYDAY }: RuleParts, day: number, startDay: number): boolean {
   const [date, start] = [dateOf(day), dateOf(startDay)];
   const month = (of: number): string => dateOf(of).slice(0, 7);
   if (BYMONTH?.includes(Number(date.slice(5, 7))) === false) return false;
@@ -364,16 +384,16 @@ function isIn({ FREQ, BYMONTH, BYMONTHDAY, BYDAY }: Parts, day: number, startDay
     if (FREQ === 'YEARLY' && BYMONTH === undefined) return date.slice(5) === start.slice(5);
     return FREQ === 'DAILY' || date.slice(8) === start.slice(8);
   }
-  const isMonthDay = (place: number): boolean =>
-    place > 0
-      ? Number(date.slice(8)) === place
-      : month(day - place - 1) === month(day) && month(day - place) !== month(day);
+  const isMonthDay = (position: number): boolean =>
+    position > 0
+      ? Number(date.slice(8)) === position
+      : month(day - position - 1) === month(day) && month(day - position) !== month(day);
   const scope = (of: number): string => dateOf(of).slice(0, FREQ === 'YEARLY' && BYMONTH === undefined ? 4 : 7);
-  const isWeekday = (written: string): boolean => {
-    const place = Number.parseInt(written, 10);
-    if (weekdayOf(day) !== written.slice(-2)) return false;
-    const [last, beyond] = [day - 7 * (place - Math.sign(place)), day - 7 * place];
-    return Number.isNaN(place) || (scope(last) === scope(day) && scope(beyond) !== scope(day));
+  const isWeekday = (text: string): boolean => {
+    const position = Number.parseInt(text, 10);
+    if (weekdayOf(day) !== text.slice(-2)) return false;
+    const [last, beyond] = [day - 7 * (position - Math.sign(position)), day - 7 * position];
+    return Number.isNaN(position) || (scope(last) === scope(day) && scope(beyond) !== scope(day));
   };
   return BYMONTHDAY?.some(isMonthDay) !== false && BYDAY?.some(isWeekday) !== false;
 }

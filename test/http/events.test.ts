@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { EVENTS_STUCK_MS, TOKEN_LOOK_MS } from '../../src/http/limits.ts';
-import type { AnswerStream } from '../../src/http/operation.ts';
+import { EVENTS_STALL_TIMEOUT_MS, TOKEN_POLL_INTERVAL_MS } from '../../src/http/limits.ts';
+import type { ResponseStream } from '../../src/http/operation.ts';
 import { EventStream } from '../../src/http/routes/event-operations.ts';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import type { EventSubscription } from '../../src/node/events/event-reader.ts';
@@ -10,50 +10,50 @@ import { createServerSentEventReader, type ServerSentEvent } from '../../src/ser
 import { by, createTaskOn, withNode } from '../node/running-node.ts';
 import { createSteppedClock } from '../node/stepped-clock.ts';
 import { until } from '../whole/serving.ts';
-import { assertProblem, fieldsOf, type Serving, serving } from './serving.ts';
+import { assertProblem, createTestServer, jsonBodyOf, type TestServer } from './serving.ts';
 
 /** The event stream of a real node, read over real connections. */
 
 const TOKEN = 'a-token-that-nobody-is-shown';
 let node: SchedulerNode;
-let at: Serving;
+let server: TestServer;
 let url: string;
-let over: () => void;
+let releaseNode: () => void;
 let ended: Promise<void>;
 before(async () => {
-  const begun = Promise.withResolvers<void>();
+  const started = Promise.withResolvers<void>();
   ended = withNode(async (running) => {
     node = running;
-    begun.resolve();
+    started.resolve();
     const { promise, resolve } = Promise.withResolvers<void>();
-    over = resolve;
+    releaseNode = resolve;
     await promise;
   });
-  await begun.promise;
-  at = serving({ node, token: TOKEN });
-  const { port } = await at.http.listen('127.0.0.1', 0);
+  await started.promise;
+  server = createTestServer({ node, token: TOKEN });
+  const { port } = await server.http.listen('127.0.0.1', 0);
   url = `http://127.0.0.1:${port}`;
 });
 after(async () => {
-  over();
+  releaseNode();
   await ended;
 });
 
-interface Following {
+interface EventClient {
   readonly response: Response;
-  /** Waits for this many more events, and returns all that have arrived by then. */
-  until(count: number): Promise<readonly ServerSentEvent[]>;
-  /** All events until the stream ends. */
-  rest(): Promise<readonly ServerSentEvent[]>;
+  /** Waits until `count` events have arrived in total, and returns all events received. */
+  waitFor(count: number): Promise<readonly ServerSentEvent[]>;
+  /** Reads until the stream ends, and returns all events. */
+  readToEnd(): Promise<readonly ServerSentEvent[]>;
   text(): string;
   close(): void;
 }
 
-async function follow(query: string, headers: Readonly<Record<string, string>> = {}): Promise<Following> {
-  const aborting = new AbortController();
+async function subscribe(query: string, headers: Readonly<Record<string, string>> = {}): Promise<EventClient> {
+  const controller = new AbortController();
   const response = await fetch(`${url}/v1/events${query}`, {
     headers: { authorization: `Bearer ${TOKEN}`, ...headers },
-    signal: aborting.signal,
+    signal: controller.signal,
   });
   const reader = createServerSentEventReader();
   const events: ServerSentEvent[] = [];
@@ -68,20 +68,20 @@ async function follow(query: string, headers: Readonly<Record<string, string>> =
   };
   return {
     response,
-    async until(count) {
+    async waitFor(count) {
       while (events.length < count) assert.ok(await next(), `the stream ended after ${text}`);
       return events;
     },
-    async rest() {
+    async readToEnd() {
       while (await next());
       return events;
     },
     text: () => text,
-    close: () => aborting.abort(),
+    close: () => controller.abort(),
   };
 }
 
-const nobodyFollows = (): Promise<void> =>
+const waitForNoSubscribers = (): Promise<void> =>
   until(
     () => node.feed.counters.subscribers === 0,
     () => `${node.feed.counters.subscribers} follow`,
@@ -89,22 +89,22 @@ const nobodyFollows = (): Promise<void> =>
 
 const kindsOf = (events: readonly ServerSentEvent[]): readonly string[] => events.map(({ event }) => event);
 
-test('a browser gets its events compressed, and each as soon as it happens', async () => {
-  const following = await follow('', { 'user-agent': 'Mozilla/5.0', 'accept-encoding': 'gzip' });
-  assert.equal(following.response.headers.get('content-encoding'), 'gzip');
+test('/v1/events compresses the stream for browsers and flushes each event immediately', async () => {
+  const subscriber = await subscribe('', { 'user-agent': 'Mozilla/5.0', 'accept-encoding': 'gzip' });
+  assert.equal(subscriber.response.headers.get('content-encoding'), 'gzip');
   for (const count of [1, 2]) {
     await createTaskOn(node);
-    assert.equal((await following.until(count)).length, count);
+    assert.equal((await subscriber.waitFor(count)).length, count);
   }
-  following.close();
+  subscriber.close();
 });
 
-test('what happens is told as it happens, with an id to go on behind; what is not asked for is not', async () => {
-  const all = await follow('');
+test('/v1/events streams live events, resumes after an ID, and filters by task and kind', async () => {
+  const all = await subscribe('');
   assert.equal(all.response.headers.get('content-type'), 'text/event-stream; charset=utf-8');
   assert.equal(all.response.headers.get('cache-control'), 'no-store');
   const taskId = await createTaskOn(node, { name: 'nightly', tags: ['a'] });
-  const [first] = await all.until(1);
+  const [first] = await all.waitFor(1);
   const data = JSON.parse(first?.data ?? '') as Readonly<Record<string, unknown>>;
   assert.deepEqual(
     { kind: data.kind, id: data.id, task: data.task_id, name: data.name, tags: data.tags, by: data.by },
@@ -114,27 +114,27 @@ test('what happens is told as it happens, with an id to go on behind; what is no
   const other = await createTaskOn(node, {});
   await node.submit({ type: 'PauseTask', taskId, version: null }, by);
   await node.submit({ type: 'CancelTask', taskId, version: null }, by);
-  assert.deepEqual(kindsOf(await all.until(4)), ['TaskCreated', 'TaskCreated', 'TaskPaused', 'TaskCancelled']);
+  assert.deepEqual(kindsOf(await all.waitFor(4)), ['TaskCreated', 'TaskCreated', 'TaskPaused', 'TaskCancelled']);
   const id = first?.lastId ?? '';
-  const ofTask = await follow(`?after=${id}&task_id=${taskId}`);
-  assert.deepEqual(kindsOf(await ofTask.until(2)), ['TaskPaused', 'TaskCancelled']);
-  const ofKinds = await follow('?after=oldest&kind=TaskCreated,TaskCancelled');
-  assert.deepEqual(kindsOf((await ofKinds.until(3)).slice(-3)), ['TaskCreated', 'TaskCreated', 'TaskCancelled']);
+  const ofTask = await subscribe(`?after=${id}&task_id=${taskId}`);
+  assert.deepEqual(kindsOf(await ofTask.waitFor(2)), ['TaskPaused', 'TaskCancelled']);
+  const ofKinds = await subscribe('?after=oldest&kind=TaskCreated,TaskCancelled');
+  assert.deepEqual(kindsOf((await ofKinds.waitFor(3)).slice(-3)), ['TaskCreated', 'TaskCreated', 'TaskCancelled']);
   assert.match(ofKinds.text(), new RegExp(`"task_id":"${other}"`));
-  // A browser reconnects like this: to the same address, with the id of the last event it received.
-  const again = await follow('?after=oldest', { 'last-event-id': (await all.until(4)).at(-2)?.lastId ?? '' });
-  assert.deepEqual(kindsOf(await again.until(1)), ['TaskCancelled']);
-  for (const one of [all, ofTask, ofKinds, again]) one.close();
+  // A browser reconnects to the same URL, with the ID of the last event that it received.
+  const again = await subscribe('?after=oldest', { 'last-event-id': (await all.waitFor(4)).at(-2)?.lastId ?? '' });
+  assert.deepEqual(kindsOf(await again.waitFor(1)), ['TaskCancelled']);
+  for (const fakeServer of [all, ofTask, ofKinds, again]) fakeServer.close();
 });
 
-async function newToken(grant: Readonly<Record<string, unknown>>): Promise<{ readonly authorization: string }> {
+async function createToken(grant: Readonly<Record<string, unknown>>): Promise<{ readonly authorization: string }> {
   const headers = { authorization: `Bearer ${TOKEN}` };
-  const told = await at.ask('POST', '/v1/tokens', { headers, json: { role: 'viewer', ...grant } });
-  return { authorization: `Bearer ${fieldsOf(told).token}` };
+  const response = await server.inject('POST', '/v1/tokens', { headers, json: { role: 'viewer', ...grant } });
+  return { authorization: `Bearer ${jsonBodyOf(response).token}` };
 }
 
-test('who is restricted to tags is told of tasks with one of them, in order, and of nothing else', async () => {
-  const following = await follow('', await newToken({ name: 'mail', tags: ['mail'] }));
+test('a tag-scoped token receives only the events of tasks with its tags, in order', async () => {
+  const subscriber = await subscribe('', await createToken({ name: 'mail', tags: ['mail'] }));
   const expected: string[] = [];
   for (let n = 0; n < 20; n += 1) {
     await createTaskOn(node, { name: 'hidden', tags: ['billing'] });
@@ -142,54 +142,54 @@ test('who is restricted to tags is told of tasks with one of them, in order, and
     await node.submit({ type: 'PauseTask', taskId, version: null }, by);
     expected.push(taskId, taskId);
   }
-  const events = await following.until(expected.length);
-  const told = events.map(({ data }) => JSON.parse(data) as Readonly<Record<string, unknown>>);
+  const events = await subscriber.waitFor(expected.length);
+  const payloads = events.map(({ data }) => JSON.parse(data) as Readonly<Record<string, unknown>>);
   assert.deepEqual(
-    told.map(({ task_id }) => task_id),
+    payloads.map(({ task_id }) => task_id),
     expected,
   );
-  assert.doesNotMatch(following.text(), /hidden|billing/);
-  following.close();
+  assert.doesNotMatch(subscriber.text(), /hidden|billing/);
+  subscriber.close();
 });
 
-test('a stream ends when its token is revoked, and is told nothing of what comes after the answer', async () => {
-  const following = await follow('', await newToken({ name: 'ci' }));
-  await at.ask('DELETE', '/v1/tokens/ci', { headers: { authorization: `Bearer ${TOKEN}` } });
+test('an event stream ends when its token is revoked and gets no later events', async () => {
+  const subscriber = await subscribe('', await createToken({ name: 'ci' }));
+  await server.inject('DELETE', '/v1/tokens/ci', { headers: { authorization: `Bearer ${TOKEN}` } });
   await createTaskOn(node, { name: 'too late' });
-  assert.equal((await following.rest()).at(-1)?.data, '{"kind":"end","reason":"token"}');
-  assert.doesNotMatch(following.text(), /too late/);
+  assert.equal((await subscriber.readToEnd()).at(-1)?.data, '{"kind":"end","reason":"token"}');
+  assert.doesNotMatch(subscriber.text(), /too late/);
 });
 
-test('a silent stream ends when its token expires', () => {
+test('an idle event stream ends when its token expires', () => {
   const clock = createSteppedClock(0);
-  let isGood = true;
+  let isTokenValid = true;
   const written: string[] = [];
   const stream = new EventStream(
     clock,
     () => true,
-    () => isGood,
+    () => isTokenValid,
   );
-  stream.begin(
+  stream.start(
     { id: 'place', pause() {}, resume() {}, close() {} },
     {
       write: (text) => written.push(text) > 0,
       end: () => void written.push('over'),
-      cutOff() {},
+      destroy() {},
       onDrained() {},
       onClosed() {},
     },
   );
-  clock.pass(TOKEN_LOOK_MS);
+  clock.pass(TOKEN_POLL_INTERVAL_MS);
   assert.equal(written.length, 1);
-  isGood = false;
-  clock.pass(TOKEN_LOOK_MS);
+  isTokenValid = false;
+  clock.pass(TOKEN_POLL_INTERVAL_MS);
   assert.match(written.join(), /"reason":"token"}\n\n,over$/);
   assert.equal(clock.timers, 0);
 });
 
-test('I11: nothing of a callback, and no key, is told', async () => {
+test('I11: events contain no callback URL, header, body or key', async () => {
   const secret = 'do-not-tell';
-  const following = await follow('');
+  const subscriber = await subscribe('');
   const callback = {
     url: `http://127.0.0.1:9/?key=${secret}`,
     method: 'POST' as const,
@@ -197,10 +197,10 @@ test('I11: nothing of a callback, and no key, is told', async () => {
     body: `"${secret}"`,
   };
   await createTaskOn(node, { callback }, `${secret}-key`);
-  await following.until(1);
-  assert.match(following.text(), /TaskCreated/);
-  assert.doesNotMatch(following.text(), new RegExp(secret));
-  following.close();
+  await subscriber.waitFor(1);
+  assert.match(subscriber.text(), /TaskCreated/);
+  assert.doesNotMatch(subscriber.text(), new RegExp(secret));
+  subscriber.close();
 });
 
 for (const [query, code, path] of [
@@ -210,91 +210,91 @@ for (const [query, code, path] of [
   ['?task_id=x', 'validation_failed', '/task_id'],
   ['?tag=a', 'validation_failed', '/tag'],
 ] as const) {
-  test(`${query} is refused, and said why`, async () => {
+  test(`/v1/events rejects ${query} and names the invalid parameter`, async () => {
     const headers = { authorization: `Bearer ${TOKEN}` };
-    assertProblem(await at.ask('GET', `/v1/events${query}`, { headers }), code, path);
-    await nobodyFollows();
+    assertProblem(await server.inject('GET', `/v1/events${query}`, { headers }), code, path);
+    await waitForNoSubscribers();
   });
 }
 
-test('without the token there is nothing to follow', async () => {
-  assertProblem(await at.ask('GET', '/v1/events'), 'unauthorized');
+test('/v1/events requires the token', async () => {
+  assertProblem(await server.inject('GET', '/v1/events'), 'unauthorized');
 });
 
-test('a node that has not begun says so', async () => {
-  assertProblem(await serving().ask('GET', '/v1/events'), 'starting');
+test('/v1/events responds with the error starting while the node is starting', async () => {
+  assertProblem(await createTestServer().inject('GET', '/v1/events'), 'starting');
 });
 
-test('the metrics tell how many follow', async () => {
-  await nobodyFollows();
-  const following = await follow('');
-  const told = await at.ask('GET', '/metrics', { headers: { authorization: `Bearer ${TOKEN}` } });
-  assert.match(told.text, /^xcron_event_subscribers 1$/m);
-  following.close();
+test('/metrics reports the number of event subscribers', async () => {
+  await waitForNoSubscribers();
+  const subscriber = await subscribe('');
+  const response = await server.inject('GET', '/metrics', { headers: { authorization: `Bearer ${TOKEN}` } });
+  assert.match(response.text, /^xcron_event_subscribers 1$/m);
+  subscriber.close();
 });
 
-test('a reader that takes nothing is paused at once, goes on when it can, and is cut off in the end', () => {
+test('a slow subscriber is paused, resumes on drain, and is disconnected after the stall timeout', () => {
   const clock = createSteppedClock(0);
   const calls: string[] = [];
   const subscription: EventSubscription = {
     id: 'place',
     pause: () => void calls.push('pause'),
     resume: () => void calls.push('resume'),
-    close: (why) => void calls.push(`close ${why}`),
+    close: (reason) => void calls.push(`close ${reason}`),
   };
-  let takes = true;
+  let acceptsWrites = true;
   let drained = (): void => assert.fail();
-  const to: AnswerStream = {
-    write: () => takes,
+  const to: ResponseStream = {
+    write: () => acceptsWrites,
     end: () => void calls.push('end'),
-    cutOff: () => void calls.push('cut off'),
+    destroy: () => void calls.push('cut off'),
     onDrained: (run) => {
       drained = run;
     },
     onClosed: () => {},
   };
   const stream = new EventStream(clock, () => true);
-  stream.begin(subscription, to);
-  takes = false;
-  const told = [{ id: 'place', kind: 'TaskCreated', text: '{}' } as FeedEvent];
-  stream.events(told);
-  clock.pass(EVENTS_STUCK_MS - 1);
-  takes = true;
+  stream.start(subscription, to);
+  acceptsWrites = false;
+  const batch = [{ id: 'place', kind: 'TaskCreated', text: '{}' } as FeedEvent];
+  stream.events(batch);
+  clock.pass(EVENTS_STALL_TIMEOUT_MS - 1);
+  acceptsWrites = true;
   drained();
-  clock.pass(2 * EVENTS_STUCK_MS);
-  takes = false;
+  clock.pass(2 * EVENTS_STALL_TIMEOUT_MS);
+  acceptsWrites = false;
   assert.deepEqual(calls, ['pause', 'resume']);
-  stream.events(told);
-  clock.pass(EVENTS_STUCK_MS + 1);
+  stream.events(batch);
+  clock.pass(EVENTS_STALL_TIMEOUT_MS + 1);
   assert.deepEqual(calls.slice(2), ['pause', 'close slow', 'cut off', 'close done']);
 });
 
-test('a reader that has gone before its stream begins leaves nothing behind', () => {
+test('a subscriber that disconnects before its stream starts leaves no subscription or timer', () => {
   const clock = createSteppedClock(0);
   const calls: string[] = [];
   const stream = new EventStream(clock, () => true);
-  stream.begin(
-    { id: 'place', pause() {}, resume() {}, close: (why) => void calls.push(why) },
-    { write: () => true, end() {}, cutOff() {}, onDrained() {}, onClosed: (run) => run() },
+  stream.start(
+    { id: 'place', pause() {}, resume() {}, close: (reason) => void calls.push(reason) },
+    { write: () => true, end() {}, destroy() {}, onDrained() {}, onClosed: (run) => run() },
   );
   assert.deepEqual(calls, ['done']);
   assert.equal(clock.timers, 0);
 });
 
-test('figures of the last hour and day are counted from what was applied', async () => {
-  const one = serving();
+test('/v1/stats counts applied entries over the last hour and day', async () => {
+  const fakeServer = createTestServer();
   const json = { schedule: '@every 10s', callback: { url: 'https://example.com/hook' } };
-  const taskId = String(fieldsOf(await one.ask('POST', '/v1/tasks', { json })).id) as Parameters<
-    typeof one.node.fire
+  const taskId = String(jsonBodyOf(await fakeServer.inject('POST', '/v1/tasks', { json })).id) as Parameters<
+    typeof fakeServer.node.fire
   >[0];
-  one.clock.advance(10_000);
-  const nowMs = one.clock.nowMs();
+  fakeServer.clock.advance(10_000);
+  const nowMs = fakeServer.clock.nowMs();
   const times = { startedAtMs: nowMs + 40, endedAtMs: nowMs + 50 };
-  one.node.fire(taskId, { kind: 'response', status: 500, retryAfterMs: null, excerpt: null, ...times });
-  one.clock.advance(5_000);
-  one.node.fire(taskId, { kind: 'response', status: 200, retryAfterMs: null, excerpt: null, ...times });
+  fakeServer.node.fire(taskId, { kind: 'response', status: 500, retryAfterMs: null, excerpt: null, ...times });
+  fakeServer.clock.advance(5_000);
+  fakeServer.node.fire(taskId, { kind: 'response', status: 200, retryAfterMs: null, excerpt: null, ...times });
   for (const window of ['hour', 'day']) {
-    const told = fieldsOf(await one.ask('GET', `/v1/stats?window=${window}`));
+    const stats = jsonBodyOf(await fakeServer.inject('GET', `/v1/stats?window=${window}`));
     const total = {
       created: 1,
       fires: 1,
@@ -307,26 +307,26 @@ test('figures of the last hour and day are counted from what was applied', async
       // Only first attempts count.
       lateness: { p50_ms: 40, p90_ms: 40, p99_ms: 40, max_ms: 40 },
     };
-    assert.deepEqual(told.total, total);
-    const buckets = told.buckets as readonly { readonly at: string; readonly fires: number }[];
+    assert.deepEqual(stats.total, total);
+    const buckets = stats.buckets as readonly { readonly at: string; readonly fires: number }[];
     assert.equal(buckets.length, window === 'hour' ? 120 : 144);
     assert.equal(buckets.at(-1)?.at, '2027-01-01T00:00:00.000Z');
     assert.equal(buckets.at(-1)?.fires, 1);
   }
-  assertProblem(await one.ask('GET', '/v1/stats?window=year'), 'validation_failed', '/window');
+  assertProblem(await fakeServer.inject('GET', '/v1/stats?window=year'), 'validation_failed', '/window');
 });
 
-test('a node that stops ends its readers, and is not held by them', async () => {
-  const following = await follow('');
+test('a stopping node ends its event streams without waiting for the subscribers', async () => {
+  const subscriber = await subscribe('');
   const stopped = node.stop();
-  const events = await following.rest();
+  const events = await subscriber.readToEnd();
   assert.deepEqual(events.at(-1), {
     lastId: events.at(-1)?.lastId,
     event: 'end',
     data: '{"kind":"end","reason":"stopping"}',
   });
   await stopped;
-  await at.http.close();
+  await server.http.close();
   assert.deepEqual(node.feed.subscribe('now', { wants: () => true, events() {}, gap() {}, ended() {} }), {
     ok: false,
     error: 'stopping',

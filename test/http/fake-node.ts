@@ -40,28 +40,28 @@ import { namespacedKeyOf, toNamespacedKey } from '../../src/tasks/whole-key.ts';
 import { createTransportCounts } from '../../src/transport/counts.ts';
 import { createMemoryQueries } from '../sim/memory/memory-projection-reads.ts';
 import { InMemoryEntities } from '../tasks/entities-in-maps.ts';
-import { reportsOver } from './fake-reports.ts';
-import { manualClock } from './manual-clock.ts';
+import { createFakeReportHandler } from './fake-reports.ts';
+import { createManualClock } from './manual-clock.ts';
 
-/** A node without a log, a disk or targets. It runs the real code of `src/tasks` on plain maps. */
+/** An in-memory node without a log, disk or targets. It runs the real `src/tasks` logic on maps. */
 export interface FakeNode extends SchedulerNode {
   readonly tasks: ReadonlyMap<TaskId, Task>;
   readonly submitted: Command[];
   readonly targetHealth: TargetHealth;
   /** The queues that the node reports. Tests add to this list. */
   readonly queues: QueueStats[];
-  /** Answers every command with this from now on, without deciding on it. With null, commands are decided again. */
-  answerWith(outcome: SubmitOutcome | null): void;
-  /** Runs just before the next command is decided, as if another client had come first. */
-  before(run: () => void): void;
-  become(health: NodeHealth, reads?: 'answered' | 'refused'): void;
-  /** Claims what is due now, and ends the attempt with this outcome. */
+  /** Makes every later command return this outcome without being processed. Null restores normal processing. */
+  stubOutcome(outcome: SubmitOutcome | null): void;
+  /** Sets a hook that runs before each command is processed, to simulate a concurrent client. */
+  beforeSubmit(run: () => void): void;
+  setHealth(health: NodeHealth, reads?: 'answered' | 'refused'): void;
+  /** Claims the due run and ends its attempt with this outcome. */
   fire(taskId: TaskId, outcome: AttemptOutcome): void;
 }
 
 const SERVING: NodeHealth = { state: 'serving', ready: true, reason: null };
 
-export function createFakeNode(clock = manualClock()): FakeNode {
+export function createFakeNode(clock = createManualClock()): FakeNode {
   const state = new InMemoryEntities();
   const planner = createCalendarPlanner({ ...schedulePlanner, tzdata: 'of this node' }, () => state.meta().calendars);
   const statistics = new Statistics(state);
@@ -129,14 +129,14 @@ export function createFakeNode(clock = manualClock()): FakeNode {
   function put(command: PutTask, by: string, context: DecisionContext): SubmitOutcome {
     const { namespace, key } = command.draft;
     const task = state.task(state.key(rowOfTaskKey(toNamespacedKey(namespace, key)))?.taskId ?? ('0' as TaskId));
-    const judged = planPut(command, task, context);
-    if (!judged.ok) return { outcome: 'refused', refusal: judged.error };
-    if (task === undefined || judged.value.kind === 'create') {
+    const decision = planPut(command, task, context);
+    if (!decision.ok) return { outcome: 'refused', refusal: decision.error };
+    if (task === undefined || decision.value.kind === 'create') {
       const created = decide({ type: 'CreateTask', draft: command.draft, idempotency: null }, by);
       return created.outcome === 'committed' ? { ...created, put: { result: 'created', changed: [] } } : created;
     }
-    if (judged.value.kind === 'unchanged') return unchangedOutcome(task);
-    const { changes, changed } = judged.value;
+    if (decision.value.kind === 'unchanged') return unchangedOutcome(task);
+    const { changes, changed } = decision.value;
     const done = decide({ type: 'UpdateTask', taskId: task.taskId, version: null, changes }, by);
     return done.outcome === 'committed' ? { ...done, put: { result: 'changed', changed } } : done;
   }
@@ -159,9 +159,9 @@ export function createFakeNode(clock = manualClock()): FakeNode {
   // Only the functions that the overview calls.
   const projection = {
     ...Object.fromEntries(
-      Object.entries(reads).map(([name, about]) => [
+      Object.entries(reads).map(([name, fn]) => [
         name,
-        async (...asked: never[]) => (about as (...asked: never[]) => unknown)(...asked),
+        async (...args: never[]) => (fn as (...args: never[]) => unknown)(...args),
       ]),
     ),
     load: async () => {},
@@ -174,13 +174,13 @@ export function createFakeNode(clock = manualClock()): FakeNode {
     submitted,
     targetHealth,
     queues,
-    answerWith(outcome) {
+    stubOutcome(outcome) {
       forced = outcome;
     },
-    before(run) {
+    beforeSubmit(run) {
       hook = run;
     },
-    become(next, reads = 'answered') {
+    setHealth(next, reads = 'answered') {
       health = next;
       readsRefused = reads === 'refused';
     },
@@ -200,10 +200,10 @@ export function createFakeNode(clock = manualClock()): FakeNode {
       hook?.();
       return forced ?? decide(command, by);
     },
-    async submitMany(commands, asked) {
-      return Promise.all(commands.map(async (command) => toBulkItemOutcome(await this.submit(command, asked))));
+    async submitMany(commands, context) {
+      return Promise.all(commands.map(async (command) => toBulkItemOutcome(await this.submit(command, context))));
     },
-    report: reportsOver({ executions: state.executions, taskOf, apply, nowMs: () => clock.nowMs() }),
+    report: createFakeReportHandler({ executions: state.executions, taskOf, apply, nowMs: () => clock.nowMs() }),
     dryRun: async (commands, { by }) =>
       read(
         commands.map((command) => {
@@ -265,8 +265,8 @@ export function createFakeNode(clock = manualClock()): FakeNode {
       const rows = found.slice(0, limit).map((one) => ({ task: taskOf(one.taskId), missed: one }));
       return read({ rows, through: found[limit - 1] ?? null }, consistency);
     },
-    listVisibleExecutions(...about) {
-      return this.listExecutions(...about);
+    listVisibleExecutions(...args) {
+      return this.listExecutions(...args);
     },
     readExecution: async (taskId, run, consistency) => read(state.execution(taskId, run), consistency),
     readTaskViews: async (tasks, count, consistency) =>
@@ -280,27 +280,27 @@ export function createFakeNode(clock = manualClock()): FakeNode {
       ),
     async operate(operation, { by }, requestId) {
       const members = [{ nodeId: 'n1' as NodeId, instance: 'i1' as InstanceId, kind: 'voter' as const }];
-      const judged = validateOperation(operation, {
+      const decision = validateOperation(operation, {
         self: 'n1',
         members,
         meta: state.meta(),
         nowMs: clock.nowMs(),
         isAlive: () => true,
       });
-      if (judged.kind === 'already') return { outcome: 'done', changed: false };
-      if (judged.kind === 'refused') return { outcome: 'refused', code: judged.code, message: judged.message };
+      if (decision.kind === 'already') return { outcome: 'done', changed: false };
+      if (decision.kind === 'refused') return { outcome: 'refused', code: decision.code, message: decision.message };
       operations += 1;
       const audit = { requestId: requestId ?? (`n1/${operations}` as CommandId), operation: redactForAudit(operation) };
       const end = { type: 'OperationEnded', ...audit, end: { kind: 'done' } } as const;
       const ended = isNodeLocalOperation(operation) ? [] : [end];
-      apply([{ requires: [], events: [{ type: 'OperationRequested', ...audit }, ...judged.events, ...ended], by }]);
+      apply([{ requires: [], events: [{ type: 'OperationRequested', ...audit }, ...decision.events, ...ended], by }]);
       return { outcome: 'done', changed: true };
     },
-    async operateLocally(operation, asked, requestId, work) {
+    async operateLocally(operation, context, requestId, work) {
       const id = requestId ?? (`here/${operations}` as CommandId);
-      const { outcome } = await this.operate(operation, asked, id);
+      const { outcome } = await this.operate(operation, context, id);
       const { result, end } = await work();
-      apply([{ requires: [], events: [{ type: 'OperationEnded', requestId: id, operation, end }], by: asked.by }]);
+      apply([{ requires: [], events: [{ type: 'OperationEnded', requestId: id, operation, end }], by: context.by }]);
       return { audited: outcome === 'done', result };
     },
     targets: async () => read(buildTargetList(targetHealth.outages, state.meta(), {}, queues)),
@@ -311,7 +311,7 @@ export function createFakeNode(clock = manualClock()): FakeNode {
     tracer: new Tracer('n1', clock),
     feed: UNAVAILABLE_FEED,
     overview: createOverview(
-      async (about, consistency) => read(await about(projection), consistency),
+      async (fn, consistency) => read(await fn(projection), consistency),
       projection,
       clock,
       planner,

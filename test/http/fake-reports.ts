@@ -4,23 +4,24 @@ import type { Execution } from '../../src/tasks/execution.ts';
 import { classifyReport, decideJob } from '../../src/tasks/job.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
 
-interface Reported {
+interface FakeReportDeps {
   readonly executions: ReadonlyMap<string, Execution>;
   taskOf(taskId: TaskId): Task;
   apply(pairs: readonly LogDecision[]): void;
   nowMs(): number;
 }
 
-/** Accepts reports of targets as a node does, except that the token of an attempt is simply its number. */
-export const reportsOver =
-  ({ executions, taskOf, apply, nowMs }: Reported): SchedulerNode['report'] =>
+/** A fake of the node's `report`. It behaves like the real one, except that an attempt's token is its number. */
+export const createFakeReportHandler =
+  ({ executions, taskOf, apply, nowMs }: FakeReportDeps): SchedulerNode['report'] =>
   async (executionId, token, report) => {
     const find = () => [...executions.values()].find((one) => one.executionId === executionId);
     const execution = find();
     if (execution === undefined || !/^\d$/.test(token)) return { outcome: 'forged' };
-    const judged = classifyReport(execution, Number(token), report.status);
-    if (typeof judged === 'object') return { outcome: 'late', message: judged.late };
+    const verdict = classifyReport(execution, Number(token), report.status);
+    if (typeof verdict === 'object') return { outcome: 'late', message: verdict.late };
     const context = { nowMs: nowMs(), random: 0.5 };
-    if (judged === 'open') apply([decideJob(taskOf(execution.taskId), execution, { kind: 'job', ...report }, context)]);
+    if (verdict === 'open')
+      apply([decideJob(taskOf(execution.taskId), execution, { kind: 'job', ...report }, context)]);
     return { outcome: 'taken', execution: find() ?? execution };
   };

@@ -5,8 +5,11 @@ export interface ManualClock extends Clock {
   advance(ms: number): void;
 }
 
-/** The wall clock stands still until the test moves it. Timers and durations are real, because the sockets are. */
-export function manualClock(from = '2027-01-01T00:00:00.000Z'): ManualClock {
+/**
+ * A clock whose wall time advances only when the test moves it. Timers and durations are real, because the tests use
+ * real sockets.
+ */
+export function createManualClock(from = '2027-01-01T00:00:00.000Z'): ManualClock {
   let nowMs = Date.parse(from);
   return {
     ...systemClock,

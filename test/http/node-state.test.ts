@@ -6,24 +6,24 @@ import { statusSchema } from '../../src/control/reading-verbs.ts';
 import { parseDuration, printDuration } from '../../src/duration.ts';
 import { healthSchema, previewSchema } from '../../src/http/answers/answer-schema.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { assertProblem, fieldsOf, serving } from './serving.ts';
+import { assertProblem, createTestServer, jsonBodyOf } from './serving.ts';
 
-test('livez answers whatever the node does, readyz says whether it takes work', async () => {
-  const { ask, node } = serving();
-  const ready = await ask('GET', '/readyz');
+test('/livez returns 200 in any node state, and /readyz reports whether the node is ready', async () => {
+  const { inject, node } = createTestServer();
+  const ready = await inject('GET', '/readyz');
   assert.deepEqual([ready.status, ready.json], [200, { ready: true, state: 'serving', reason: null }]);
-  node.become({ state: 'storageFailed', ready: false, reason: 'no space left' });
-  const not = await ask('GET', '/readyz');
-  assert.ok(Compile(healthSchema).Check(not.json));
-  assert.deepEqual([not.status, fieldsOf(not).reason], [503, 'no space left']);
-  assert.equal((await ask('GET', '/livez')).status, 200);
+  node.setHealth({ state: 'storageFailed', ready: false, reason: 'no space left' });
+  const notReady = await inject('GET', '/readyz');
+  assert.ok(Compile(healthSchema).Check(notReady.json));
+  assert.deepEqual([notReady.status, jsonBodyOf(notReady).reason], [503, 'no space left']);
+  assert.equal((await inject('GET', '/livez')).status, 200);
 });
 
-test('the cluster is told in the words of the contract', async () => {
-  const { ask } = serving();
-  const told = await ask('GET', '/v1/cluster');
-  assert.ok(Compile(statusSchema).Check(told.json), told.text);
-  assert.deepEqual(Object.keys(fieldsOf(told)), [
+test('/v1/cluster returns the documented fields and matches its schema', async () => {
+  const { inject } = createTestServer();
+  const response = await inject('GET', '/v1/cluster');
+  assert.ok(Compile(statusSchema).Check(response.json), response.text);
+  assert.deepEqual(Object.keys(jsonBodyOf(response)), [
     'cluster_id',
     'node_id',
     'state',
@@ -41,11 +41,11 @@ test('the cluster is told in the words of the contract', async () => {
   ]);
 });
 
-test('metrics are text that Prometheus reads, in base units, from the node and the process', async () => {
-  const { ask } = serving();
-  const told = await ask('GET', '/metrics');
-  assert.equal(told.headers['content-type'], 'text/plain; version=0.0.4; charset=utf-8');
-  const lines = told.text.split('\n');
+test('/metrics returns node and process metrics in Prometheus text format and base units', async () => {
+  const { inject } = createTestServer();
+  const response = await inject('GET', '/metrics');
+  assert.equal(response.headers['content-type'], 'text/plain; version=0.0.4; charset=utf-8');
+  const lines = response.text.split('\n');
   for (const line of [
     'xcron_proposals_total 11',
     'xcron_attempts_total{result="failed"} 1',
@@ -77,35 +77,35 @@ test('metrics are text that Prometheus reads, in base units, from the node and t
   for (const line of lines) assert.ok(line === '' || line.startsWith('# ') || sample.test(line), line);
 });
 
-test('what a node has applied is read without a leader, by those who ask for no more', async () => {
-  const { ask, node, clock } = serving();
-  const made = await ask('POST', '/v1/tasks', {
+test('consistency=stale reads succeed without a leader, and linearizable reads get a 503', async () => {
+  const { inject, node, clock } = createTestServer();
+  const created = await inject('POST', '/v1/tasks', {
     json: { schedule: '* * * * *', callback: { url: 'http://127.0.0.1:9/' } },
   });
   clock.advance(60_000);
-  const { id } = fieldsOf(made);
+  const { id } = jsonBodyOf(created);
   const outcome = { kind: 'error', error: 'refused', detail: '', sent: false, startedAtMs: 0, endedAtMs: 0 } as const;
   node.fire(id as TaskId, outcome);
-  node.become({ state: 'recovering', ready: false, reason: 'waiting for a leader' }, 'refused');
+  node.setHealth({ state: 'recovering', ready: false, reason: 'waiting for a leader' }, 'refused');
   for (const path of ['', `/${id}`, `/${id}/executions`, `/${id}/executions/1`, `/${id}/events`]) {
-    assert.equal((await ask('GET', `/v1/tasks${path}`)).status, 503, path);
-    assert.equal((await ask('GET', `/v1/tasks${path}?consistency=linearizable`)).status, 503, path);
-    assert.equal((await ask('GET', `/v1/tasks${path}?consistency=stale`)).status, 200, path);
-    assertProblem(await ask('GET', `/v1/tasks${path}?consistency=maybe`), 'validation_failed');
+    assert.equal((await inject('GET', `/v1/tasks${path}`)).status, 503, path);
+    assert.equal((await inject('GET', `/v1/tasks${path}?consistency=linearizable`)).status, 503, path);
+    assert.equal((await inject('GET', `/v1/tasks${path}?consistency=stale`)).status, 200, path);
+    assertProblem(await inject('GET', `/v1/tasks${path}?consistency=maybe`), 'validation_failed');
   }
 });
 
-test('a preview tells times, local times, clock changes and words', async () => {
-  const { ask } = serving();
+test('a schedule preview returns UTC and local times, DST notes and a description', async () => {
+  const { inject } = createTestServer();
   const query = new URLSearchParams({
     format: '30 2 * * *',
     timezone: 'America/New_York',
     from: '2027-03-13T12:00:00Z',
     count: '2',
   });
-  const told = await ask('GET', `/v1/schedule/preview?${query}`);
-  assert.ok(Compile(previewSchema).Check(told.json), told.text);
-  const { next, text } = fieldsOf(told) as { next: { at: string; local: string; note?: string }[]; text: string };
+  const response = await inject('GET', `/v1/schedule/preview?${query}`);
+  assert.ok(Compile(previewSchema).Check(response.json), response.text);
+  const { next, text } = jsonBodyOf(response) as { next: { at: string; local: string; note?: string }[]; text: string };
   assert.deepEqual(
     next.map(({ at, local }) => [at, local]),
     [
@@ -115,13 +115,13 @@ test('a preview tells times, local times, clock changes and words', async () => 
   );
   assert.match(next[0]?.note ?? '', /gap/);
   assert.match(text, /02:30/);
-  const plain = await ask('GET', '/v1/schedule/preview?format=*%2F5+*+*+*+*');
-  assert.equal((fieldsOf(plain).next as unknown[]).length, 5);
-  assert.equal((fieldsOf(plain).next as { at: string }[])[0]?.at, '2027-01-01T00:05:00.000Z');
+  const plain = await inject('GET', '/v1/schedule/preview?format=*%2F5+*+*+*+*');
+  assert.equal((jsonBodyOf(plain).next as unknown[]).length, 5);
+  assert.equal((jsonBodyOf(plain).next as { at: string }[])[0]?.at, '2027-01-01T00:05:00.000Z');
 });
 
-test('a preview refuses in words what it cannot read', async () => {
-  const { ask } = serving();
+test('a schedule preview rejects invalid parameters and names the field', async () => {
+  const { inject } = createTestServer();
   const cases = [
     ['', 'validation_failed', '/format'],
     ['format=', 'schedule_refused', '/format'],
@@ -136,11 +136,11 @@ test('a preview refuses in words what it cannot read', async () => {
     ['format=@daily&form=1', 'validation_failed', '/form'],
   ] as const;
   for (const [query, code, path] of cases) {
-    assertProblem(await ask('GET', `/v1/schedule/preview?${query}`), code, path);
+    assertProblem(await inject('GET', `/v1/schedule/preview?${query}`), code, path);
   }
 });
 
-test('a duration is printed in one way, and read back', () => {
+test('durations have one canonical format and round-trip through the parser', () => {
   for (const [ms, text] of [
     [0, '0s'],
     [250, '250ms'],

@@ -3,19 +3,19 @@ import { test } from 'node:test';
 import type { TSchema } from 'typebox';
 import { Compile } from 'typebox/compile';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { assertProblem, fieldsOf, type Serving, serving } from './serving.ts';
+import { assertProblem, createTestServer, jsonBodyOf, type TestServer } from './serving.ts';
 
-/** Creates three tasks. One is fine and two fail, one of them for two different reasons. */
-async function given(at: Serving): Promise<readonly string[]> {
+/** Creates three tasks: one healthy and two failing, one of them for two different reasons. */
+async function seedTasks(server: TestServer): Promise<readonly string[]> {
   const ids: string[] = [];
   const task = async (name: string, url: string, statuses: readonly number[]): Promise<void> => {
     const json = { name, tags: [name], schedule: '* * * * *', callback: { url }, retry: { attempts: 1 } };
-    const id = String(fieldsOf(await at.ask('POST', '/v1/tasks', { json })).id);
+    const id = String(jsonBodyOf(await server.inject('POST', '/v1/tasks', { json })).id);
     ids.push(id);
     for (const status of statuses) {
-      at.clock.advance(60_000);
-      const times = { startedAtMs: at.clock.nowMs(), endedAtMs: at.clock.nowMs() };
-      at.node.fire(id as TaskId, { kind: 'response', status, retryAfterMs: null, excerpt: null, ...times });
+      server.clock.advance(60_000);
+      const times = { startedAtMs: server.clock.nowMs(), endedAtMs: server.clock.nowMs() };
+      server.node.fire(id as TaskId, { kind: 'response', status, retryAfterMs: null, excerpt: null, ...times });
     }
   };
   await task('mail', 'https://mail.example.com/a', [200, 500, 500, 404]);
@@ -24,12 +24,12 @@ async function given(at: Serving): Promise<readonly string[]> {
   return ids;
 }
 
-async function read<T>(at: Serving, path: string): Promise<T> {
-  const told = await at.ask('GET', path);
-  assert.equal(told.status, 200, told.text);
-  const operation = at.http.operations.find((one) => one.path === path.split('?')[0] && one.method === 'GET');
-  assert.ok(Compile(operation?.success.schema as TSchema).Check(told.json), told.text);
-  return told.json as T;
+async function read<T>(server: TestServer, path: string): Promise<T> {
+  const response = await server.inject('GET', path);
+  assert.equal(response.status, 200, response.text);
+  const route = server.http.routes.find((one) => one.path === path.split('?')[0] && one.method === 'GET');
+  assert.ok(Compile(route?.success.schema as TSchema).Check(response.json), response.text);
+  return response.json as T;
 }
 
 interface Page {
@@ -42,20 +42,20 @@ interface Page {
   readonly next_cursor: string | null;
 }
 
-async function names(at: Serving, query: string): Promise<readonly string[]> {
+async function listNames(server: TestServer, query: string): Promise<readonly string[]> {
   const found: string[] = [];
   for (let cursor = ''; ; ) {
-    const page: Page = await read(at, `/v1/tasks?${query}${cursor}`);
+    const page: Page = await read(server, `/v1/tasks?${query}${cursor}`);
     found.push(...page.items.map(({ name }) => name));
     if (page.next_cursor === null) return found;
     cursor = `&cursor=${page.next_cursor}`;
   }
 }
 
-test('failing tasks are listed, the latest to begin first, with their newest runs', async () => {
-  const at = serving();
-  await given(at);
-  const { items } = await read<Page>(at, '/v1/tasks?failing=true&runs=3');
+test('failing=true lists the most recently failing tasks first, with their recent runs', async () => {
+  const server = createTestServer();
+  await seedTasks(server);
+  const { items } = await read<Page>(server, '/v1/tasks?failing=true&runs=3');
   assert.deepEqual(
     items.map(({ name, recent_runs }) => [name, recent_runs.map(({ status }) => status)]),
     [
@@ -64,32 +64,32 @@ test('failing tasks are listed, the latest to begin first, with their newest run
     ],
   );
   assert.ok((items[0]?.failing_since ?? '') > (items[1]?.failing_since ?? ''));
-  const { total, more } = await read<{ total: number; more: boolean }>(at, '/v1/tasks?failing=true&limit=1');
+  const { total, more } = await read<{ total: number; more: boolean }>(server, '/v1/tasks?failing=true&limit=1');
   assert.deepEqual([total, more], [2, false]);
-  assert.deepEqual(await names(at, 'failing=true&limit=1'), ['shop', 'mail']);
-  assert.deepEqual(await names(at, 'failing=true&tag=mail&limit=1'), ['mail']);
-  assertProblem(await at.ask('GET', '/v1/tasks?runs=11'), 'validation_failed', '/runs');
-  assertProblem(await at.ask('GET', '/v1/tasks?failing=true&cursor=x'), 'cursor_refused', '/cursor');
+  assert.deepEqual(await listNames(server, 'failing=true&limit=1'), ['shop', 'mail']);
+  assert.deepEqual(await listNames(server, 'failing=true&tag=mail&limit=1'), ['mail']);
+  assertProblem(await server.inject('GET', '/v1/tasks?runs=11'), 'validation_failed', '/runs');
+  assertProblem(await server.inject('GET', '/v1/tasks?failing=true&cursor=x'), 'cursor_refused', '/cursor');
 });
 
-test('tasks are listed by their next run', async () => {
-  const at = serving();
+test('order=next lists scheduled tasks by their next run', async () => {
+  const server = createTestServer();
   const json = { name: 'yearly', schedule: '0 0 1 1 *', callback: { url: 'https://example.com/a' } };
-  const { id } = fieldsOf(await at.ask('POST', '/v1/tasks', { json }));
-  await given(at);
-  assert.deepEqual((await names(at, 'order=next&limit=1')).at(-1), 'yearly');
-  assert.deepEqual(await names(at, 'order=next&name=SHOP'), ['shop']);
-  await at.ask('POST', `/v1/tasks/${id}/pause`);
-  assert.equal((await names(at, 'order=next')).length, 3);
+  const { id } = jsonBodyOf(await server.inject('POST', '/v1/tasks', { json }));
+  await seedTasks(server);
+  assert.deepEqual((await listNames(server, 'order=next&limit=1')).at(-1), 'yearly');
+  assert.deepEqual(await listNames(server, 'order=next&name=SHOP'), ['shop']);
+  await server.inject('POST', `/v1/tasks/${id}/pause`);
+  assert.equal((await listNames(server, 'order=next')).length, 3);
 });
 
-test('tasks are found by a part of their URL', async () => {
-  const at = serving();
-  await given(at);
-  assert.deepEqual(await names(at, 'search=example.com/a&order=newest'), ['shop', 'well', 'mail']);
-  assert.deepEqual(await names(at, 'search=//SHOP.&order=next'), ['shop']);
-  assert.deepEqual(await names(at, 'search=//mail.&failing=true'), ['mail']);
-  assertProblem(await at.ask('GET', `/v1/tasks?search=${'x'.repeat(301)}`), 'validation_failed', '/search');
+test('search finds tasks by a substring of their callback URL', async () => {
+  const server = createTestServer();
+  await seedTasks(server);
+  assert.deepEqual(await listNames(server, 'search=example.com/a&order=newest'), ['shop', 'well', 'mail']);
+  assert.deepEqual(await listNames(server, 'search=//SHOP.&order=next'), ['shop']);
+  assert.deepEqual(await listNames(server, 'search=//mail.&failing=true'), ['mail']);
+  assertProblem(await server.inject('GET', `/v1/tasks?search=${'x'.repeat(301)}`), 'validation_failed', '/search');
 });
 
 interface Groups {
@@ -101,47 +101,50 @@ interface Groups {
   readonly next_cursor: string | null;
 }
 
-test('failures are grouped by task and reason, and a group is retried with the same filter', async () => {
-  const at = serving();
-  await given(at);
+test('dead letters are grouped by task and reason, and a group can be retried with the same filter', async () => {
+  const server = createTestServer();
+  await seedTasks(server);
   const groups = async (query = ''): Promise<readonly string[]> => {
-    const { items } = await read<Groups>(at, `/v1/dead-letters/groups${query}`);
+    const { items } = await read<Groups>(server, `/v1/dead-letters/groups${query}`);
     return items.map(({ task, reason, count }) => `${task.name} ${count} × ${reason}`);
   };
   assert.deepEqual(await groups(), ['shop 1 × 500', 'well 1 × 500', 'mail 1 × 404', 'mail 2 × 500']);
   assert.deepEqual(await groups('?target=https://mail.'), ['mail 1 × 404', 'mail 2 × 500']);
   assert.deepEqual(await groups('?reason=404'), ['mail 1 × 404']);
-  const { items } = (await at.ask('GET', '/v1/dead-letters/groups')).json as { items: { last_at: string }[] };
+  const { items } = (await server.inject('GET', '/v1/dead-letters/groups')).json as { items: { last_at: string }[] };
   assert.deepEqual(await groups(`?from=${items[1]?.last_at}`), ['shop 1 × 500', 'well 1 × 500']);
   assert.deepEqual(await groups(`?to=${items[2]?.last_at}`), ['mail 2 × 500']);
-  assertProblem(await at.ask('GET', '/v1/dead-letters/groups?from=today'), 'validation_failed', '/from');
+  assertProblem(await server.inject('GET', '/v1/dead-letters/groups?from=today'), 'validation_failed', '/from');
 
-  const first = await read<Groups>(at, '/v1/dead-letters/groups?limit=3');
-  const rest = await read<Groups>(at, `/v1/dead-letters/groups?limit=3&cursor=${first.next_cursor}`);
+  const first = await read<Groups>(server, '/v1/dead-letters/groups?limit=3');
+  const rest = await read<Groups>(server, `/v1/dead-letters/groups?limit=3&cursor=${first.next_cursor}`);
   assert.deepEqual([rest.items.map(({ count }) => count), rest.next_cursor], [[2], null]);
 
-  const retried = await at.ask('POST', '/v1/dead-letters/retry', { json: { filter: { name: 'mail', reason: '500' } } });
+  const retried = await server.inject('POST', '/v1/dead-letters/retry', {
+    json: { filter: { name: 'mail', reason: '500' } },
+  });
   assert.deepEqual(retried.json, { matched: 2, done: 2, next_cursor: null });
   assert.deepEqual(await groups('?name=mail'), ['mail 1 × 404']);
   const later = { filter: { from: items[0]?.last_at } };
-  assert.equal(fieldsOf(await at.ask('POST', '/v1/dead-letters/retry', { json: later })).matched, 1);
+  assert.equal(jsonBodyOf(await server.inject('POST', '/v1/dead-letters/retry', { json: later })).matched, 1);
 });
 
-test('failures of a task without a name are found by a part of its key', async () => {
-  const at = serving();
+test('the name filter for dead letters matches the key of an unnamed task', async () => {
+  const server = createTestServer();
   const json = { schedule: '* * * * *', callback: { url: 'https://example.com/' }, retry: { attempts: 1 } };
-  const { id } = fieldsOf(await at.ask('PUT', '/v1/tasks/key:nightly-report', { json }));
-  at.clock.advance(60_000);
-  const times = { startedAtMs: at.clock.nowMs(), endedAtMs: at.clock.nowMs() };
-  at.node.fire(id as TaskId, { kind: 'response', status: 500, retryAfterMs: null, excerpt: null, ...times });
-  const found = async (name: string) => (await read<Groups>(at, `/v1/dead-letters/groups?name=${name}`)).items.length;
+  const { id } = jsonBodyOf(await server.inject('PUT', '/v1/tasks/key:nightly-report', { json }));
+  server.clock.advance(60_000);
+  const times = { startedAtMs: server.clock.nowMs(), endedAtMs: server.clock.nowMs() };
+  server.node.fire(id as TaskId, { kind: 'response', status: 500, retryAfterMs: null, excerpt: null, ...times });
+  const found = async (name: string) =>
+    (await read<Groups>(server, `/v1/dead-letters/groups?name=${name}`)).items.length;
   assert.deepEqual([await found('REPORT'), await found('weekly')], [1, 0]);
 });
 
-test('a forecast and what is running can be read', async () => {
-  const at = serving();
-  await given(at);
-  const { minutes } = await read<{ minutes: readonly number[] }>(at, '/v1/schedule/forecast');
+test('the forecast and running endpoints return responses that match their schemas', async () => {
+  const server = createTestServer();
+  await seedTasks(server);
+  const { minutes } = await read<{ minutes: readonly number[] }>(server, '/v1/schedule/forecast');
   assert.equal(minutes[100], 3);
-  assert.deepEqual(await read(at, '/v1/running'), { items: [], more: false });
+  assert.deepEqual(await read(server, '/v1/running'), { items: [], more: false });
 });

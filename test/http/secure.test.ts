@@ -12,13 +12,13 @@ import { systemClock } from '../../src/clock.ts';
 import { readCertificate } from '../../src/http/connections/certificates.ts';
 import { createAuthority, createSelfSigned, type KeyAndCertificate } from '../dispatch/self-signed.ts';
 import { until } from '../whole/serving.ts';
-import { serving } from './serving.ts';
+import { createTestServer } from './serving.ts';
 
 /** HTTPS on the node's own port. */
 
 const TASK = JSON.stringify({ schedule: '@daily', callback: { url: 'https://example.com/hook' } });
 
-async function secured(t: TestContext) {
+async function startHttpsServer(t: TestContext) {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-tls-'));
   const files = { cert: join(directory, 'cert.pem'), key: join(directory, 'key.pem') };
   const write = ({ cert, key }: KeyAndCertificate): void => {
@@ -29,10 +29,10 @@ async function secured(t: TestContext) {
   write(first);
   const read = readCertificate(files);
   assert.ok(read.ok);
-  const served = serving({ certificate: read.value, clock: systemClock });
-  const { port } = await served.http.listen('127.0.0.1', 0);
+  const server = createTestServer({ certificate: read.value, clock: systemClock });
+  const { port } = await server.http.listen('127.0.0.1', 0);
   t.after(async () => {
-    await served.http.close();
+    await server.http.close();
     removeOwn(directory);
   });
   const open = async (): Promise<TLSSocket> => {
@@ -40,19 +40,19 @@ async function secured(t: TestContext) {
     await once(socket, 'secureConnect');
     return socket;
   };
-  return { ...served, port, first, files, write, open };
+  return { ...server, port, first, files, write, open };
 }
 
-/** Sends a request that is read directly from the socket: head and body in one piece. */
+/** Creates a task through the fast path, by sending head and body in one write. */
 async function create(socket: TLSSocket): Promise<string> {
   const head = ['POST /v1/tasks HTTP/1.1', 'host: localhost', 'content-type: application/json'];
   socket.write(`${[...head, `content-length: ${TASK.length}`].join('\r\n')}\r\n\r\n${TASK}`);
-  const [answer] = await once(socket, 'data');
-  return String(answer);
+  const [response] = await once(socket, 'data');
+  return String(response);
 }
 
-test('a node speaks HTTPS on its own port, and its certificate is checked', async (t) => {
-  const { port, first, open } = await secured(t);
+test('the server serves HTTPS with a verifiable certificate and rejects unencrypted HTTP', async (t) => {
+  const { port, first, open } = await startHttpsServer(t);
   const dispatcher = new Agent({ connect: { ca: first.cert } });
   const list = await fetch(`https://localhost:${port}/v1/tasks`, { dispatcher });
   assert.deepEqual([list.status, list.headers.get('content-type')], [200, 'application/json; charset=utf-8']);
@@ -62,17 +62,17 @@ test('a node speaks HTTPS on its own port, and its certificate is checked', asyn
   assert.deepEqual([plain.status, /write https:/.test(await plain.text())], [400, true]);
   const socket = await open();
   for (let n = 0; n < 3; n += 1) assert.match(await create(socket), /^HTTP\/1.1 201 /);
-  // This request is left to node:http.
+  // This request falls back to node:http.
   socket.write('GET /v1/tasks HTTP/1.1\r\nhost: localhost\r\nx-other: 1\r\n\r\n');
   assert.match(String((await once(socket, 'data'))[0]), /^HTTP\/1.1 200 /);
   socket.destroy();
 });
 
-test('of two files that do not fit, the message names the one that is wrong, and why', (t) => {
+test('the error for an unusable certificate or key names the wrong file and the reason', (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-tls-'));
   t.after(() => removeOwn(directory));
-  const above = createAuthority('Some CA');
-  const own = above.issue('localhost');
+  const ca = createAuthority('Some CA');
+  const leaf = ca.issue('localhost');
   const refusal = (cert: string | Buffer, key: string): string => {
     const files = { cert: join(directory, 'cert.pem'), key: join(directory, 'key.pem') };
     writeFileSync(files.cert, cert);
@@ -90,20 +90,20 @@ test('of two files that do not fit, the message names the one that is wrong, and
     privateKeyEncoding: { type: 'pkcs8', format: 'pem', cipher: 'aes-256-cbc', passphrase: 'word' },
     publicKeyEncoding: { type: 'spki', format: 'pem' },
   });
-  const packed = Buffer.from(own.cert.replace(/-----.*-----/g, ''), 'base64');
-  assert.equal(refusal(`${own.cert}${above.cert}`, own.key), 'fits');
-  assert.match(refusal(`${above.cert}${own.cert}`, own.key), /^cert\.pem: .*own certificate must come first.*number 2/);
-  assert.equal(refusal(own.cert, above.key), 'key.pem: this is the key of another certificate');
+  const der = Buffer.from(leaf.cert.replace(/-----.*-----/g, ''), 'base64');
+  assert.equal(refusal(`${leaf.cert}${ca.cert}`, leaf.key), 'fits');
+  assert.match(refusal(`${ca.cert}${leaf.cert}`, leaf.key), /^cert\.pem: .*own certificate must come first.*number 2/);
+  assert.equal(refusal(leaf.cert, ca.key), 'key.pem: this is the key of another certificate');
   // OpenSSL itself does not compare keys of different kinds.
-  assert.equal(refusal(own.cert, rsa.privateKey), 'key.pem: this is the key of another certificate');
-  assert.match(refusal(own.key, own.cert), /^cert\.pem: there is no certificate in PEM.*"PRIVATE KEY"/);
-  assert.match(refusal(packed, own.key), /^cert\.pem: there is no certificate in PEM.*not in PEM/);
-  assert.match(refusal(own.cert, own.cert), /^key\.pem: there is no private key in PEM.*"CERTIFICATE"/);
-  assert.match(refusal(own.cert, locked.privateKey), /^key\.pem: .*passphrase.*openssl pkey -in .*key\.pem/);
+  assert.equal(refusal(leaf.cert, rsa.privateKey), 'key.pem: this is the key of another certificate');
+  assert.match(refusal(leaf.key, leaf.cert), /^cert\.pem: there is no certificate in PEM.*"PRIVATE KEY"/);
+  assert.match(refusal(der, leaf.key), /^cert\.pem: there is no certificate in PEM.*not in PEM/);
+  assert.match(refusal(leaf.cert, leaf.cert), /^key\.pem: there is no private key in PEM.*"CERTIFICATE"/);
+  assert.match(refusal(leaf.cert, locked.privateKey), /^key\.pem: .*passphrase.*openssl pkey -in .*key\.pem/);
 });
 
-test('TLS 1.1 is refused', async (t) => {
-  const { port } = await secured(t);
+test('the HTTPS server rejects TLS 1.1', async (t) => {
+  const { port } = await startHttpsServer(t);
   const socket = connect({
     ...{ port, host: '127.0.0.1', servername: 'localhost', rejectUnauthorized: false },
     ...{ minVersion: 'TLSv1', maxVersion: 'TLSv1.1', ciphers: 'DEFAULT@SECLEVEL=0' },
@@ -112,31 +112,31 @@ test('TLS 1.1 is refused', async (t) => {
   assert.match(String(error), /version|protocol/i);
 });
 
-test('a renewed certificate is used without a restart, and no connection is cut; a bad one changes nothing', async (t) => {
-  const { open, write, files, log } = await secured(t);
+test('a renewed certificate is reloaded without dropping connections, and an invalid one is ignored', async (t) => {
+  const { open, write, files, log } = await startHttpsServer(t);
   const old = await open();
   assert.match(await create(old), /^HTTP\/1.1 201 /);
-  const shown = async (): Promise<string> => {
+  const servedFingerprint = async (): Promise<string> => {
     const socket = await open();
     const { fingerprint256 } = socket.getPeerCertificate();
     socket.destroy();
     return fingerprint256;
   };
-  const before = await shown();
-  const said = (words: RegExp) =>
+  const before = await servedFingerprint();
+  const waitForLog = (pattern: RegExp) =>
     until(
-      () => words.test(log.join('')),
+      () => pattern.test(log.join('')),
       () => log.join(''),
     );
 
   writeFileSync(files.cert, createSelfSigned('localhost').cert);
-  await said(/cannot be used.*|the key of another certificate/);
-  assert.equal(await shown(), before);
+  await waitForLog(/cannot be used.*|the key of another certificate/);
+  assert.equal(await servedFingerprint(), before);
   assert.match(log.join(''), /key of another certificate/);
 
   write(createSelfSigned('localhost'));
-  await said(/certificate was renewed/);
-  assert.notEqual(await shown(), before);
+  await waitForLog(/certificate was renewed/);
+  assert.notEqual(await servedFingerprint(), before);
   assert.match(await create(old), /^HTTP\/1.1 201 /);
   old.destroy();
 });

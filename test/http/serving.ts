@@ -6,32 +6,32 @@ import type { HostControls, LogLevel } from '../../src/control/verb.ts';
 import { parseCidrs } from '../../src/dispatch/address-guard.ts';
 import { checkCallbackHeaders } from '../../src/dispatch/callback-headers.ts';
 import { checkCallbackUrl } from '../../src/dispatch/callback-url.ts';
-import { CATALOGUE, type ErrorCode } from '../../src/http/answers/error-catalogue.ts';
+import { ERROR_CATALOGUE, type ErrorCode } from '../../src/http/answers/error-catalogue.ts';
 import { createHttpServer, type HttpServer, type HttpServerOptions } from '../../src/http/server.ts';
 import type { CallbackRules } from '../../src/node/sending/callback-guard.ts';
 import { createFakeNode, type FakeNode } from './fake-node.ts';
-import { type ManualClock, manualClock } from './manual-clock.ts';
+import { createManualClock, type ManualClock } from './manual-clock.ts';
 
-/** A server in front of the fake node. Requests reach it without a socket. */
-export interface Serving {
+/** An HTTP server backed by the fake node. Requests are injected without a socket. */
+export interface TestServer {
   readonly http: HttpServer;
   readonly node: FakeNode;
   readonly clock: ManualClock;
-  /** All that was logged. */
+  /** All log lines that the server has written. */
   readonly log: string[];
-  ask(method: Method, url: string, options?: Ask): Promise<Told>;
+  inject(method: Method, url: string, options?: InjectOptions): Promise<TestResponse>;
 }
 
 type Method = 'GET' | 'POST' | 'PATCH' | 'DELETE' | 'PUT' | 'OPTIONS' | 'HEAD' | 'QUERY';
 
-export interface Ask {
+export interface InjectOptions {
   readonly headers?: OutgoingHttpHeaders;
-  /** Sent unchanged, and as JSON unless the headers say otherwise. */
+  /** A raw body, sent unchanged. Its content type is JSON unless `headers` sets another. */
   readonly text?: string | Buffer;
   readonly json?: unknown;
 }
 
-export interface Told {
+export interface TestResponse {
   readonly status: number;
   readonly headers: OutgoingHttpHeaders;
   readonly text: string;
@@ -44,7 +44,7 @@ const empty = (() => {
   return parsed.value;
 })();
 
-/** The real guard, with the defaults of a node on loopback at port 8000. */
+/** The real SSRF guard, with the defaults of a node on loopback port 8000. */
 const callbackRules: CallbackRules = {
   validateUrl(url) {
     const own = [{ host: '127.0.0.1', port: 8000 }];
@@ -59,7 +59,7 @@ const callbackRules: CallbackRules = {
   validateSignature: (name) => (name === 'absent' ? 'there is no secret "absent"' : null),
 };
 
-/** The only thing that can be changed in this process is its log level. */
+/** Fake host controls that support only the log level. */
 function hostControls(): HostControls {
   let level: LogLevel = 'info';
   return {
@@ -70,8 +70,8 @@ function hostControls(): HostControls {
   };
 }
 
-export function serving(options: Partial<HttpServerOptions> = {}): Serving {
-  const clock = manualClock();
+export function createTestServer(options: Partial<HttpServerOptions> = {}): TestServer {
+  const clock = createManualClock();
   const node = createFakeNode(clock);
   const log: string[] = [];
   const logger = pino({ level: 'trace' }, { write: (line) => void log.push(line) });
@@ -92,47 +92,55 @@ export function serving(options: Partial<HttpServerOptions> = {}): Serving {
     node,
     clock,
     log,
-    async ask(method, url, { headers = {}, text, json } = {}) {
+    async inject(method, url, { headers = {}, text, json } = {}) {
       const payload = json === undefined ? text : JSON.stringify(json);
       const typed = payload === undefined ? headers : { 'content-type': 'application/json', ...headers };
-      const told = await http.inject({ method, url, headers: typed, ...(payload === undefined ? {} : { payload }) });
-      const isJson = /json/.test(String(told.headers['content-type']));
+      const response = await http.inject({
+        method,
+        url,
+        headers: typed,
+        ...(payload === undefined ? {} : { payload }),
+      });
+      const isJson = /json/.test(String(response.headers['content-type']));
       return {
-        status: told.statusCode,
-        headers: told.headers,
-        text: told.payload,
-        json: isJson && told.payload !== '' ? JSON.parse(told.payload) : null,
+        status: response.statusCode,
+        headers: response.headers,
+        text: response.payload,
+        json: isJson && response.payload !== '' ? JSON.parse(response.payload) : null,
       };
     },
   };
 }
 
-/** These functions give a parsed answer the type that a test needs. */
-export const fieldsOf = (told: Told): Readonly<Record<string, unknown>> => told.json as Record<string, unknown>;
+/** Returns the JSON body of a response as a record. */
+export const jsonBodyOf = (response: TestResponse): Readonly<Record<string, unknown>> =>
+  response.json as Record<string, unknown>;
 
-const TEXT_SHOWN_CHARS_MAX = 1_000;
-const shown = ({ text }: Told): string => text.slice(0, TEXT_SHOWN_CHARS_MAX);
+const EXCERPT_CHARS_MAX = 1_000;
+const excerpt = ({ text }: TestResponse): string => text.slice(0, EXCERPT_CHARS_MAX);
 
-export function assertProblem(told: Told, code: ErrorCode, path?: string, message?: RegExp): void {
-  const problem = fieldsOf(told) as { readonly errors: readonly { readonly path: string; readonly message: string }[] };
-  const { status, title } = CATALOGUE[code];
-  assert.equal(told.headers['content-type'], 'application/problem+json; charset=utf-8', shown(told));
-  const { type, title: toldTitle, status: toldStatus, code: toldCode } = fieldsOf(told);
+export function assertProblem(response: TestResponse, code: ErrorCode, path?: string, message?: RegExp): void {
+  const problem = jsonBodyOf(response) as {
+    readonly errors: readonly { readonly path: string; readonly message: string }[];
+  };
+  const { status, title } = ERROR_CATALOGUE[code];
+  assert.equal(response.headers['content-type'], 'application/problem+json; charset=utf-8', excerpt(response));
+  const { type, title: actualTitle, status: actualStatus, code: actualCode } = jsonBodyOf(response);
   assert.deepEqual(
-    { http: told.status, type, title: toldTitle, status: toldStatus, code: toldCode },
+    { http: response.status, type, title: actualTitle, status: actualStatus, code: actualCode },
     { http: status, type: `urn:xcron:error:${code}`, title, status, code },
-    shown(told),
+    excerpt(response),
   );
   if (path === undefined) return;
   const found = problem.errors.find((error) => error.path === path);
-  assert.ok(found, `no error at ${path} in ${shown(told)}`);
+  assert.ok(found, `no error at ${path} in ${excerpt(response)}`);
   if (message !== undefined) assert.match(found.message, message);
 }
 
-export function assertEnvelope(told: Told, number: number, message?: RegExp): void {
-  assert.equal(told.status, 200, shown(told));
-  const { uuid, code, message: said } = fieldsOf(told);
+export function assertEnvelope(response: TestResponse, number: number, message?: RegExp): void {
+  assert.equal(response.status, 200, excerpt(response));
+  const { uuid, code, message: actualMessage } = jsonBodyOf(response);
   assert.match(String(uuid), /^[0-9a-f]{8}-(?:[0-9a-f]{4}-){3}[0-9a-f]{12}$/);
-  assert.equal(code, number, shown(told));
-  if (message !== undefined) assert.match(String(said), message);
+  assert.equal(code, number, excerpt(response));
+  if (message !== undefined) assert.match(String(actualMessage), message);
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { assertProblem, fieldsOf, type Told } from '../http/serving.ts';
+import { assertProblem, jsonBodyOf, type TestResponse } from '../http/serving.ts';
 import { type ServedCluster, serveCluster } from './served-cluster.ts';
 
 /**
@@ -16,9 +16,9 @@ const NOON = new Date(TEN_MS + 2 * HOUR_MS).toISOString();
 const PATH = '/v1/tasks/key:a';
 
 const url = 'https://shop.example/reminders';
-const put = ({ request }: ServedCluster, fields: object, headers = {}, path = PATH): Promise<Told> =>
+const put = ({ request }: ServedCluster, fields: object, headers = {}, path = PATH): Promise<TestResponse> =>
   request('PUT', path, { json: { callback: { url }, ...fields }, headers });
-const resultOf = ({ status, headers, json }: Told) => [
+const resultOf = ({ status, headers, json }: TestResponse) => [
   status,
   headers['xcron-result'],
   (json as { readonly over?: true }).over,
@@ -28,7 +28,7 @@ const sentBy = ({ cluster }: ServedCluster) =>
   cluster.sent.map(({ atMs, request }) => [Math.floor((atMs - TEN_MS) / HOUR_MS), request.url, request.body]);
 
 async function runsOf({ request }: ServedCluster): Promise<readonly unknown[]> {
-  const { items } = fieldsOf(await request('GET', `${PATH}/executions`));
+  const { items } = jsonBodyOf(await request('GET', `${PATH}/executions`));
   return (items as readonly { readonly state: string }[]).map(({ state }) => state);
 }
 
@@ -120,7 +120,7 @@ const SCENARIOS: Readonly<Record<string, (served: ServedCluster) => Promise<void
     await put(served, { schedule: TEN });
     await served.loseLeader();
     assertProblem(await put(served, { schedule: NOON }, { 'if-none-match': '*' }), 'version_mismatch');
-    assert.equal(fieldsOf(await served.request('GET', PATH)).schedule, TEN);
+    assert.equal(jsonBodyOf(await served.request('GET', PATH)).schedule, TEN);
   },
   async 'the ETag of a deleted task does not delete the next one with its key'(served) {
     await put(served, { schedule: TEN });
@@ -129,15 +129,15 @@ const SCENARIOS: Readonly<Record<string, (served: ServedCluster) => Promise<void
     await served.loseLeader();
     assert.deepEqual(resultOf(await put(served, { schedule: TEN })), [201, 'created', undefined]);
     assertProblem(await served.request('DELETE', PATH, { headers: { 'if-match': etag } }), 'version_mismatch');
-    assert.equal(fieldsOf(await served.request('GET', PATH)).state, 'scheduled');
+    assert.equal(jsonBodyOf(await served.request('GET', PATH)).state, 'scheduled');
   },
   async 'a completed task whose max_runs is raised from 2 to 5 has 5 runs in total'(served) {
     const task = { schedule: '0 * * * *', max_runs: 2 };
-    const { id } = fieldsOf(await put(served, task));
+    const { id } = jsonBodyOf(await put(served, task));
     for (const hour of [0, 1]) await served.advanceTo(TEN_MS + hour * HOUR_MS);
     await served.loseLeader();
     const raised = await put(served, { ...task, max_runs: 5 });
-    assert.deepEqual([...resultOf(raised), fieldsOf(raised).id], [200, 'changed', undefined, id]);
+    assert.deepEqual([...resultOf(raised), jsonBodyOf(raised).id], [200, 'changed', undefined, id]);
     for (const hour of [2, 3, 4, 5, 6]) await served.advanceTo(TEN_MS + hour * HOUR_MS);
     assert.deepEqual(
       sentBy(served).map(([hour]) => hour),

@@ -1,4 +1,4 @@
-import { type Ask, type Serving, serving, type Told } from '../http/serving.ts';
+import { createTestServer, type InjectOptions, type TestResponse, type TestServer } from '../http/serving.ts';
 import { createManualClock, type ManualClock } from '../sim/year/leaping-clock.ts';
 import { type ClusterNode, type MemoryCluster, startMemoryCluster } from './memory-cluster.ts';
 
@@ -7,7 +7,7 @@ export interface ServedCluster {
   readonly cluster: MemoryCluster;
   readonly clock: ManualClock;
   /** Sends an HTTP request to the leader or, after `loseLeader`, to a node that was not the leader before. */
-  request(method: Parameters<Serving['ask']>[0], path: string, options?: Ask): Promise<Told>;
+  request(method: Parameters<TestServer['inject']>[0], path: string, options?: InjectOptions): Promise<TestResponse>;
   /** Kills the leader. Resolves when a new leader is elected and the killed node has restarted. */
   loseLeader(): Promise<void>;
   /** Jumps the clock to `atMs`, and lets the cluster send the runs that became due. */
@@ -18,7 +18,7 @@ export interface ServedCluster {
 export async function serveCluster(names: readonly string[], fromMs: number, token?: string): Promise<ServedCluster> {
   const clock = createManualClock(fromMs);
   const cluster = startMemoryCluster(names, clock);
-  const servers = new WeakMap<ClusterNode, Serving>();
+  const servers = new WeakMap<ClusterNode, TestServer>();
   const waitForLeader = async (): Promise<ClusterNode> => {
     for (;;) {
       const found = cluster.leader();
@@ -31,10 +31,11 @@ export async function serveCluster(names: readonly string[], fromMs: number, tok
     cluster,
     clock,
     async request(method, path, options) {
-      const served = servers.get(currentNode) ?? serving({ node: currentNode.node, clock, token: token ?? null });
+      const served =
+        servers.get(currentNode) ?? createTestServer({ node: currentNode.node, clock, token: token ?? null });
       servers.set(currentNode, served);
       let isDone = false;
-      const response = served.ask(method, path, options).finally(() => {
+      const response = served.inject(method, path, options).finally(() => {
         isDone = true;
       });
       while (!isDone) await clock.advance(1);

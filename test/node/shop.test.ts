@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createRandom } from '../../src/sim/random.ts';
-import { fieldsOf } from '../http/serving.ts';
+import { jsonBodyOf } from '../http/serving.ts';
 import { serveCluster } from './served-cluster.ts';
 
 /**
@@ -84,7 +84,7 @@ test('every customer of a shop gets each reminder once, at the latest time and w
     const response = await served.request('PUT', `/v1/tasks/key:${reminder.key}`, { json: taskOf(reminder) });
     assert.equal(response.headers['xcron-result'], expected, `${JSON.stringify(reminder)}: ${response.text}`);
     counts[expected] += 1;
-    return String(fieldsOf(response).id);
+    return String(jsonBodyOf(response).id);
   }
 
   function pickLaterStep(): number {
@@ -123,7 +123,7 @@ test('every customer of a shop gets each reminder once, at the latest time and w
       if (!reminder.isRetried) return;
       // If the target was down, the run may not have failed yet. Its next attempt then uses the corrected URL.
       const response = await served.request('POST', '/v1/dead-letters/retry', { json: { filter } });
-      counts.retried += Number(fieldsOf(response).done);
+      counts.retried += Number(jsonBodyOf(response).done);
     });
 
   /**
@@ -139,7 +139,7 @@ test('every customer of a shop gets each reminder once, at the latest time and w
     for (let from = 0; from < all.length; from += TASKS_PER_REQUEST) {
       const batch = all.slice(from, from + TASKS_PER_REQUEST);
       const tasks = batch.map((reminder) => ({ key: reminder.key, ...taskOf(reminder) }));
-      const { items } = fieldsOf(await served.request('POST', '/v1/tasks/bulk', { json: { tasks } }));
+      const { items } = jsonBodyOf(await served.request('POST', '/v1/tasks/bulk', { json: { tasks } }));
       for (const [index, item] of (items as readonly { readonly result: string }[]).entries()) {
         const reminder = batch[index] ?? assert.fail();
         if (item.result !== (changed.has(reminder) ? 'changed' : 'unchanged'))

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { API_OPERATIONS } from '../../src/http/routes/api-operations.ts';
-import { assertProblem, fieldsOf, type Told } from '../http/serving.ts';
+import { API_ROUTES } from '../../src/http/routes/api-operations.ts';
+import { assertProblem, jsonBodyOf, type TestResponse } from '../http/serving.ts';
 import { type ServedCluster, serveCluster } from './served-cluster.ts';
 
 /**
@@ -22,7 +22,7 @@ interface Team {
 }
 
 /** Normalizes a response. Ids and exact times differ between runs, and log positions count the entries of all teams. */
-const normalizeResponse = ({ status, text }: Told): string =>
+const normalizeResponse = ({ status, text }: TestResponse): string =>
   `${status} ${text}`
     .replace(/\d{18}/g, 'ID')
     .replace(/c1(-[0-9a-z]+)+/g, 'EVENT')
@@ -33,10 +33,10 @@ const normalizeResponse = ({ status, text }: Told): string =>
 async function requestAs(
   { request }: ServedCluster,
   { headers, transcript }: Team,
-  method: (typeof API_OPERATIONS)[number]['method'],
+  method: (typeof API_ROUTES)[number]['method'],
   path: string,
   json?: object,
-): Promise<Told> {
+): Promise<TestResponse> {
   const response = await request(method, path, { headers, ...(json === undefined ? {} : { json }) });
   transcript.push(`${method} ${path.replace(/cursor=.*/, 'cursor=…')}: ${normalizeResponse(response)}`);
   return response;
@@ -45,7 +45,7 @@ async function requestAs(
 async function tokenFor({ request }: ServedCluster, name: string, namespace: string): Promise<Team['headers']> {
   const response = await request('POST', '/v1/tokens', { headers: ADMIN, json: { name, role: 'editor', namespace } });
   assert.equal(response.status, 201, response.text);
-  return { authorization: `Bearer ${fieldsOf(response).token}` };
+  return { authorization: `Bearer ${jsonBodyOf(response).token}` };
 }
 
 const taskOf = (team: string, index: number) => ({
@@ -60,7 +60,7 @@ async function register(served: ServedCluster, team: Team): Promise<void> {
   const tasks = KEYS.map((key, index) => ({ key, ...taskOf(team.name, index) }));
   for (const result of ['created', 'unchanged']) {
     const response = await requestAs(served, team, 'POST', `/v1/namespaces/${team.name}/tasks/bulk`, { tasks });
-    const { items } = fieldsOf(response) as { readonly items: readonly { readonly result: string }[] };
+    const { items } = jsonBodyOf(response) as { readonly items: readonly { readonly result: string }[] };
     assert.ok(items.length === KEYS.length && items.every((one) => one.result === result), response.text);
   }
   const json = { url: `https://${team.name}.example/`, concurrency: 7 };
@@ -72,7 +72,7 @@ async function readAll(served: ServedCluster, team: Team, path: string): Promise
   let count = 0;
   for (let cursor = ''; ; ) {
     const response = await requestAs(served, team, 'GET', `${path}?limit=4${cursor}`);
-    const page = fieldsOf(response) as { readonly items: readonly object[]; readonly next_cursor: string | null };
+    const page = jsonBodyOf(response) as { readonly items: readonly object[]; readonly next_cursor: string | null };
     count += page.items.length;
     if (page.next_cursor === null) return count;
     cursor = `&cursor=${page.next_cursor}`;
@@ -111,9 +111,9 @@ async function runWorkload(served: ServedCluster, team: Team): Promise<void> {
     assert.equal(await readAll(served, team, `${base}/missed`), 20);
   }
   const cancelled = await requestAs(served, team, 'POST', `${own}/tasks/bulk/cancel`, { filter: { tag: 'odd' } });
-  assert.equal(fieldsOf(cancelled).done, 10, cancelled.text);
+  assert.equal(jsonBodyOf(cancelled).done, 10, cancelled.text);
   await readEvents(served, team);
-  for (const { method, path } of API_OPERATIONS.filter(({ id }) => !id.startsWith('readEvents')))
+  for (const { method, path } of API_ROUTES.filter(({ id }) => !id.startsWith('readEvents')))
     if (method === 'GET' && !CLUSTER_ROUTES.test(path)) {
       const named = path.replace('{namespace}', team.name).replace('{task_id}', 'key:key-2').replace('{run}', '1');
       await requestAs(served, team, method, named);
@@ -125,8 +125,8 @@ async function assertNoCrossAccess(served: ServedCluster, { name, headers }: Tea
   const theirs = async () => (await served.request('GET', `/v1/namespaces/${other}/tasks`, { headers: ADMIN })).text;
   const before = await theirs();
   const [id = ''] = /\d{18}/.exec(before) ?? [];
-  for (const { method, path } of API_OPERATIONS.filter((one) => /\{(task_id|namespace)\}/.test(one.path))) {
-    const send = async (namespace: string, taskId: string): Promise<Told> => {
+  for (const { method, path } of API_ROUTES.filter((one) => /\{(task_id|namespace)\}/.test(one.path))) {
+    const send = async (namespace: string, taskId: string): Promise<TestResponse> => {
       const named = path.replace('{namespace}', namespace).replace('{task_id}', taskId).replace('{run}', '1');
       const json = method === 'GET' ? {} : { json: method === 'PUT' ? taskOf(name, 1) : {} };
       return served.request(method, named, { headers, ...json });
@@ -140,7 +140,7 @@ async function assertNoCrossAccess(served: ServedCluster, { name, headers }: Tea
   }
   const filter = { ids: [id] };
   const bulk = await served.request('POST', '/v1/tasks/bulk/cancel', { headers, json: { filter } });
-  assert.equal(fieldsOf(bulk).matched, 0, bulk.text);
+  assert.equal(jsonBodyOf(bulk).matched, 0, bulk.text);
   assert.equal(await theirs(), before);
 }
 

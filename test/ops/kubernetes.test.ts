@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { parseAllDocuments } from 'yaml';
 import { servicesOfKubernetes } from '../../ops/checks/containers/services.ts';
-import { healthOperations } from '../../src/http/routes/health-operations.ts';
+import { healthRoutes } from '../../src/http/routes/health-operations.ts';
 import { FINAL_RESULTS_TIMEOUT_MS, STOP_TIMEOUT_MS } from '../../src/node/limits.ts';
 import { readProjectFile } from '../house/project-files.ts';
 import { judged } from './judged-settings.ts';
@@ -43,7 +43,7 @@ describe('the manifests for Kubernetes', () => {
       assert.ok(!/TOKEN|SECRET$|PASSWORD/.test(name) || value === '', name);
   });
   test('ask what a node answers, and restart none for want of a leader', () => {
-    const paths = healthOperations.map(({ path }) => path);
+    const paths = healthRoutes.map(({ path }) => path);
     const { startupProbe, livenessProbe, readinessProbe } = container;
     for (const { httpGet } of [startupProbe, livenessProbe, readinessProbe]) assert.ok(paths.includes(httpGet.path));
     assert.deepEqual([startupProbe.httpGet.path, livenessProbe.httpGet.path], ['/livez', '/livez']);

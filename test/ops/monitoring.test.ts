@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import { parse } from 'yaml';
 import { QUEUE_KINDS, WAIT_REASONS } from '../../src/node/due/queue-kinds.ts';
 import { readProjectFile } from '../house/project-files.ts';
-import { serving } from '../http/serving.ts';
+import { createTestServer } from '../http/serving.ts';
 import { createQueueStats } from '../node/due/queue-fixture.ts';
 import { dashboardExpressions } from './dashboard.ts';
 import { notServed, servedBy } from './metric-use.ts';
@@ -17,11 +17,11 @@ interface Rule {
 
 const alerts: readonly Rule[] = parse(readProjectFile('ops/prometheus/alerts.yaml')).groups[0].rules;
 const dashboard = JSON.parse(readProjectFile('ops/grafana/xcron.json'));
-const { ask, node } = serving();
+const { inject, node } = createTestServer();
 for (const kind of QUEUE_KINDS)
   for (const blockedBy of [...WAIT_REASONS, null])
     node.queues.push(createQueueStats({ target: `xcron://${blockedBy}`, kind, blockedBy }));
-const served = servedBy((await ask('GET', '/metrics')).text);
+const served = servedBy((await inject('GET', '/metrics')).text);
 const none = (problems: readonly string[]) => assert.equal(problems.join('\n'), '');
 
 describe('what is watched is what /metrics serves', () => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readInstant } from '../../src/http/requests/task-draft.ts';
+import { parseRfc3339 } from '../../src/http/requests/task-draft.ts';
 import type { TaskDraft } from '../../src/tasks/command.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import { TASK_FIELD_ENTRIES } from '../../src/tasks/fields/task-fields.ts';
@@ -8,7 +8,12 @@ import { applyFeatureGates } from '../../src/tasks/older-members.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { draft } from './scenario.ts';
 
-const CHECKS = { validateUrl: () => null, validateHeaders: () => [], validateSignature: () => null, readInstant };
+const CHECKS = {
+  validateUrl: () => null,
+  validateHeaders: () => [],
+  validateSignature: () => null,
+  readInstant: parseRfc3339,
+};
 
 test('every task field has a unique property name and storage position', () => {
   const members = TASK_FIELD_ENTRIES.map(([, { member }]) => member);

@@ -15,7 +15,7 @@ import { readIdentity } from '../../src/store/data-directory.ts';
 import { STORE_FORMAT, storeFormatFor } from '../../src/store/store-format.ts';
 import { ENTRY_VERSION, FIRST_RELEASED_ENTRY_VERSION, NAMESPACES_LEVEL } from '../../src/tasks/entry-version.ts';
 import { runHere } from '../cli/running.ts';
-import { serving } from '../http/serving.ts';
+import { createTestServer } from '../http/serving.ts';
 import { collectFailures } from '../node/ignored-events.ts';
 import { createShiftableClock, startReadyNode } from '../node/running-node.ts';
 import { createTask, readJson, YEARLY } from './client.ts';
@@ -68,8 +68,8 @@ describe('data of an earlier version', () => {
       const version = Number(/\d+/.exec(name)?.[0]);
       assert.equal(readIdentity(dataDirectory)?.format, storeFormatFor({ members: [], featureLevel: version }));
       const node = await startReadyNode(dataDirectory);
-      const { ask } = serving({ node });
-      const read = async <T>(url: string): Promise<T> => (await ask('GET', url)).json as T;
+      const { inject } = createTestServer({ node });
+      const read = async <T>(url: string): Promise<T> => (await inject('GET', url)).json as T;
       try {
         // Finished tasks are removed after seven days. So only the test that makes the directory looks for them.
         const { items } = await read<{ readonly items: readonly SeenTask[] }>('/v1/tasks');
@@ -101,11 +101,11 @@ describe('data of an earlier version', () => {
           () => 'the run that was cut off does not go on',
         );
         const yearly = items.find((task) => task.name === 'every new year');
-        const { text } = await ask('GET', `/v1/tasks/${yearly?.id}`);
+        const { text } = await inject('GET', `/v1/tasks/${yearly?.id}`);
         assert.ok(text.includes('"body":{"2":1,"1":1.0}'), text);
         // Earlier versions could not read the entry of this operation.
         await until(
-          async () => (await ask('POST', '/v1/cluster/pause', { json: {} })).status === 200,
+          async () => (await inject('POST', '/v1/cluster/pause', { json: {} })).status === 200,
           () => 'what is new is not written',
         );
         await until(
@@ -149,9 +149,9 @@ describe('data of an earlier version', () => {
     };
     const node = await startReadyNode(dataDirectory, failures, clock, { events });
     try {
-      const { ask } = serving({ node });
+      const { inject } = createTestServer({ node });
       const readOutage = async () =>
-        ((await ask('GET', '/v1/targets')).json as TargetList).items.find(({ target }) => target === stored.target);
+        ((await inject('GET', '/v1/targets')).json as TargetList).items.find(({ target }) => target === stored.target);
       let outage: TargetList['items'][number] | undefined;
       await until(
         async () => {
@@ -161,7 +161,7 @@ describe('data of an earlier version', () => {
         () => `the runs do not wait: ${JSON.stringify(outage)}`,
       );
       assert.deepEqual([outage?.state, outage?.since], ['down', new Date(stored.sinceMs).toISOString()]);
-      const { items } = (await ask('GET', '/v1/tasks')).json as { readonly items: readonly SeenTask[] };
+      const { items } = (await inject('GET', '/v1/tasks')).json as { readonly items: readonly SeenTask[] };
       const waiting = items.filter(({ name }) => name.startsWith('waiting ')).map(({ id }) => id);
       status = 204;
       await until(

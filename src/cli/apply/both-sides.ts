@@ -1,4 +1,4 @@
-import { cutAt } from '../../http/requests/json-body.ts';
+import { rawJsonAt } from '../../http/requests/json-body.ts';
 import { minifyJson } from '../../tasks/callback-text.ts';
 import { DEFAULTS } from './export.ts';
 import { type Fields, isFields } from './task-files.ts';
@@ -41,7 +41,7 @@ function partsOf(json: string, changed: readonly string[]): ReadonlyMap<string, 
     callback: { method: DEFAULTS.method, ...request },
   };
   for (const field of changed) add(field, whole[field] ?? null);
-  const body = cutAt(json, ['callback', 'body']);
+  const body = rawJsonAt(json, ['callback', 'body']);
   if (body !== null && changed.includes('callback')) parts.set('callback.body', minifyJson(body));
   return parts;
 }

@@ -1,7 +1,7 @@
 import { stringify as tomlOf } from 'smol-toml';
 import { type ScalarTag, type Tags, stringify as yamlOf } from 'yaml';
 import { printDuration } from '../../duration.ts';
-import { cutAt } from '../../http/requests/json-body.ts';
+import { rawJsonAt } from '../../http/requests/json-body.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { DEFAULT_RETRY } from '../../tasks/limits.ts';
 import { type Asked, EXIT, type ExitCode } from '../action.ts';
@@ -34,7 +34,7 @@ export async function exportTasks(options: ExportOptions, asked: Asked): Promise
   for (const state of LIVING) {
     const take = (task: unknown, json: () => string): void => {
       if (text(task, 'key') === '') unkeyed += 1;
-      else tasks.push(exportedTask(task, cutAt(json(), ['callback', 'body']), set ?? null));
+      else tasks.push(exportedTask(task, rawJsonAt(json(), ['callback', 'body']), set ?? null));
     };
     const failure = await eachTask(client, { tag, state }, take, (task) => void others.add(text(task, 'namespace')));
     if (failure !== null) return sayFailure(terminal, failure);
@@ -120,7 +120,7 @@ function bodyReadBack(body: string, format: FileFormat): string | null {
   const alone = { key: 'any', fields: { key: 'any', callback: { url: '' } }, body };
   try {
     const read = readTaskFile(`.${format}`, printTasks([alone], {}, format), null);
-    return read.ok ? cutAt(read.value.tasks[0]?.json ?? '', ['callback', 'body']) : null;
+    return read.ok ? rawJsonAt(read.value.tasks[0]?.json ?? '', ['callback', 'body']) : null;
   } catch {
     // A list with null cannot be printed as TOML.
     return null;

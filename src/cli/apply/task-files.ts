@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { parse as parseToml, TomlDate, TomlError } from 'smol-toml';
 import { isMap, isNode, isSeq } from 'yaml';
 import { plainLineEnds, UNDECODED } from '../../decoded-text.ts';
-import { isNamespace, NAMESPACE_IN_WORDS } from '../../http/namespaces.ts';
+import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../http/namespaces.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { tokenize } from '../../schedule/cron-line.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
@@ -64,7 +64,7 @@ export function readTaskFile(
   for (const [field, value] of Object.entries({ namespace, set }))
     if (value !== null && typeof value !== 'string') problems.push(`${name}: "${field}" must be text`);
   const within = typeof namespace === 'string' ? namespace : null;
-  if (within !== null && !isNamespace(within)) problems.push(`${name}: "namespace" ${NAMESPACE_IN_WORDS}`);
+  if (within !== null && !isNamespace(within)) problems.push(`${name}: "namespace" ${NAMESPACE_FORMAT_MESSAGE}`);
   if (!isFields(defaults)) problems.push(`${name}: "defaults" must be an object with fields of a task`);
   const inSet = givenSet ?? (typeof set === 'string' ? set : null);
   const tasks: FileTask[] = [];

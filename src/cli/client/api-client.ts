@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
 import { createNodes, urlsIn } from '../../client/nodes.ts';
-import { pathWithin } from '../../http/namespaces.ts';
+import { namespacedPath } from '../../http/namespaces.ts';
 import { parsedJson } from '../../parsed-json.ts';
 import { EXIT, type ExitCode } from '../action.ts';
 import { printable } from '../terminal.ts';
@@ -79,7 +79,7 @@ export function createApiClient({ server: given, token, namespace }: ClientOptio
   const nodes = createNodes(servers);
   let current = servers[0] ?? '';
   const authorization: Readonly<Record<string, string>> = token === null ? {} : { authorization: `Bearer ${token}` };
-  const within = (path: string): string => (namespace === null ? path : pathWithin(namespace, path));
+  const within = (path: string): string => (namespace === null ? path : namespacedPath(namespace, path));
   const explained = (answer: Answer, path: string, server: string): Answer =>
     answer.ok || answer.code !== 'route_not_found' || within(path) === path
       ? answer

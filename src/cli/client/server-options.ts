@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { type Command, Option } from 'commander';
 import { urlsIn } from '../../client/nodes.ts';
 import { decodeText } from '../../decoded-text.ts';
-import { isNamespace, NAMESPACE_IN_WORDS } from '../../http/namespaces.ts';
+import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../http/namespaces.ts';
 import { type Asked, EXIT, type ExitCode } from '../action.ts';
 import { SETTINGS } from '../serve/settings.ts';
 import { printable, type Terminal } from '../terminal.ts';
@@ -64,7 +64,7 @@ export function openClient(options: ServerOptions, { terminal, environment }: As
   const namespace = options.namespace === null ? environment.XCRON_NAMESPACE || null : (options.namespace ?? null);
   if (namespace !== null && !isNamespace(namespace)) {
     const named = options.namespace === null ? 'XCRON_NAMESPACE' : '--namespace';
-    terminal.err(`xcron: ${named} is "${printable(namespace)}", and ${NAMESPACE_IN_WORDS}`);
+    terminal.err(`xcron: ${named} is "${printable(namespace)}", and ${NAMESPACE_FORMAT_MESSAGE}`);
     return null;
   }
   const token = readToken(options, environment);

@@ -1,5 +1,5 @@
 import { PAGE_ITEMS_MAX } from '../../http/limits.ts';
-import { itemsAt } from '../../http/requests/json-body.ts';
+import { rawJsonItemsAt } from '../../http/requests/json-body.ts';
 import { type ApiClient, type Failure, sendWithRetries } from './api-client.ts';
 import { inParallel } from './in-parallel.ts';
 import { readPage, text } from './task-answer.ts';
@@ -32,7 +32,7 @@ export async function eachTask(
     let texts: readonly string[] | undefined;
     for (const [at, task] of page.items.entries()) {
       const json = (): string => {
-        texts ??= itemsAt(answer.text, ['items']);
+        texts ??= rawJsonItemsAt(answer.text, ['items']);
         return texts[at] ?? '{}';
       };
       if (client.namespace === null && text(task, 'namespace') !== '') takeOther(task);

@@ -5,7 +5,7 @@ import { type Clock, systemClock } from '../../clock.ts';
 import type { EventPublication } from '../../control/nats-events.ts';
 import type { NatsService } from '../../control/nats-service.ts';
 import type { HostControls } from '../../control/verb.ts';
-import { CATALOGUE } from '../../http/answers/error-catalogue.ts';
+import { ERROR_CATALOGUE } from '../../http/answers/error-catalogue.ts';
 import type { Certificate } from '../../http/connections/certificates.ts';
 import { createHttpServer } from '../../http/server.ts';
 import type { SchedulerNode } from '../../node/api.ts';
@@ -292,7 +292,7 @@ async function offerOverNats(
     host,
     clock: systemClock,
     offersAdmin,
-    statusOf: (code) => CATALOGUE[code].status,
+    statusOf: (code) => ERROR_CATALOGUE[code].status,
     events: {
       offered: () => log.info('operations are offered over NATS'),
       withdrawn: (why) => log.warn({ why }, 'operations are currently not offered over NATS'),

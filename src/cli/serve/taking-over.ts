@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import type { Logger } from 'pino';
 import type { Clock } from '../../clock.ts';
-import { draftKept } from '../../http/requests/task-draft.ts';
+import { draftLegacyTask } from '../../http/requests/task-draft.ts';
 import type { SchedulerNode } from '../../node/api.ts';
 import { hasLegacyData, markLegacyMigrationPending } from '../../node/holds-node.ts';
 import type { CallbackRules } from '../../node/sending/callback-guard.ts';
@@ -31,7 +31,7 @@ export async function takeOverOriginal(options: TakingOverOriginal): Promise<Tak
   if (!hasLegacyData(directory)) return null;
   const { takeOver } = await import('../../original/taking-over.ts');
   const defaults = { timezone: values.defaultTimezone };
-  const draft = (text: string, format: string) => draftKept(text, format, defaults, rules);
+  const draft = (text: string, format: string) => draftLegacyTask(text, format, defaults, rules);
   return takeOver({ node, directory, clock, draft, events: eventsIn(log) });
 }
 

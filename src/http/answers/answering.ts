@@ -1,59 +1,64 @@
 import type { Logger } from 'pino';
-import type { NewConnections } from '../connections/new-connections.ts';
+import type { WriteBatcher } from '../connections/new-connections.ts';
 import {
-  type Answer,
   type ApiContext,
   type ApiRequest,
-  isFailed,
-  isStreamed,
-  type Operation,
-  type StreamedAnswer,
+  type ApiResponse,
+  type ApiRoute,
+  isApiError,
+  isStreamingResponse,
+  type StreamingResponse,
 } from '../operation.ts';
-import { envelopeError, ORIGINAL_PREFIX, originalCode } from '../routes/original-api.ts';
-import { type ApiError, apiError, problemJson } from './api-error.ts';
-import { CATALOGUE } from './error-catalogue.ts';
-import { withOpenedCursor, withSealedCursor } from './sealed-cursors.ts';
+import { ORIGINAL_API_PREFIX, originalApiErrorCode, toErrorEnvelope } from '../routes/original-api.ts';
+import { type ApiError, apiError, toProblemJson } from './api-error.ts';
+import { ERROR_CATALOGUE } from './error-catalogue.ts';
+import { decryptRequestCursor, encryptResponseCursor } from './sealed-cursors.ts';
 
 /**
- * Runs an operation and turns its result, or its error, into one answer. It does not matter how the request arrived.
+ * The dependencies for running a route handler and turning its result or error into a response. Fastify and the fast
+ * path both use them.
  */
-export interface Answering {
+export interface HandlerDeps {
   readonly context: ApiContext;
   readonly logger: Logger;
-  readonly newConnections: NewConnections;
+  readonly writeBatcher: WriteBatcher;
 }
 
-const formOf = ({ path }: Operation): ErrorForm => (path.startsWith(ORIGINAL_PREFIX) ? 'envelope' : 'problem');
+const errorFormatOf = ({ path }: ApiRoute): ErrorFormat =>
+  path.startsWith(ORIGINAL_API_PREFIX) ? 'envelope' : 'problem';
 
-/** `take` is called exactly once. */
-export function answer(
-  operation: Operation,
+/** Runs the route's handler and passes the response to `onResponse`, exactly once. */
+export function handleRequest(
+  route: ApiRoute,
   request: ApiRequest,
-  answering: Answering,
-  take: (answer: Answer | StreamedAnswer) => void,
+  deps: HandlerDeps,
+  onResponse: (response: ApiResponse | StreamingResponse) => void,
 ): void {
-  const run = (): void => carryOut(operation, request, answering, take);
-  // A read needs no fsync, so it need not wait for others. It also has to run immediately: if a client closes its side
-  // right after the request, node:http only answers it then.
-  if (operation.method === 'GET') run();
-  else answering.newConnections.whenGathered(run);
+  const run = (): void => runHandler(route, request, deps, onResponse);
+  // Reads need no fsync, so they are not batched. They must also run immediately: if the client half-closes right after
+  // the request, node:http sends only an immediate response.
+  if (route.method === 'GET') run();
+  else deps.writeBatcher.enqueue(run);
 }
 
-function carryOut(
-  operation: Operation,
+function runHandler(
+  route: ApiRoute,
   request: ApiRequest,
-  { context, logger }: Answering,
-  take: (answer: Answer | StreamedAnswer) => void,
+  { context, logger }: HandlerDeps,
+  onResponse: (response: ApiResponse | StreamingResponse) => void,
 ): void {
   const { cursorKey } = context.caller;
-  const finish = (outcome: Answer | StreamedAnswer | ApiError): void => {
-    if (isFailed(outcome)) take(errorAnswer(outcome, formOf(operation)));
-    else take(cursorKey === null || isStreamed(outcome) ? outcome : withSealedCursor(outcome, cursorKey));
+  const finish = (outcome: ApiResponse | StreamingResponse | ApiError): void => {
+    if (isApiError(outcome)) onResponse(errorResponse(outcome, errorFormatOf(route)));
+    else
+      onResponse(
+        cursorKey === null || isStreamingResponse(outcome) ? outcome : encryptResponseCursor(outcome, cursorKey),
+      );
   };
-  const fail = (error: unknown): void => finish(unexpected(error, operation.method, operation.path, logger));
-  let outcome: ReturnType<Operation['handle']>;
+  const fail = (error: unknown): void => finish(reportInternalError(error, route.method, route.path, logger));
+  let outcome: ReturnType<ApiRoute['handle']>;
   try {
-    outcome = operation.handle(cursorKey === null ? request : withOpenedCursor(request, cursorKey), context);
+    outcome = route.handle(cursorKey === null ? request : decryptRequestCursor(request, cursorKey), context);
   } catch (error) {
     fail(error);
     return;
@@ -63,24 +68,29 @@ function carryOut(
 }
 
 /** Logs the route and the error, but never headers or bodies (I11). */
-export function unexpected(error: unknown, method: string, route: string | undefined, logger: Logger): ApiError {
+export function reportInternalError(
+  error: unknown,
+  method: string,
+  route: string | undefined,
+  logger: Logger,
+): ApiError {
   logger.error({ err: error, method, route }, 'unexpected error in a request');
   return apiError('internal_error', 'see the log of the node');
 }
 
-/** The form of an error depends on the API that was called. */
-export type ErrorForm = 'problem' | 'envelope';
+/** The error format: problem+json for /v1, the envelope for the original API. */
+export type ErrorFormat = 'problem' | 'envelope';
 
 /**
- * The original API answers errors with status 200. Exceptions are errors of the whole server, such as a missing token
- * or a malformed request.
+ * Converts an error to a response. The original API reports errors with status 200, except for server-level errors such
+ * as a missing token or a malformed request.
  */
-export function errorAnswer(error: ApiError, form: ErrorForm): Answer {
+export function errorResponse(error: ApiError, format: ErrorFormat): ApiResponse {
   const { headers } = error;
-  if (form === 'problem') {
-    const { status } = CATALOGUE[error.code];
-    return { status, body: problemJson(error), contentType: 'application/problem+json; charset=utf-8', headers };
+  if (format === 'problem') {
+    const { status } = ERROR_CATALOGUE[error.code];
+    return { status, body: toProblemJson(error), contentType: 'application/problem+json; charset=utf-8', headers };
   }
-  const { status, wholeServer } = CATALOGUE[originalCode(error)];
-  return { status: wholeServer === true ? status : 200, body: envelopeError(error), headers };
+  const { status, wholeServer } = ERROR_CATALOGUE[originalApiErrorCode(error)];
+  return { status: wholeServer === true ? status : 200, body: toErrorEnvelope(error), headers };
 }

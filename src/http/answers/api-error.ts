@@ -1,25 +1,23 @@
 import type { OperationOutcome, SubmitOutcome, UnavailableReason } from '../../node/api.ts';
 import type { Refusal } from '../../tasks/command.ts';
 import type { TaskId } from '../../tasks/task.ts';
-import { HELD_ANSWERS_RETRY_AFTER_MS } from '../limits.ts';
-import { CATALOGUE, type ErrorCode } from './error-catalogue.ts';
+import { BACKPRESSURE_RETRY_AFTER_MS } from '../limits.ts';
+import { ERROR_CATALOGUE, type ErrorCode } from './error-catalogue.ts';
 
 export interface FieldError {
-  /** JSON Pointer (RFC 6901) to the place in the client's request. */
+  /** JSON Pointer (RFC 6901) to the invalid field in the request. */
   readonly path: string;
   readonly message: string;
 }
 
-/**
- * An error as a value. Each of the two APIs prints it in its own form: as problem+json, or in the original envelope.
- */
+/** An API error as a value. /v1 serializes it as problem+json, and the original API as its envelope. */
 export interface ApiError {
   readonly failed: true;
   readonly code: ErrorCode;
   readonly detail: string;
   readonly errors: readonly FieldError[];
   readonly headers: Readonly<Record<string, string>>;
-  /** If the outcome is unknown, the task that may have been changed. For a conflict, the other task that causes it. */
+  /** The task that may have changed (unknown outcome), or the other task involved (conflict). */
   readonly taskId: TaskId | null;
 }
 
@@ -39,43 +37,43 @@ export const refusalError = ({ code, message, errors, taskId }: Refusal): ApiErr
 
 export function unavailableError(reason: UnavailableReason, retryAfterMs: number): ApiError {
   const retryAfter = String(Math.max(1, Math.ceil(retryAfterMs / 1_000)));
-  return { ...apiError(reason, CATALOGUE[reason].meaning), headers: { 'retry-after': retryAfter } };
+  return { ...apiError(reason, ERROR_CATALOGUE[reason].meaning), headers: { 'retry-after': retryAfter } };
 }
 
-/** The error for too many answers that clients have requested but not read. */
-export const tooMuchHeld = (): ApiError => unavailableError('overloaded', HELD_ANSWERS_RETRY_AFTER_MS);
+/** The backpressure error: too much response data is waiting for clients to read it. */
+export const backpressureError = (): ApiError => unavailableError('overloaded', BACKPRESSURE_RETRY_AFTER_MS);
 
-export function outcomeUnknown(taskId: TaskId | null): ApiError {
-  return { ...apiError('outcome_unknown', CATALOGUE.outcome_unknown.meaning), taskId };
+export function outcomeUnknownError(taskId: TaskId | null): ApiError {
+  return { ...apiError('outcome_unknown', ERROR_CATALOGUE.outcome_unknown.meaning), taskId };
 }
 
-export function failedOperation(outcome: Exclude<OperationOutcome, { readonly outcome: 'done' }>): ApiError {
+export function adminOperationError(outcome: Exclude<OperationOutcome, { readonly outcome: 'done' }>): ApiError {
   switch (outcome.outcome) {
     case 'refused':
       return apiError(outcome.code, outcome.message);
     case 'unavailable':
       return unavailableError(outcome.reason, outcome.retryAfterMs);
     case 'unknown':
-      return outcomeUnknown(null);
+      return outcomeUnknownError(null);
   }
 }
 
-export function failedSubmit(outcome: Exclude<SubmitOutcome, { readonly outcome: 'committed' }>): ApiError {
+export function submitError(outcome: Exclude<SubmitOutcome, { readonly outcome: 'committed' }>): ApiError {
   switch (outcome.outcome) {
     case 'refused':
       return refusalError(outcome.refusal);
     case 'unavailable':
       return unavailableError(outcome.reason, outcome.retryAfterMs);
     case 'unknown':
-      return outcomeUnknown(outcome.taskId);
+      return outcomeUnknownError(outcome.taskId);
   }
 }
 
 const PROBLEM_TYPE_PREFIX = 'urn:xcron:error:';
 
-/** The error as problem+json (RFC 9457). */
-export function problemJson(error: ApiError): string {
-  const { status, title } = CATALOGUE[error.code];
+/** Serializes the error as problem+json (RFC 9457). */
+export function toProblemJson(error: ApiError): string {
+  const { status, title } = ERROR_CATALOGUE[error.code];
   return JSON.stringify({
     type: `${PROBLEM_TYPE_PREFIX}${error.code}`,
     title,

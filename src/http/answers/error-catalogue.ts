@@ -1,12 +1,12 @@
 import type { ControlErrorCode } from '../../control/verb.ts';
 import type { UnavailableReason } from '../../node/api.ts';
 import type { RefusalCode } from '../../tasks/command.ts';
-import { type CatalogueEntry, OPERATION_ERRORS } from './operation-errors.ts';
+import { ADMIN_OPERATION_ERRORS, type ErrorCatalogueEntry } from './operation-errors.ts';
 import { TASK_ERRORS } from './task-errors.ts';
 
 /**
- * Every error of the HTTP API, with its codes, its status and its text. Scripts rely on `code` (full API) and `number`
- * (original API), so both are stable. `docs/errors.md` is generated from this.
+ * The catalogue of all HTTP API errors, with their codes, statuses and texts. Clients depend on `code` (/v1) and
+ * `number` (original API), so both are stable. `docs/errors.md` is generated from this file.
  */
 
 export type ErrorCode = RefusalCode | UnavailableReason | ControlErrorCode | RequestErrorCode;
@@ -51,7 +51,7 @@ type RequestErrorCode =
 const COULD_NOT_COMMIT = 1004;
 const BODY_NOT_UNDERSTOOD = 1000;
 
-export const CATALOGUE: Readonly<Record<ErrorCode, CatalogueEntry>> = {
+export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> = {
   json_malformed: {
     number: BODY_NOT_UNDERSTOOD,
     status: 400,
@@ -256,7 +256,7 @@ export const CATALOGUE: Readonly<Record<ErrorCode, CatalogueEntry>> = {
       'There was no answer in time, or the leader was lost with the request and there is no new one yet. The change may have been made, or may still be made.',
     remedy: 'Read the task that `task_id` names, or repeat the request with the same Idempotency-Key.',
   },
-  ...OPERATION_ERRORS,
+  ...ADMIN_OPERATION_ERRORS,
   route_not_found: {
     number: 1034,
     status: 404,
@@ -357,4 +357,4 @@ export const CATALOGUE: Readonly<Record<ErrorCode, CatalogueEntry>> = {
   },
 };
 
-export const ERROR_CODES = Object.keys(CATALOGUE) as readonly ErrorCode[];
+export const ERROR_CODES = Object.keys(ERROR_CATALOGUE) as readonly ErrorCode[];

@@ -2,10 +2,10 @@ import type { ControlErrorCode } from '../../control/verb.ts';
 import type { UnavailableReason } from '../../node/api.ts';
 import type { RefusalCode } from '../../tasks/command.ts';
 
-export interface CatalogueEntry {
+export interface ErrorCatalogueEntry {
   /** `code` in the envelope of the original API. */
   readonly number: number;
-  /** Status in the full API. The original API answers 200, unless `wholeServer` is set. */
+  /** The HTTP status in /v1. The original API responds with 200 unless `wholeServer` is set. */
   readonly status: number;
   readonly title: string;
   readonly meaning: string;
@@ -14,7 +14,7 @@ export interface CatalogueEntry {
   readonly wholeServer?: true;
 }
 
-/** The errors that only cluster operations have, and `feature_level_too_low`. */
+/** The error codes specific to admin operations, plus `feature_level_too_low`. */
 type OperationErrorCode = Exclude<
   ControlErrorCode,
   | Exclude<RefusalCode, 'feature_level_too_low'>
@@ -24,8 +24,8 @@ type OperationErrorCode = Exclude<
   | 'callback_url_refused'
 >;
 
-/** The part of the error catalogue for cluster operations. */
-export const OPERATION_ERRORS: Readonly<Record<OperationErrorCode, CatalogueEntry>> = {
+/** The error catalogue entries for admin operations. */
+export const ADMIN_OPERATION_ERRORS: Readonly<Record<OperationErrorCode, ErrorCatalogueEntry>> = {
   member_not_found: {
     number: 1040,
     status: 404,

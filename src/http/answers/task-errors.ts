@@ -1,5 +1,5 @@
 import type { RefusalCode } from '../../tasks/command.ts';
-import type { CatalogueEntry } from './operation-errors.ts';
+import type { ErrorCatalogueEntry } from './operation-errors.ts';
 
 type TaskErrorCode =
   | Extract<
@@ -18,8 +18,8 @@ type TaskErrorCode =
   | 'report_late'
   | 'update_contended';
 
-/** The part of the error catalogue for conflicts with the state of a task. */
-export const TASK_ERRORS: Readonly<Record<TaskErrorCode, CatalogueEntry>> = {
+/** The error catalogue entries for conflicts with the state of a task. */
+export const TASK_ERRORS: Readonly<Record<TaskErrorCode, ErrorCatalogueEntry>> = {
   task_not_found: {
     number: 1006,
     status: 404,

@@ -7,10 +7,10 @@ import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import type { Clock, Timer } from '../../clock.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { apiError } from '../answers/api-error.ts';
-import { CERTIFICATE_LOOK_MS, type ConnectionLimits } from '../limits.ts';
-import { endWith } from './malformed.ts';
+import { CERTIFICATE_POLL_INTERVAL_MS, type ConnectionLimits } from '../limits.ts';
+import { closeWithError } from './malformed.ts';
 
-/** The certificate of the node's own port. Its files are read again when they change. */
+/** The TLS certificate files of the HTTP server. They are reloaded when they change. */
 export interface CertificateFiles {
   readonly cert: string;
   readonly key: string;
@@ -18,55 +18,62 @@ export interface CertificateFiles {
 
 export interface Certificate {
   readonly files: CertificateFiles;
-  /** The state of the files before they were read. */
-  readonly seen: FilesState;
+  /** The fingerprint of the files, taken before they were read. */
+  readonly fingerprint: FilesFingerprint;
   readonly context: SecureContextOptions;
   readonly expiresAtMs: number;
 }
 
 export function readCertificate(files: CertificateFiles): Result<Certificate, string> {
   const { cert, key } = files;
-  const seen = stateOf(files);
-  let reading = cert;
+  const fingerprint = fingerprintOf(files);
+  let currentFile = cert;
   try {
     const certificate = readFileSync(cert);
-    const [own, ...others] = certificatesIn(certificate);
-    if (own === undefined) return refused(`${cert}: ${missing('certificate', certificate)}`);
-    reading = key;
+    const [leaf, ...chain] = parseCertificates(certificate);
+    if (leaf === undefined) return refused(`${cert}: ${describeMissingPem('certificate', certificate)}`);
+    currentFile = key;
     const keyText = readFileSync(key);
-    if (!keyText.includes('PRIVATE KEY-----')) return refused(`${key}: ${missing('private key', keyText)}`);
+    if (!keyText.includes('PRIVATE KEY-----')) return refused(`${key}: ${describeMissingPem('private key', keyText)}`);
     const privateKey = createPrivateKey(keyText);
-    if (!own.checkPrivateKey(privateKey)) return refused(mismatch(files, others, privateKey));
-    // `minVersion` belongs to the context, so it has to be given again with each new certificate.
+    if (!leaf.checkPrivateKey(privateKey)) return refused(describeKeyMismatch(files, chain, privateKey));
+    // `minVersion` is part of the secure context, so it must be set again for each new certificate.
     const context = { cert: certificate, key: keyText, minVersion: 'TLSv1.2' } as const;
     createSecureContext(context);
-    return ok({ files, seen, context, expiresAtMs: own.validToDate.getTime() });
+    return ok({ files, fingerprint, context, expiresAtMs: leaf.validToDate.getTime() });
   } catch (error) {
-    return refused(`${reading}: ${inWords(error, reading)}`);
+    return refused(`${currentFile}: ${describeReadError(error, currentFile)}`);
   }
 }
 
 const CERTIFICATE = /-----BEGIN ((?:X509 |TRUSTED )?CERTIFICATE)-----[^-]*-----END \1-----/g;
 
-const certificatesIn = (file: Buffer): X509Certificate[] =>
+const parseCertificates = (file: Buffer): X509Certificate[] =>
   (file.toString('latin1').match(CERTIFICATE) ?? []).map((text) => new X509Certificate(text));
 
-/** Says what the file has instead, because the two files are easily swapped, and many tools write other formats. */
-function missing(what: 'certificate' | 'private key', file: Buffer): string {
+/**
+ * Describes what the file contains instead of the expected PEM block. The two files are easily swapped, and many tools
+ * write other formats.
+ */
+function describeMissingPem(what: 'certificate' | 'private key', file: Buffer): string {
   const [, found] = /-----BEGIN ([A-Z0-9 ]+)-----/.exec(file.toString('latin1')) ?? [];
   const instead = found === undefined ? 'the file is not in PEM' : `it begins with "${found}"`;
   return `there is no ${what} in PEM in this file: ${instead}`;
 }
 
-/** An authority that comes first in the file is the usual reason why a key does not fit. */
-function mismatch({ cert, key }: CertificateFiles, others: readonly X509Certificate[], own: KeyObject): string {
-  const at = others.findIndex((one) => one.checkPrivateKey(own));
+/** Describes a key mismatch. The usual cause is a CA certificate that comes first in the file. */
+function describeKeyMismatch(
+  { cert, key }: CertificateFiles,
+  chain: readonly X509Certificate[],
+  privateKey: KeyObject,
+): string {
+  const at = chain.findIndex((one) => one.checkPrivateKey(privateKey));
   return at === -1
     ? `${key}: this is the key of another certificate`
     : `${cert}: the node's own certificate must come first, and it is number ${at + 2}: move it to the beginning`;
 }
 
-function inWords(error: unknown, file: string): string {
+function describeReadError(error: unknown, file: string): string {
   const { code = '', message = String(error) } = error as { readonly code?: string; readonly message?: string };
   if (code === 'ENOENT') return 'there is no such file';
   if (code === 'EACCES') return 'this user may not read the file';
@@ -76,50 +83,58 @@ function inWords(error: unknown, file: string): string {
   return message;
 }
 
-interface KeptCertificateOptions {
-  readonly first: Certificate;
+interface CertificateWatcherOptions {
+  readonly initial: Certificate;
   readonly clock: Pick<Clock, 'nowMs' | 'setTimer'>;
-  readonly renewed: (certificate: Certificate) => void;
-  /** Called once for each change that cannot be used. The certificate before it stays. */
-  readonly refused: (why: string) => void;
+  readonly onRenewed: (certificate: Certificate) => void;
+  /** Called once for each unusable change to the files. The previous certificate stays in use. */
+  readonly onRejected: (reason: string) => void;
 }
 
-interface KeptCertificate {
+interface CertificateWatcher {
   readonly current: Certificate;
-  /** Begins to look for new files. */
+  /** Starts polling the files for changes. */
   start(): void;
   stop(): void;
 }
 
-export function keepCertificate({ first, clock, renewed, refused }: KeptCertificateOptions): KeptCertificate {
-  const { files } = first;
-  let current = newest(first);
-  let { seen } = current;
-  let isNew = false;
+export function watchCertificate({
+  initial,
+  clock,
+  onRenewed,
+  onRejected,
+}: CertificateWatcherOptions): CertificateWatcher {
+  const { files } = initial;
+  let current = reloadIfChanged(initial);
+  let { fingerprint } = current;
+  let hasChanged = false;
   let timer: Timer | null = null;
-  const lookLater = (): void => {
-    timer = clock.setTimer(CERTIFICATE_LOOK_MS, look);
+  const schedulePoll = (): void => {
+    timer = clock.setTimer(CERTIFICATE_POLL_INTERVAL_MS, poll);
   };
 
-  /** The two files are written one after the other. So a change is read once they have stayed as they are for a while. */
-  function look(): void {
-    const state = stateOf(files);
-    if (state === ONLY_ONCE) return;
-    if (state !== seen) isNew = true;
-    else if (isNew) {
-      isNew = false;
-      take(readCertificate(files));
+  /**
+   * Debounces changes, because the two files are written one after the other: they are reloaded once they are stable
+   * for one interval.
+   */
+  function poll(): void {
+    const state = fingerprintOf(files);
+    if (state === NOT_RELOADABLE) return;
+    if (state !== fingerprint) hasChanged = true;
+    else if (hasChanged) {
+      hasChanged = false;
+      applyReload(readCertificate(files));
     }
-    seen = state;
-    lookLater();
+    fingerprint = state;
+    schedulePoll();
   }
 
-  function take(read: Result<Certificate, string>): void {
-    if (!read.ok) refused(read.error);
-    else if (read.value.expiresAtMs <= clock.nowMs()) refused(`${files.cert}: it has already expired`);
+  function applyReload(read: Result<Certificate, string>): void {
+    if (!read.ok) onRejected(read.error);
+    else if (read.value.expiresAtMs <= clock.nowMs()) onRejected(`${files.cert}: it has already expired`);
     else {
       current = read.value;
-      renewed(current);
+      onRenewed(current);
     }
   }
 
@@ -127,52 +142,57 @@ export function keepCertificate({ first, clock, renewed, refused }: KeptCertific
     get current() {
       return current;
     },
-    start: lookLater,
+    start: schedulePoll,
     stop: () => timer?.cancel(),
   };
 }
 
-/** The certificate that the files contain now. If they cannot be used again, it is the given one. */
-function newest(known: Certificate): Certificate {
-  const state = stateOf(known.files);
-  const read = state === known.seen || state === ONLY_ONCE ? null : readCertificate(known.files);
-  return read?.ok === true ? read.value : known;
+/** Reloads the certificate if its files have changed. Returns `loaded` if they are unchanged or unusable. */
+function reloadIfChanged(loaded: Certificate): Certificate {
+  const state = fingerprintOf(loaded.files);
+  const read = state === loaded.fingerprint || state === NOT_RELOADABLE ? null : readCertificate(loaded.files);
+  return read?.ok === true ? read.value : loaded;
 }
 
-type FilesState = string;
-/** One of the files is a pipe. It was read at the start, and cannot be read again. */
-const ONLY_ONCE: FilesState = 'only once';
+type FilesFingerprint = string;
+/** The fingerprint when one of the files is a pipe, which was read at startup and cannot be read again. */
+const NOT_RELOADABLE: FilesFingerprint = 'only once';
 
-/** Changes whenever one of the files does. Links are followed, because many tools switch a link to renew a certificate. */
-function stateOf({ cert, key }: CertificateFiles): FilesState {
+/**
+ * Returns a value that changes whenever either file does. Symlinks are followed, because many tools renew a certificate
+ * by switching a link.
+ */
+function fingerprintOf({ cert, key }: CertificateFiles): FilesFingerprint {
   const states = [cert, key].map((file) => {
     try {
       const found = statSync(file, { bigint: true });
-      return found.isFile() ? `${found.ino}/${found.size}/${found.mtimeNs}` : ONLY_ONCE;
+      return found.isFile() ? `${found.ino}/${found.size}/${found.mtimeNs}` : NOT_RELOADABLE;
     } catch {
       return 'none';
     }
   });
-  return states.includes(ONLY_ONCE) ? ONLY_ONCE : states.join(' ');
+  return states.includes(NOT_RELOADABLE) ? NOT_RELOADABLE : states.join(' ');
 }
 
-/** Handshakes do not count as connections yet, so there is some room for them above the limit. */
-const HANDSHAKES_PART = 0.25;
+/** Extra socket capacity above the connection limit, for TLS handshakes, which do not count as connections yet. */
+const HANDSHAKE_HEADROOM = 0.25;
 
-/** The HTTPS server for the framework, with the same limits as its own server for HTTP. */
-export const secureServer =
+/** Returns the HTTPS server factory for Fastify, with the same limits as Fastify's own HTTP server. */
+export const httpsServerFactory =
   (options: ServerOptions, { headMs, requestMs, keepAliveMs, openMax }: ConnectionLimits) =>
   (handler: RequestListener): Server => {
     const server = createServer({ ...options, handshakeTimeout: headMs }, handler);
     server.requestTimeout = requestMs;
     server.keepAliveTimeout = keepAliveMs;
-    server.maxConnections = Math.ceil(openMax * (1 + HANDSHAKES_PART));
-    answerPlainHttp(server, headMs);
+    server.maxConnections = Math.ceil(openMax * (1 + HANDSHAKE_HEADROOM));
+    rejectUnencryptedHttp(server, headMs);
     return server;
   };
 
-/** Tells clients that write http:// what is wrong. TLS alone would only close the connection. */
-function answerPlainHttp(server: Server, firstBytesMs: number): void {
+/**
+ * Sends a descriptive error to clients that use http:// on the HTTPS port. TLS alone would just close the connection.
+ */
+function rejectUnencryptedHttp(server: Server, firstBytesMs: number): void {
   const [toTls] = server.listeners('connection') as [(socket: Socket) => void];
   server.removeListener('connection', toTls);
   server.on('connection', (socket: Socket) => {
@@ -180,10 +200,10 @@ function answerPlainHttp(server: Server, firstBytesMs: number): void {
     socket.on('error', drop).setTimeout(firstBytesMs, drop);
     socket.once('readable', () => {
       const first: Buffer | null = socket.read();
-      // The client has gone without a word.
+      // The client disconnected without sending any data.
       if (first === null) return drop();
       if (IS_HTTP.test(first.toString('latin1', 0, METHOD_CHARS_MAX)))
-        return endWith(socket, apiError('http_malformed', 'this port speaks HTTPS: write https:// in the URL'));
+        return closeWithError(socket, apiError('http_malformed', 'this port speaks HTTPS: write https:// in the URL'));
       socket.setTimeout(0).off('timeout', drop).off('error', drop);
       socket.unshift(first);
       toTls.call(server, socket);
@@ -191,6 +211,6 @@ function answerPlainHttp(server: Server, firstBytesMs: number): void {
   });
 }
 
-/** A method and a blank. A handshake begins with the byte 22 (RFC 8446 §5.1). */
+/** Matches an HTTP method followed by a space. A TLS handshake starts with the byte 22 (RFC 8446 §5.1). */
 const IS_HTTP = /^[A-Z]{3,} /;
 const METHOD_CHARS_MAX = 10;

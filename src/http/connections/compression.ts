@@ -4,11 +4,11 @@ import { constants, createGzip, gzip } from 'node:zlib';
 import { COMPRESSED_CHARS_MIN } from '../limits.ts';
 
 /**
- * Answers to browsers are compressed: a page asks for the same few lists again and again, often from far away. The
- * libraries of programs ask for compression as well, but programs mostly run near the node, where it would only cost
- * both of them time. Browsers can be told from them by the beginning of their name, which all have in common.
+ * Whether the client is a browser that accepts gzip. Only responses to browsers are compressed: the dashboard polls the
+ * same few lists, often over a long distance. HTTP libraries accept gzip too, but they usually run close to the node,
+ * where compression would only cost both sides time. Every browser's User-Agent starts with `Mozilla/`.
  */
-const isForBrowser = ({ 'user-agent': agent = '', 'accept-encoding': accepted = '' }: IncomingHttpHeaders): boolean =>
+const isGzipBrowser = ({ 'user-agent': agent = '', 'accept-encoding': accepted = '' }: IncomingHttpHeaders): boolean =>
   agent.startsWith('Mozilla/') && /\bgzip\b(?!\s*;\s*q=0(?:\.0*)?\s*(?:,|$))/.test(accepted);
 
 interface Body {
@@ -16,26 +16,29 @@ interface Body {
   readonly headers?: Readonly<Record<string, string>> | undefined;
 }
 
-/** An ETag stands for the very bytes of its answer, so answers with one stay as they are. */
-export const isCompressed = ({ body, headers }: Body, asked: IncomingHttpHeaders): boolean =>
-  body.length >= COMPRESSED_CHARS_MIN && headers?.etag === undefined && isForBrowser(asked);
+/** Responses with an ETag are never compressed, because the ETag identifies their exact bytes. */
+export const shouldCompress = ({ body, headers }: Body, requestHeaders: IncomingHttpHeaders): boolean =>
+  body.length >= COMPRESSED_CHARS_MIN && headers?.etag === undefined && isGzipBrowser(requestHeaders);
 
-/** The fastest level makes the answers of the pages 10 to 30 times smaller. Higher ones gain hardly more. */
+/** The fastest gzip level shrinks the dashboard's responses 10 to 30 times. Higher levels gain little more. */
 const LEVEL = 1;
 
-/** Other threads do the work. `then` gets null if that failed, for which there is no known reason but a lack of memory. */
+/** Compresses on the thread pool. `then` receives null on failure, whose only known cause is lack of memory. */
 export function compress(body: string, then: (compressed: Buffer | null) => void): void {
   gzip(body, { level: LEVEL }, (error, compressed) => then(error === null ? compressed : null));
 }
 
-/** A stream stays open for hours, so it gets little memory: 64 KB. */
-const STREAM = { level: LEVEL, windowBits: 13, memLevel: 6, flush: constants.Z_SYNC_FLUSH } as const;
+/** A stream stays open for hours, so its compressor is limited to 64 KB of memory. */
+const STREAM_OPTIONS = { level: LEVEL, windowBits: 13, memLevel: 6, flush: constants.Z_SYNC_FLUSH } as const;
 
-/** What a stream is written to. Each piece reaches a browser at once. */
-export function compressedStream(raw: ServerResponse, asked: IncomingHttpHeaders): Writable | null {
-  if (!isForBrowser(asked)) return null;
-  const packer = createGzip(STREAM);
-  packer.pipe(raw);
-  raw.once('close', () => packer.destroy());
-  return packer;
+/**
+ * Returns a gzip stream that feeds the response and flushes every write, or null if the client is not a browser that
+ * accepts gzip.
+ */
+export function createCompressedStream(raw: ServerResponse, requestHeaders: IncomingHttpHeaders): Writable | null {
+  if (!isGzipBrowser(requestHeaders)) return null;
+  const compressor = createGzip(STREAM_OPTIONS);
+  compressor.pipe(raw);
+  raw.once('close', () => compressor.destroy());
+  return compressor;
 }

@@ -1,36 +1,36 @@
 import type { ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
-import { type ConnectionLimits, SMALL_ANSWER_CHARS_MAX } from '../limits.ts';
+import { type ConnectionLimits, SMALL_RESPONSE_CHARS_MAX } from '../limits.ts';
 
 /**
- * Counts the answers that clients have requested but not read yet, over all connections. A page of tasks may have 4
- * MiB, so a client with many connections that never reads could use up the node's memory. Answers that the socket
- * accepts at once are not counted; that is true of all small ones.
+ * Backpressure for responses. Tracks the bytes that clients have requested but not yet read, across all connections. A
+ * page of tasks can be 4 MiB, so a client that opens many connections and never reads could exhaust the node's memory.
+ * Responses that the socket accepts immediately, which includes all small ones, are not counted.
  */
-export interface HeldAnswers {
+export interface ResponseBudget {
   readonly isFull: boolean;
-  /** Counts a page while it is being built. A negative number releases it again. */
+  /** Charges the budget for a page under construction. A negative number releases the bytes. */
   add(bytes: number): void;
-  /** False if there is no room for this answer. Small answers are always sent. */
-  hasRoomFor(body: string): boolean;
-  /** Called right after the whole answer was written. */
-  written(response: ServerResponse, connection: Socket): void;
+  /** Whether the budget allows this response to be sent. Small responses are always allowed. */
+  canSend(body: string): boolean;
+  /** Tracks the unread part of a response. Call it right after the entire response has been written. */
+  track(response: ServerResponse, connection: Socket): void;
 }
 
-export function createHeldAnswers({ stuckMs, heldBytesMax }: ConnectionLimits): HeldAnswers {
+export function createResponseBudget({ stallTimeoutMs, bufferedBytesMax }: ConnectionLimits): ResponseBudget {
   /**
-   * Counted by connection: if a connection closes while an answer waits behind another one, node:http does not report
-   * it for that answer.
+   * Unread bytes are tracked per connection, because node:http emits no event for a queued pipelined response when its
+   * connection closes.
    */
   const unread = new Map<Socket, number>();
-  let heldBytes = 0;
-  const isFull = (): boolean => heldBytes >= heldBytesMax;
+  let bufferedBytes = 0;
+  const isFull = (): boolean => bufferedBytes >= bufferedBytesMax;
 
   function count(connection: Socket, bytes: number): void {
     const before = unread.get(connection);
     if (before === undefined) return;
     unread.set(connection, before + bytes);
-    heldBytes += bytes;
+    bufferedBytes += bytes;
   }
 
   return {
@@ -38,11 +38,11 @@ export function createHeldAnswers({ stuckMs, heldBytesMax }: ConnectionLimits): 
       return isFull();
     },
     add(bytes) {
-      heldBytes += bytes;
+      bufferedBytes += bytes;
     },
-    hasRoomFor: (body) => body.length <= SMALL_ANSWER_CHARS_MAX || !isFull(),
-    written(response, connection) {
-      if (!isLeft(response, connection)) return;
+    canSend: (body) => body.length <= SMALL_RESPONSE_CHARS_MAX || !isFull(),
+    track(response, connection) {
+      if (!hasUnreadData(response, connection)) return;
       const { writableLength } = response;
       if (!unread.has(connection)) {
         unread.set(connection, 0);
@@ -53,26 +53,24 @@ export function createHeldAnswers({ stuckMs, heldBytesMax }: ConnectionLimits): 
       }
       count(connection, writableLength);
       response.once('finish', () => count(connection, -writableLength));
-      cutWhenStuck(response, connection, stuckMs);
+      closeOnStall(response, connection, stallTimeoutMs);
     },
   };
 }
 
-/**
- * Whether the socket did not accept all of the answer at once. A request without a socket (`inject`) is read directly.
- */
-const isLeft = ({ writableLength }: ServerResponse, connection: Socket): boolean =>
+/** Whether part of the response is still buffered. Responses without a socket (`inject`) are read immediately. */
+const hasUnreadData = ({ writableLength }: ServerResponse, connection: Socket): boolean =>
   writableLength > 0 && connection instanceof Socket && !connection.destroyed;
 
 /**
- * Closes the connection if the client reads nothing of the answer for `stuckMs`. It may take up to twice as long,
- * because Node only checks for progress when the timeout ends.
+ * Closes the connection if the client reads no response data for `stallTimeoutMs`. Detection can take twice as long,
+ * because Node checks for progress only when the timeout expires.
  */
-export function cutWhenStuck(response: ServerResponse, connection: Socket, stuckMs: number): void {
-  if (!isLeft(response, connection)) return;
-  // If the answer waits behind another one, the timeout starts when its turn comes.
-  response.setTimeout(stuckMs);
-  // Runs before node:http handles this event and sets its own idle timeout. The timeout is removed because the next
-  // request may take long without sending anything.
+export function closeOnStall(response: ServerResponse, connection: Socket, stallTimeoutMs: number): void {
+  if (!hasUnreadData(response, connection)) return;
+  // For a response that is queued behind another one, the timeout starts when it reaches the socket.
+  response.setTimeout(stallTimeoutMs);
+  // Clear the timeout, because the next request may run for a long time without sending data. This listener runs before
+  // node:http sets its own idle timeout.
   response.prependOnceListener('finish', () => connection.setTimeout(0));
 }

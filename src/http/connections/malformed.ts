@@ -1,53 +1,54 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { type ApiError, apiError, problemJson } from '../answers/api-error.ts';
-import { CATALOGUE } from '../answers/error-catalogue.ts';
+import { type ApiError, apiError, toProblemJson } from '../answers/api-error.ts';
+import { ERROR_CATALOGUE } from '../answers/error-catalogue.ts';
 import { HEAD_BYTES_MAX, HEADERS_MAX } from '../limits.ts';
 import { statusText } from './direct-connections.ts';
 
 /**
- * Answers input that could not be parsed as a request. There is no response object, only the socket, and nothing more
- * is read from it. Earlier requests on the same connection may have changed something, so they are answered first.
+ * Responds to input that cannot be parsed as HTTP. There is no response object, so the error is written to the socket,
+ * which is not read any further. Earlier requests on the connection may have had side effects, so their responses are
+ * sent first.
  */
-export interface MalformedRequests {
-  /** Called when the head of a request was read. `response` will carry its answer. */
-  note(request: IncomingMessage, response: ServerResponse): void;
-  answer(error: Error & { readonly code?: string }, socket: Socket): void;
-  /** Whether a request on this connection is being read or answered. */
+export interface MalformedRequestHandler {
+  /** Records a request whose head has been parsed, together with its response object. */
+  track(request: IncomingMessage, response: ServerResponse): void;
+  respond(error: Error & { readonly code?: string }, socket: Socket): void;
+  /** Whether a request is in flight on this connection. */
   isBusy(socket: Socket): boolean;
 }
 
-interface Newest {
+interface LatestExchange {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
   /** The response to the previous request, if it is not finished yet. */
-  readonly responseBefore: ServerResponse | null;
+  readonly previousResponse: ServerResponse | null;
 }
 
-export function createMalformedRequests(): MalformedRequests {
-  const newestOf = new WeakMap<Socket, Newest>();
+export function createMalformedRequestHandler(): MalformedRequestHandler {
+  const latestBySocket = new WeakMap<Socket, LatestExchange>();
   const failed = new WeakSet<Socket>();
 
   /**
-   * The last response that still has to be sent. Responses leave in the order of their requests, so once it is sent,
-   * all are.
+   * Returns the last response that is still pending. Responses are sent in request order, so all are finished when this
+   * one is.
    */
-  function lastOwed(socket: Socket): ServerResponse | null {
-    const newest = newestOf.get(socket);
+  function lastPendingResponse(socket: Socket): ServerResponse | null {
+    const newest = latestBySocket.get(socket);
     if (newest === undefined) return null;
     // If the body of the newest request is incomplete, that request is the malformed one.
-    const owed = newest.request.complete ? newest.response : newest.responseBefore;
-    return owed === null || owed.writableFinished ? null : owed;
+    const pending = newest.request.complete ? newest.response : newest.previousResponse;
+    return pending === null || pending.writableFinished ? null : pending;
   }
 
   return {
-    note(request, response) {
-      const before = newestOf.get(request.socket)?.response;
+    track(request, response) {
+      const before = latestBySocket.get(request.socket)?.response;
       const isOpen = before !== undefined && !before.writableFinished;
-      newestOf.set(request.socket, { request, response, responseBefore: isOpen ? before : null });
+      latestBySocket.set(request.socket, { request, response, previousResponse: isOpen ? before : null });
     },
-    answer(error, socket) {
+    respond(error, socket) {
       if (error.code === 'ECONNRESET' || !socket.writable) {
         socket.destroy();
         return;
@@ -55,18 +56,18 @@ export function createMalformedRequests(): MalformedRequests {
       // The parser reports the same error again for each further byte.
       if (failed.has(socket)) return;
       failed.add(socket);
-      const finish = (): void => endWith(socket, malformation(error.code));
-      const owed = lastOwed(socket);
-      if (owed === null) finish();
-      else owed.once('finish', finish);
+      const finish = (): void => closeWithError(socket, parserErrorToApiError(error.code));
+      const pending = lastPendingResponse(socket);
+      if (pending === null) finish();
+      else pending.once('finish', finish);
     },
-    isBusy: (socket) => newestOf.get(socket)?.response.writableFinished === false,
+    isBusy: (socket) => latestBySocket.get(socket)?.response.writableFinished === false,
   };
 }
 
-export function endWith(socket: Duplex, error: ApiError): void {
-  const { status } = CATALOGUE[error.code];
-  const body = problemJson(error);
+export function closeWithError(socket: Duplex, error: ApiError): void {
+  const { status } = ERROR_CATALOGUE[error.code];
+  const body = toProblemJson(error);
   const head = [
     `HTTP/1.1 ${status} ${statusText(status)}`,
     'content-type: application/problem+json; charset=utf-8',
@@ -76,7 +77,7 @@ export function endWith(socket: Duplex, error: ApiError): void {
   socket.end(`${head.join('\r\n')}\r\n\r\n${body}`, () => socket.destroy());
 }
 
-function malformation(code: string | undefined): ApiError {
+function parserErrorToApiError(code: string | undefined): ApiError {
   switch (code) {
     case 'HPE_HEADER_OVERFLOW':
       return apiError(
@@ -85,7 +86,7 @@ function malformation(code: string | undefined): ApiError {
       );
     case 'ERR_HTTP_REQUEST_TIMEOUT':
       return apiError('request_timeout', 'the request was not complete in time');
-    // The parser also expects the version where a blank ends the URL too early.
+    // The parser reports an invalid HTTP version when an unescaped space ends the URL early.
     case 'HPE_INVALID_URL':
     case 'HPE_INVALID_CONSTANT':
       return apiError(

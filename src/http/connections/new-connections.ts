@@ -1,66 +1,66 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '../../clock.ts';
-import { GATHERED_MS_MAX } from '../limits.ts';
+import { WRITE_BATCH_MS_MAX } from '../limits.ts';
 
 /**
- * libuv accepts one connection per turn of the event loop, and a turn that writes costs an fsync. If 256 clients
- * connect at once, the last one would wait for 255 fsyncs, and clients that open a new connection for each request
- * could not get more requests a second than there are turns. So while new connections arrive, requests that may write
- * are gathered. They run together once no more connections arrive, or after GATHERED_MS_MAX.
+ * Batches write requests while new connections arrive (group commit). libuv accepts one connection per event loop
+ * iteration, and an iteration that writes costs an fsync. If 256 clients connect simultaneously, the last would wait
+ * for 255 fsyncs, and clients that open a connection per request would be limited to one request per iteration. The
+ * batch runs when no more connections arrive, or after `WRITE_BATCH_MS_MAX`.
  */
-export interface NewConnections {
+export interface WriteBatcher {
   /** Called when a connection was accepted. */
-  note(): void;
-  /** Runs immediately if no connection was just accepted, otherwise together with the other gathered requests. */
-  whenGathered(carryOut: () => void): void;
+  onConnection(): void;
+  /** Runs `execute` immediately, or adds it to the current batch if a connection was just accepted. */
+  enqueue(execute: () => void): void;
 }
 
-export function createNewConnections(clock: Pick<Clock, 'monotonicMs' | 'nextTurn'>): NewConnections {
-  let gathered: (() => void)[] = [];
-  let isGathering = false;
+export function createWriteBatcher(clock: Pick<Clock, 'monotonicMs' | 'nextTurn'>): WriteBatcher {
+  let pending: (() => void)[] = [];
+  let isBatching = false;
   /**
-   * The time limit for gathering. It is null until the first turn ends, because that turn reads from all existing
-   * connections and may take as long as the limit.
+   * The deadline of the current batch. Null until the first event loop iteration ends, because that iteration reads
+   * from all existing connections and could use up the entire time limit.
    */
-  let untilMs: number | null = null;
-  let cameThisTurn = false;
+  let deadlineMs: number | null = null;
+  let acceptedThisTurn = false;
 
-  function look(): void {
+  function poll(): void {
     const nowMs = clock.monotonicMs();
-    untilMs ??= nowMs + GATHERED_MS_MAX;
-    if (cameThisTurn && nowMs < untilMs) {
-      cameThisTurn = false;
-      clock.nextTurn(look);
+    deadlineMs ??= nowMs + WRITE_BATCH_MS_MAX;
+    if (acceptedThisTurn && nowMs < deadlineMs) {
+      acceptedThisTurn = false;
+      clock.nextTurn(poll);
       return;
     }
-    isGathering = false;
-    untilMs = null;
-    cameThisTurn = false;
-    const asked = gathered;
-    gathered = [];
-    for (const carryOut of asked) carryOut();
+    isBatching = false;
+    deadlineMs = null;
+    acceptedThisTurn = false;
+    const batch = pending;
+    pending = [];
+    for (const execute of batch) execute();
   }
 
   return {
-    note() {
-      cameThisTurn = true;
-      if (isGathering) return;
-      isGathering = true;
-      clock.nextTurn(look);
+    onConnection() {
+      acceptedThisTurn = true;
+      if (isBatching) return;
+      isBatching = true;
+      clock.nextTurn(poll);
     },
-    whenGathered(carryOut) {
-      if (!isGathering) carryOut();
-      else gathered.push(carryOut);
+    enqueue(execute) {
+      if (!isBatching) execute();
+      else pending.push(execute);
     },
   };
 }
 
 /**
- * Chooses the connection to close when the limit is reached and a new one arrives: the oldest one that never sent
- * anything, otherwise the oldest one without a running request. So a client that opens many connections and forgets
- * them cannot lock out others. Null if all connections are busy.
+ * Chooses the connection to evict when a new one exceeds the limit: the oldest that never sent data, otherwise the
+ * oldest without an in-flight request. This keeps a client that leaks connections from locking out other clients.
+ * Returns null if all connections are busy.
  */
-export function longestIdle(open: Iterable<Socket>, isBusy: (socket: Socket) => boolean): Socket | null {
+export function findConnectionToEvict(open: Iterable<Socket>, isBusy: (socket: Socket) => boolean): Socket | null {
   let idle: Socket | null = null;
   for (const socket of open) {
     if (socket.bytesRead === 0) return socket;

@@ -1,11 +1,13 @@
 import type { Server } from 'node:http';
 import { apiError } from '../answers/api-error.ts';
-import { endWith } from './malformed.ts';
+import { closeWithError } from './malformed.ts';
 
-/** Takes requests that node:http would answer by itself, without saying why. */
-export function takeSpecialRequests(server: Server): void {
-  // The client waits with its body until it is asked for it. If it is refused before that, nobody knows whether the
-  // body still comes, so the connection ends.
+/**
+ * Handles Expect and CONNECT requests, which node:http would otherwise deal with itself, without a descriptive error.
+ */
+export function handleExpectAndConnect(server: Server): void {
+  // The client sends the body only after `100 Continue`. If the request is rejected before that, the body may or may
+  // not follow, so the connection is closed.
   server.on('checkContinue', (request, response) => {
     response.setHeader('connection', 'close');
     request.once('resume', () => {
@@ -15,9 +17,9 @@ export function takeSpecialRequests(server: Server): void {
     });
     server.emit('request', request, response);
   });
-  // Other expectations are refused with everything else that is wrong in a head.
+  // Other expectations are rejected during validation of the request head.
   server.on('checkExpectation', (request, response) => void server.emit('request', request, response));
   server.on('connect', (_request, socket) =>
-    endWith(socket, apiError('method_not_allowed', 'CONNECT is for proxies, and this is none')),
+    closeWithError(socket, apiError('method_not_allowed', 'CONNECT is for proxies, and this is none')),
   );
 }

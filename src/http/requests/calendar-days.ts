@@ -4,153 +4,175 @@ import { ok } from '../../result.ts';
 import { formatEpochDay } from '../../schedule/calendars.ts';
 import { mergeDaySpans } from '../../schedule/days-off.ts';
 import type { DaySpan } from '../../schedule/types.ts';
-import { DAY_MS, dayOf, ENTRIES_MAX, fault, type Read, shown, tooMany } from './calendar-fault.ts';
-import { readEvents } from './icalendar.ts';
-import { itemsAt, malformedDetail, spanAt } from './json-body.ts';
+import {
+  CALENDAR_ENTRIES_MAX,
+  type CalendarResult,
+  calendarError,
+  DAY_MS,
+  toEpochDay,
+  tooManyEntriesError,
+  truncateForMessage,
+} from './calendar-fault.ts';
+import { parseICalendar } from './icalendar.ts';
+import { describeJsonError, findJsonSpan, rawJsonItemsAt } from './json-body.ts';
 
 const BYTES_MAX = 1_024 * 1_024;
 const SPANS_MAX = 1_000;
-/** How far ahead repeated events count. */
+/** How many years ahead recurring events are expanded. */
 const YEARS_AHEAD = 10;
 
 /**
- * Reads a calendar of days off: JSON, a list with a day or a range in each line, or an iCalendar file (RFC 5545). The
- * text itself tells which. One line that cannot be read refuses the whole, because a holiday must not get lost. Days
- * before the first of January of last year are left out.
+ * Parses a calendar of excluded days. The format is detected from the content: JSON, a list with one day or range per
+ * line, or iCalendar (RFC 5545). One invalid line rejects the entire calendar, so that no holiday is silently lost.
+ * Days before 1 January of last year are dropped.
  */
-export function readCalendar(bytes: Uint8Array, nowMs: number): Read<readonly DaySpan[]> {
-  if (bytes.length > BYTES_MAX) return fault('the calendar is larger than 1 MiB: leave out what is over');
+export function parseCalendar(bytes: Uint8Array, nowMs: number): CalendarResult<readonly DaySpan[]> {
+  if (bytes.length > BYTES_MAX) return calendarError('the calendar is larger than 1 MiB: leave out what is over');
   const text = plainLineEnds(decodeText(bytes));
-  if (GLUED.test(text)) return fault('the line breaks are missing: curl keeps them with --data-binary @FILE');
+  if (JOINED_LINES.test(text))
+    return calendarError('the line breaks are missing: curl keeps them with --data-binary @FILE');
   const now = new Date(nowMs);
   const window: DaySpan = {
     fromDay: Date.UTC(now.getUTCFullYear() - 1, 0, 1) / DAY_MS,
     throughDay: Date.UTC(now.getUTCFullYear() + YEARS_AHEAD, now.getUTCMonth(), now.getUTCDate()) / DAY_MS,
   };
-  const spans = readSpans(text, window);
+  const spans = parseSpans(text, window);
   if (!spans.ok) return spans;
   const lastDay = spans.value.reduce((last, { throughDay }) => Math.max(last, throughDay), -Infinity);
-  if (lastDay === -Infinity) return fault('the calendar has no days: add one, such as 2027-12-24');
-  // The day ends last at UTC-12.
+  if (lastDay === -Infinity) return calendarError('the calendar has no days: add one, such as 2027-12-24');
+  // UTC-12 is the last time zone in which a day ends.
   if ((lastDay + 1.5) * DAY_MS <= nowMs)
-    return fault(`all its days are over: the last one was ${formatEpochDay(lastDay)}, so send a newer calendar`);
+    return calendarError(
+      `all its days are over: the last one was ${formatEpochDay(lastDay)}, so send a newer calendar`,
+    );
   const days = mergeDaySpans(
     spans.value
       .filter(({ throughDay }) => throughDay >= window.fromDay)
       .map(({ fromDay, throughDay }) => ({ fromDay: Math.max(fromDay, window.fromDay), throughDay })),
   );
   if (days.length <= SPANS_MAX) return ok(days);
-  return fault(
+  return calendarError(
     `the calendar has ${days.length} separate days or ranges, and at most ${SPANS_MAX} are allowed: leave out what repeats every week, and choose the weekdays in the schedule`,
   );
 }
 
-function readSpans(text: string, window: DaySpan): Read<readonly DaySpan[]> {
-  if (text.trim() === '') return fault('the calendar is empty: send at least one day, such as 2027-12-24');
+function parseSpans(text: string, window: DaySpan): CalendarResult<readonly DaySpan[]> {
+  if (text.trim() === '') return calendarError('the calendar is empty: send at least one day, such as 2027-12-24');
   if (text.includes('\0'))
-    return fault('this is no text file: unpack an archive, save a spreadsheet as CSV, or save a text as UTF-8');
-  if (/^\s*</.test(text)) return fault('this is a web page and not the calendar: download the file that it links to');
-  if (/^BEGIN:V/im.test(text)) return readEvents(text, window);
-  // JSON is one also behind a comment or a line of backticks. Its own message then says that they have to go.
+    return calendarError('this is no text file: unpack an archive, save a spreadsheet as CSV, or save a text as UTF-8');
+  if (/^\s*</.test(text))
+    return calendarError('this is a web page and not the calendar: download the file that it links to');
+  if (/^BEGIN:V/im.test(text)) return parseICalendar(text, window);
+  // Detect JSON even after a comment or a Markdown code fence. The JSON error message then advises removing them.
   const first = text.split('\n').find((line) => !/^\s*(?:#|\/\/|```|$)/.test(line)) ?? '';
-  return /^\s*[[{]/.test(first) ? readJson(text) : readList(text);
+  return /^\s*[[{]/.test(first) ? parseJsonDays(text) : parseDayList(text);
 }
 
-function readJson(sent: string): Read<readonly DaySpan[]> {
+function parseJsonDays(sent: string): CalendarResult<readonly DaySpan[]> {
   const value = parsedJson(sent);
-  if (value === undefined) return fault(malformedDetail(sent));
+  if (value === undefined) return calendarError(describeJsonError(sent));
   const text = Array.isArray(value) ? `{"days":${sent}}` : sent;
-  let at = spanAt(text, ['days'])?.start;
-  if (at === undefined || text[at] !== '[') return fault('the JSON has no list of days: send {"days": ["2027-12-24"]}');
+  let at = findJsonSpan(text, ['days'])?.start;
+  if (at === undefined || text[at] !== '[')
+    return calendarError('the JSON has no list of days: send {"days": ["2027-12-24"]}');
   const spans: DaySpan[] = [];
   let line = text.slice(0, at).split('\n').length;
-  const items = itemsAt(text, ['days']);
-  if (items.length > ENTRIES_MAX) return tooMany('days');
+  const items = rawJsonItemsAt(text, ['days']);
+  if (items.length > CALENDAR_ENTRIES_MAX) return tooManyEntriesError('days');
   for (const item of items) {
     const start = text.indexOf(item, at);
     line += text.slice(at, start).split('\n').length - 1;
     at = start + item.length;
     const day = parsedJson(item);
-    const span = typeof day === 'string' ? readLine(day, `line ${line}`) : ok(null);
+    const span = typeof day === 'string' ? parseLine(day, `line ${line}`) : ok(null);
     if (!span.ok) return span;
-    if (span.value === null) return fault(`${shown(item)} in line ${line} is no day: write it as "2027-12-24"`);
+    if (span.value === null)
+      return calendarError(`${truncateForMessage(item)} in line ${line} is no day: write it as "2027-12-24"`);
     spans.push(span.value);
   }
   return ok(spans);
 }
 
-function readList(text: string): Read<readonly DaySpan[]> {
+function parseDayList(text: string): CalendarResult<readonly DaySpan[]> {
   const spans: DaySpan[] = [];
   const lines = text.split('\n');
-  if (lines.length > ENTRIES_MAX) return tooMany('lines');
+  if (lines.length > CALENDAR_ENTRIES_MAX) return tooManyEntriesError('lines');
   for (const [index, line] of lines.entries()) {
     // Spreadsheets save empty rows as `;;;`.
     if (/^\s*(?:#|\/\/)/.test(line) || !/[\p{L}\p{N}]/u.test(line)) continue;
-    const place = `line ${index + 1}`;
-    const span = readLine(line, place);
+    const location = `line ${index + 1}`;
+    const span = parseLine(line, location);
     if (!span.ok) return span;
     if (span.value !== null) spans.push(span.value);
     else if (spans.length > 0 || !isHeading(line)) {
-      if (line.includes(UNDECODED)) return fault(`${place} is not UTF-8: save the file as UTF-8`);
-      return fault(`${place} has no day: write it as 2027-12-24, and begin a comment with #`);
+      if (line.includes(UNDECODED)) return calendarError(`${location} is not UTF-8: save the file as UTF-8`);
+      return calendarError(`${location} has no day: write it as 2027-12-24, and begin a comment with #`);
     }
   }
   return ok(spans);
 }
 
-/** `curl -d @FILE` sends all lines of a file as one. */
-const GLUED = /^BEGIN:VCALENDAR[A-Z]|\d-\d\d-\d{6}-\d\d-/;
+/** Detects missing line breaks, which `curl -d @FILE` strips. */
+const JOINED_LINES = /^BEGIN:VCALENDAR[A-Z]|\d-\d\d-\d{6}-\d\d-/;
 
-/** A title or the names of the columns. The only number in it may be a year. */
+/** Whether a line is a title or a row of column names. The only number that it may contain is a year. */
 const isHeading = (line: string): boolean => !/\d/.test(line.replace(/(?<!\d)20\d\d(?!\d)/g, ''));
 
 /**
- * A date with the year first, perhaps with the midnight that spreadsheets and databases add. Or one with the year last,
- * in which nobody can tell the day from the month. Spreadsheets write 2027/1/1, but 2027-12-2 is the end of a cut file.
+ * Matches a year-first date, optionally with the midnight that spreadsheets and databases append, or a year-last date,
+ * whose day and month are ambiguous. 2027/1/1 (from spreadsheets) matches, but 2027-12-2 does not, because it indicates
+ * a truncated file.
  */
 const DATE =
   /(?<!\d)(?!\d{4}-(?:\d-|\d\d-\d(?!\d)))(?:(\d{4})([-/.])(\d{1,2})\2(\d{1,2})(?:[T\s]00:00(?::00(?:\.0+)?)?(?:Z|[+-]\d\d:\d\d)?)?|(\d{1,2})[-/.](\d{1,2})[-/.](\d{4}))(?!\d)/g;
 const TIME = /^["'T\s,;]*(?!00:00)\d{1,2}:\d\d/;
-/** The signs between the two days of a range. */
-const THROUGH = /^["'\s]*(?:\/|--?|\.\.)["'\s]*$/;
-/** The end of a range that is not a whole date, such as `/31`, `/P7D` or `to 31.12.`. A name may begin with a number. */
-const OTHER_END =
+/** Matches the separator between the two days of a range. */
+const RANGE_SEPARATOR = /^["'\s]*(?:\/|--?|\.\.)["'\s]*$/;
+/**
+ * Matches a range end that is not a full date, such as `/31`, `/P7D` or `to 31.12.`, but not a holiday name that starts
+ * with a number.
+ */
+const PARTIAL_RANGE_END =
   /^\s*(?:\/(?!\s*\p{L}\p{L})|(?:to|until|through|bis)\s+\d|(?:--?|\.\.)\s*\d{1,2}(?:[-.]\d{1,2})?\.?\s*(?:["',;]|$))/iu;
 
-/** The day or the range in a line, whatever name stands beside it. Null if there is none. */
-function readLine(written: string, place: string): Read<DaySpan | null> {
-  const [line = ''] = written
+/** Parses the day or range in a line and ignores any label. The value is null if the line has no date. */
+function parseLine(rawLine: string, location: string): CalendarResult<DaySpan | null> {
+  const [line = ''] = rawLine
     // Word processors turn hyphens into dashes and put invisible marks around dates.
     .replace(/[\u2010-\u2015\u2212]/g, '-')
     .replace(/[\u200b-\u200f\u202a-\u202e\u2060-\u2069]/g, '')
     .split(/\s#/, 1);
-  const several = `${place} has more than one day: write a range as 2027-12-24/2027-12-31, and other days in lines of their own`;
+  const multipleDaysMessage = `${location} has more than one day: write a range as 2027-12-24/2027-12-31, and other days in lines of their own`;
   const days: number[] = [];
   let end = 0;
   for (const match of line.matchAll(DATE)) {
     const [date, year, , month = '', day = '', one = '', other = '', lastYear = ''] = match;
     if (year === undefined)
-      return fault(yearLast(date, place, [dayOf(lastYear, other, one), dayOf(lastYear, one, other)]));
-    const at = dayOf(year, month, day);
-    if (at === null) return fault(`${date} in ${place} does not exist: correct the date`);
-    if (days.length > 1 || (days.length === 1 && !THROUGH.test(line.slice(end, match.index)))) return fault(several);
+      return calendarError(
+        describeYearLastDate(date, location, [toEpochDay(lastYear, other, one), toEpochDay(lastYear, one, other)]),
+      );
+    const at = toEpochDay(year, month, day);
+    if (at === null) return calendarError(`${date} in ${location} does not exist: correct the date`);
+    if (days.length > 1 || (days.length === 1 && !RANGE_SEPARATOR.test(line.slice(end, match.index))))
+      return calendarError(multipleDaysMessage);
     days.push(at);
     end = match.index + date.length;
-    if (TIME.test(line.slice(end))) return fault(`${date} in ${place} has a time of day: a calendar has whole days`);
+    if (TIME.test(line.slice(end)))
+      return calendarError(`${date} in ${location} has a time of day: a calendar has whole days`);
   }
   const [fromDay, throughDay = fromDay] = days;
   if (fromDay === undefined || throughDay === undefined) return ok(null);
-  if (OTHER_END.test(line.slice(end))) return fault(several);
+  if (PARTIAL_RANGE_END.test(line.slice(end))) return calendarError(multipleDaysMessage);
   if (throughDay < fromDay)
-    return fault(
-      `the range in ${place} runs backwards: write ${formatEpochDay(throughDay)}/${formatEpochDay(fromDay)}`,
+    return calendarError(
+      `the range in ${location} runs backwards: write ${formatEpochDay(throughDay)}/${formatEpochDay(fromDay)}`,
     );
   return ok({ fromDay, throughDay });
 }
 
-function yearLast(date: string, place: string, read: readonly (number | null)[]): string {
-  const days = [...new Set(read.flatMap((day) => (day === null ? [] : [formatEpochDay(day)])))];
-  if (days.length === 0) return `${date} in ${place} does not exist: write the day as 2027-12-24`;
-  if (days.length === 1) return `${date} in ${place} has the year last: write ${days[0]}`;
-  return `${date} in ${place} can be two days: write ${days.join(' or ')}`;
+function describeYearLastDate(date: string, location: string, candidates: readonly (number | null)[]): string {
+  const days = [...new Set(candidates.flatMap((day) => (day === null ? [] : [formatEpochDay(day)])))];
+  if (days.length === 0) return `${date} in ${location} does not exist: write the day as 2027-12-24`;
+  if (days.length === 1) return `${date} in ${location} has the year last: write ${days[0]}`;
+  return `${date} in ${location} can be two days: write ${days.join(' or ')}`;
 }

@@ -3,34 +3,34 @@ import { decodeText, encodingOf, UNDECODED } from '../../decoded-text.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { type ApiError, apiError, fieldError } from '../answers/api-error.ts';
 import { JSON_MEMBERS_MAX, JSON_NESTING_MAX } from '../limits.ts';
-import { pointerToken } from './schema-checks.ts';
+import { escapeJsonPointer } from './schema-checks.ts';
 
-/** The JSON of a request together with its text, because some parts are needed exactly as they were sent. */
+/** A parsed JSON body and its source text. Some values must be stored exactly as the client sent them. */
 export interface JsonBody {
   readonly text: string;
   readonly value: unknown;
 }
 
 const BYTE_ORDER_MARK = 0xfeff;
-/** The first two bytes of what gzip packed (RFC 1952 §2.3.1). */
+/** The gzip magic number (RFC 1952 §2.3.1). */
 const GZIP = Buffer.from([0x1f, 0x8b]);
-const PACKED = 'the body is packed with gzip: send it unpacked';
+const GZIP_MESSAGE = 'the body is packed with gzip: send it unpacked';
 
 /**
- * Refuses everything that could change the text, because the callback's body must be sent as the client wrote it. A
- * byte-order mark and UTF-16, as Windows saves files, are accepted: they are easy to recognize, and nothing is lost.
- * With `takesMany`, the handler checks the number of members itself.
+ * Parses a JSON request body. Input that cannot be decoded losslessly is rejected, because the callback body must be
+ * sent exactly as the client wrote it. A byte-order mark and UTF-16, which Windows tools write, are accepted: both are
+ * easy to detect and lossless. With `isBulk`, the handler checks the member count itself.
  */
-export function parseJsonBody(bytes: Buffer, takesMany = false): Result<JsonBody, ApiError> {
+export function parseJsonBody(bytes: Buffer, isBulk = false): Result<JsonBody, ApiError> {
   if (bytes.length === 0) return refused(apiError('body_missing', 'Send a JSON object as the body.'));
-  const isPlain = encodingOf(bytes) === 'utf-8' && isUtf8(bytes);
-  const decoded = isPlain ? bytes.toString('utf8') : decodeText(bytes);
-  if (!isPlain && decoded.includes(UNDECODED)) {
-    const isPacked = bytes.subarray(0, GZIP.length).equals(GZIP);
-    return refused(apiError('json_not_utf8', isPacked ? PACKED : notUtf8(decoded)));
+  const isValidUtf8 = encodingOf(bytes) === 'utf-8' && isUtf8(bytes);
+  const decoded = isValidUtf8 ? bytes.toString('utf8') : decodeText(bytes);
+  if (!isValidUtf8 && decoded.includes(UNDECODED)) {
+    const isGzip = bytes.subarray(0, GZIP.length).equals(GZIP);
+    return refused(apiError('json_not_utf8', isGzip ? GZIP_MESSAGE : describeInvalidUtf8(decoded)));
   }
   const text = decoded.charCodeAt(0) === BYTE_ORDER_MARK ? decoded.slice(1) : decoded;
-  const deepAt = tooDeepAt(text, JSON_NESTING_MAX);
+  const deepAt = findExcessiveNesting(text, JSON_NESTING_MAX);
   if (deepAt !== null) {
     const detail = `at position ${deepAt} the nesting exceeds the allowed ${JSON_NESTING_MAX} levels`;
     return refused(apiError('json_too_deep', detail));
@@ -39,68 +39,68 @@ export function parseJsonBody(bytes: Buffer, takesMany = false): Result<JsonBody
   try {
     value = JSON.parse(text);
   } catch {
-    return refused(apiError('json_malformed', malformedDetail(text)));
+    return refused(apiError('json_malformed', describeJsonError(text)));
   }
-  const broadAt = takesMany ? null : tooBroadAt(value);
-  if (broadAt !== null) {
+  const oversizedPath = isBulk ? null : findOversizedContainer(value);
+  if (oversizedPath !== null) {
     const message = `must have at most ${JSON_MEMBERS_MAX} members`;
-    return refused(fieldError('validation_failed', broadAt, message));
+    return refused(fieldError('validation_failed', oversizedPath, message));
   }
   return ok({ text, value });
 }
 
-/** V8's own message is not used: it quotes the body, which may hold a secret (I11), and often it has no position. */
-export function malformedDetail(text: string): string {
-  const { at, what } = jsonFaultIn(text);
-  return `not JSON at position ${at} (${placeInWords(text, at)}): ${what}`;
+/**
+ * Describes a JSON syntax error. V8's message is not used, because it quotes the body, which may contain a secret
+ * (I11), and often has no position.
+ */
+export function describeJsonError(text: string): string {
+  const { at, message } = findJsonSyntaxError(text);
+  return `not JSON at position ${at} (${formatLineAndColumn(text, at)}): ${message}`;
 }
 
-function notUtf8(text: string): string {
-  const place = placeInWords(text, text.indexOf(UNDECODED));
-  return `the body contains bytes that are not UTF-8, the first one at ${place}: save or send it as UTF-8`;
+function describeInvalidUtf8(text: string): string {
+  const location = formatLineAndColumn(text, text.indexOf(UNDECODED));
+  return `the body contains bytes that are not UTF-8, the first one at ${location}: save or send it as UTF-8`;
 }
 
 /**
- * The depth that the schemas check: /callback/headers. Nothing looks into deeper levels, into callback.body, or into the
- * body of a single run.
+ * The depth that the schemas validate (/callback/headers). Deeper levels, callback.body and the body of a single run
+ * are never inspected.
  */
-const LEVELS = 3;
+const VALIDATED_DEPTH = 3;
 
 /**
- * The path of an array or object that has more members than any schema allows; null if there is none. This is checked
- * before the schemas, because reporting 80,000 wrong items one by one would block the event loop for too long (I10).
+ * Returns the path of an array or object with more members than any schema allows, or null. This runs before schema
+ * validation, because reporting 80,000 invalid items individually would block the event loop for too long (I10).
  */
-export const tooBroadAt = (value: unknown): string | null => tooBroadIn(value, null, 1);
+export const findOversizedContainer = (value: unknown): string | null => searchOversized(value, null, 1);
 
-/**
- * Returns the path relative to `value`. It is only built when something is found, because building paths would cost
- * time in every request.
- */
-function tooBroadIn(value: unknown, name: string | null, level: number): string | null {
+/** Returns the path relative to `value`. The path is built only on failure, to keep valid requests fast. */
+function searchOversized(value: unknown, name: string | null, level: number): string | null {
   if (typeof value !== 'object' || value === null) return null;
   let members = 0;
   for (const key in value) {
     members += 1;
     if (members > JSON_MEMBERS_MAX) return '';
     const isBody = key === 'body' && (level === 1 || (level === 2 && name === 'callback'));
-    if (level === LEVELS || isBody) continue;
+    if (level === VALIDATED_DEPTH || isBody) continue;
     const inner: unknown = (value as Readonly<Record<string, unknown>>)[key];
     if (typeof inner !== 'object' || inner === null) continue;
-    const found = tooBroadIn(inner, key, level + 1);
-    if (found !== null) return `/${pointerToken(key)}${found}`;
+    const found = searchOversized(inner, key, level + 1);
+    if (found !== null) return `/${escapeJsonPointer(key)}${found}`;
   }
   return null;
 }
 
-/** The position where a text stops being valid JSON, and the reason. */
-export interface JsonFault {
+/** The position and description of a JSON syntax error. */
+export interface JsonSyntaxError {
   readonly at: number;
   /** A description that does not quote the text, because the text may hold a secret (I11). */
-  readonly what: string;
+  readonly message: string;
 }
 
 /** Common mistakes that are not valid JSON, each recognized by its first characters. */
-const NOT_JSON: readonly (readonly [RegExp, string])[] = [
+const COMMON_MISTAKES: readonly (readonly [RegExp, string])[] = [
   [/\/[/*]|#/y, 'a comment, which JSON does not have: remove it'],
   [/[\u201c-\u201f\u2018-\u201b\xab\xbb]/y, 'a typographic quotation mark: write "'],
   [/'/y, 'a single quotation mark: write "'],
@@ -115,13 +115,16 @@ const NOT_JSON: readonly (readonly [RegExp, string])[] = [
   [/[\p{L}_$]/uy, 'a word without quotation marks'],
 ];
 
-const BLANKS = /[ \t\r\n]*/y;
+const WHITESPACE = /[ \t\r\n]*/y;
 const ESCAPE = /\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})/y;
 const SCALAR = /(?:-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][-+]?[0-9]+)?|true|false|null)(?![\w.+-])/y;
-const END = 'the JSON ends too early: a bracket or a quotation mark is not closed';
+const UNEXPECTED_END_MESSAGE = 'the JSON ends too early: a bracket or a quotation mark is not closed';
 
-/** Finds the error in a text that JSON.parse refused. It reads the text once, at any depth, and builds no objects. */
-export function jsonFaultIn(text: string): JsonFault {
+/**
+ * Locates the syntax error in text that JSON.parse rejected. Makes a single pass, handles any depth, and builds no
+ * objects.
+ */
+export function findJsonSyntaxError(text: string): JsonSyntaxError {
   const open: ('{' | '[')[] = [];
   let at = 0;
   let expected: 'value' | 'key' | 'colon' | 'next' = 'value';
@@ -135,34 +138,37 @@ export function jsonFaultIn(text: string): JsonFault {
     return true;
   };
   for (;;) {
-    skip(BLANKS);
+    skip(WHITESPACE);
     const character = text[at];
-    if (character === undefined) return { at, what: END };
+    if (character === undefined) return { at, message: UNEXPECTED_END_MESSAGE };
     const container = open.at(-1);
     if (character === '}' || character === ']') {
-      if (commaAt !== null) return { at: commaAt, what: 'a trailing comma: remove it' };
+      if (commaAt !== null) return { at: commaAt, message: 'a trailing comma: remove it' };
       const closes = container === (character === '}' ? '{' : '[');
-      if (!closes || (expected !== 'next' && !isEmpty)) return { at, what: 'an unexpected closing bracket' };
+      if (!closes || (expected !== 'next' && !isEmpty)) return { at, message: 'an unexpected closing bracket' };
       open.pop();
       at += 1;
       expected = 'next';
     } else if (expected === 'next') {
-      if (container === undefined) return { at, what: unknown(text, at, 'unexpected text after the end of the JSON') };
-      if (character !== ',') return { at, what: unknown(text, at, 'a comma is missing before this') };
+      if (container === undefined)
+        return { at, message: describeUnexpectedToken(text, at, 'unexpected text after the end of the JSON') };
+      if (character !== ',')
+        return { at, message: describeUnexpectedToken(text, at, 'a comma is missing before this') };
       commaAt = at;
       at += 1;
       expected = container === '{' ? 'key' : 'value';
       continue;
     } else if (expected === 'colon') {
-      if (character !== ':') return { at, what: 'a colon is missing here' };
+      if (character !== ':') return { at, message: 'a colon is missing here' };
       at += 1;
       expected = 'value';
     } else if (character === '"') {
       at = endOfString(text, at);
-      if (text[at] !== '"') return { at, what: inString(text[at]) };
+      if (text[at] !== '"') return { at, message: describeStringError(text[at]) };
       at += 1;
       expected = expected === 'key' ? 'colon' : 'next';
-    } else if (expected === 'key') return { at, what: unknown(text, at, 'a name in quotation marks is missing here') };
+    } else if (expected === 'key')
+      return { at, message: describeUnexpectedToken(text, at, 'a name in quotation marks is missing here') };
     else if (character === '{' || character === '[') {
       open.push(character);
       at += 1;
@@ -171,7 +177,7 @@ export function jsonFaultIn(text: string): JsonFault {
       isEmpty = true;
       continue;
     } else if (skip(SCALAR)) expected = 'next';
-    else return { at, what: unknown(text, at, 'a value is missing here') };
+    else return { at, message: describeUnexpectedToken(text, at, 'a value is missing here') };
     commaAt = null;
     isEmpty = false;
   }
@@ -193,33 +199,33 @@ function endOfString(text: string, start: number): number {
   return at;
 }
 
-function inString(character: string | undefined): string {
-  if (character === undefined) return END;
+function describeStringError(character: string | undefined): string {
+  if (character === undefined) return UNEXPECTED_END_MESSAGE;
   if (character === '\\') return 'an invalid escape: write a backslash as two, as in "C:\\\\data"';
   return 'a line break or another control character in a string: write \\n, \\t and so on';
 }
 
-function unknown(text: string, at: number, otherwise: string): string {
-  for (const [pattern, what] of NOT_JSON) {
+function describeUnexpectedToken(text: string, at: number, fallback: string): string {
+  for (const [pattern, message] of COMMON_MISTAKES) {
     pattern.lastIndex = at;
-    if (pattern.test(text)) return what;
+    if (pattern.test(text)) return message;
   }
-  return otherwise;
+  return fallback;
 }
 
-/** Such as `line 12, column 5`. Both are counted from 1. */
-export function placeInWords(text: string, at: number): string {
+/** Formats a text offset as `line 12, column 5` (both 1-based). */
+export function formatLineAndColumn(text: string, at: number): string {
   const before = text.slice(0, at).split('\n');
   return `line ${before.length}, column ${(before.at(-1)?.length ?? 0) + 1}`;
 }
 
 /**
- * Finds the text of a member's value in JSON, so that it can be copied exactly. Parsing and printing it again would
- * change the order of keys, duplicate keys, `1.0`, long numbers and escapes. Like JSON.parse, it uses the last one of
- * several equal keys, and it understands escapes in keys. The text must already be valid JSON, because nothing is
- * checked here. There is no recursion, so that deep nesting needs no stack.
+ * The location of a value in JSON source text, used to copy the value verbatim. Parsing and reserializing would change
+ * key order, duplicate keys, `1.0`, long numbers and escapes. Like JSON.parse, the scanner uses the last of duplicate
+ * keys and decodes escapes in keys. It does not validate, so the text must be valid JSON. It is iterative, so deep
+ * nesting cannot overflow the stack.
  */
-export interface Span {
+export interface JsonSpan {
   readonly start: number;
   readonly end: number;
 }
@@ -233,10 +239,10 @@ const OPEN_OBJECT = 0x7b;
 const CLOSE_OBJECT = 0x7d;
 const SPACE = 0x20;
 
-/** The value at a path of object keys; null if the path does not exist. */
-export function spanAt(text: string, path: readonly string[]): Span | null {
-  let at = skipBlanks(text, 0);
-  let span: Span = { start: at, end: at };
+/** Returns the span of the value at a path of object keys, or null if the path does not exist. */
+export function findJsonSpan(text: string, path: readonly string[]): JsonSpan | null {
+  let at = skipWhitespace(text, 0);
+  let span: JsonSpan = { start: at, end: at };
   for (const key of path) {
     const found = memberSpan(text, at, key);
     if (found === null) return null;
@@ -246,50 +252,50 @@ export function spanAt(text: string, path: readonly string[]): Span | null {
   return span;
 }
 
-export function cutAt(text: string, path: readonly string[]): string | null {
-  const span = spanAt(text, path);
+export function rawJsonAt(text: string, path: readonly string[]): string | null {
+  const span = findJsonSpan(text, path);
   return span === null ? null : text.slice(span.start, span.end);
 }
 
 /** The exact text of each item in the array at a path; empty if there is no array. */
-export function itemsAt(text: string, path: readonly string[]): string[] {
-  const span = spanAt(text, path);
+export function rawJsonItemsAt(text: string, path: readonly string[]): string[] {
+  const span = findJsonSpan(text, path);
   if (span === null || text.charCodeAt(span.start) !== OPEN_ARRAY) return [];
   const items: string[] = [];
-  let at = skipBlanks(text, span.start + 1);
+  let at = skipWhitespace(text, span.start + 1);
   while (at < span.end - 1) {
     const end = endOfValue(text, at);
     items.push(text.slice(at, end));
-    at = skipBlanks(text, end);
-    if (text.charCodeAt(at) === COMMA) at = skipBlanks(text, at + 1);
+    at = skipWhitespace(text, end);
+    if (text.charCodeAt(at) === COMMA) at = skipWhitespace(text, at + 1);
   }
   return items;
 }
 
-/** If several members have this name, the last one counts, as in JSON.parse. */
-function memberSpan(text: string, start: number, key: string): Span | null {
+/** Finds the value of an object member. The last of duplicate keys wins, as in JSON.parse. */
+function memberSpan(text: string, start: number, key: string): JsonSpan | null {
   if (text.charCodeAt(start) !== OPEN_OBJECT) return null;
-  let found: Span | null = null;
-  let at = skipBlanks(text, start + 1);
+  let found: JsonSpan | null = null;
+  let at = skipWhitespace(text, start + 1);
   while (text.charCodeAt(at) === QUOTE) {
     const keyEnd = stringEnd(text, at);
     const matches = isKey(text, at, keyEnd, key);
-    at = skipBlanks(text, keyEnd);
+    at = skipWhitespace(text, keyEnd);
     // `at` is the position of the colon.
-    const valueStart = skipBlanks(text, at + 1);
+    const valueStart = skipWhitespace(text, at + 1);
     const valueEnd = endOfValue(text, valueStart);
     if (matches) found = { start: valueStart, end: valueEnd };
-    at = skipBlanks(text, valueEnd);
-    if (text.charCodeAt(at) === COMMA) at = skipBlanks(text, at + 1);
+    at = skipWhitespace(text, valueEnd);
+    if (text.charCodeAt(at) === COMMA) at = skipWhitespace(text, at + 1);
   }
   return found;
 }
 
 function isKey(text: string, start: number, end: number, key: string): boolean {
-  const written = text.slice(start, end);
-  return written.includes('\\')
-    ? JSON.parse(written) === key
-    : written.length === key.length + 2 && written.startsWith(key, 1);
+  const rawKey = text.slice(start, end);
+  return rawKey.includes('\\')
+    ? JSON.parse(rawKey) === key
+    : rawKey.length === key.length + 2 && rawKey.startsWith(key, 1);
 }
 
 /**
@@ -336,7 +342,7 @@ function endOfContainer(text: string, start: number): number {
   return at;
 }
 
-function skipBlanks(text: string, from: number): number {
+function skipWhitespace(text: string, from: number): number {
   let at = from;
   // JSON allows four whitespace characters, all up to U+0020, and valid JSON has no other control characters outside of
   // strings.
@@ -345,10 +351,10 @@ function skipBlanks(text: string, from: number): number {
 }
 
 /**
- * The position where the nesting first exceeds `depthMax`; null if it never does. The text need not be valid JSON. This
- * is checked first, because parsing deeply nested text takes long.
+ * Returns the position where nesting first exceeds `depthMax`, or null. The text need not be valid JSON. This runs
+ * before parsing, which is slow for deeply nested input.
  */
-export function tooDeepAt(text: string, depthMax: number): number | null {
+export function findExcessiveNesting(text: string, depthMax: number): number | null {
   // Each level needs at least two characters, so a short text cannot be too deep.
   if (text.length <= depthMax * 2) return null;
   let depth = 0;

@@ -1,48 +1,52 @@
 import { ok, type Result } from '../../result.ts';
 import type { ApiError } from '../answers/api-error.ts';
-import { cutAt, type JsonBody, jsonFaultIn, parseJsonBody } from './json-body.ts';
+import { findJsonSyntaxError, type JsonBody, parseJsonBody, rawJsonAt } from './json-body.ts';
 
 /**
- * Reads requests of the original API as its first server did, which was written in Go: it took names in any letter case,
- * and ignored fields that it did not know, and text after the JSON.
+ * Parses bodies of the original API as leniently as the first xcron, which was written in Go: field names are
+ * case-insensitive, and unknown fields and trailing text are ignored.
  */
 
-/** The names of a request, and of its `callback`. */
-const NAMES = ['type', 'format', 'callback', 'task_id'] as const;
-const CALLBACK_NAMES = ['url', 'body'] as const;
+/** The known field names of a request and of its `callback`. */
+const FIELD_NAMES = ['type', 'format', 'callback', 'task_id'] as const;
+const CALLBACK_FIELD_NAMES = ['url', 'body'] as const;
 
 export function parseOriginalBody(bytes: Buffer): Result<JsonBody, ApiError> {
   const parsed = parseJsonBody(bytes);
   if (!parsed.ok && parsed.error.code !== 'json_malformed') return parsed;
-  const whole = parsed.ok ? parsed : withoutRest(bytes);
-  if (!whole.ok) return parsed;
-  const { text, value } = whole.value;
-  if (hasOnly(value, NAMES)) return whole;
-  const plain = withNames(text, value, [], NAMES);
-  return ok({ text: plain, value: JSON.parse(plain) });
+  const body = parsed.ok ? parsed : parseIgnoringTrailingText(bytes);
+  if (!body.ok) return parsed;
+  const { text, value } = body.value;
+  if (hasOnlyKnownFields(value, FIELD_NAMES)) return body;
+  const normalized = normalizeFields(text, value, [], FIELD_NAMES);
+  return ok({ text: normalized, value: JSON.parse(normalized) });
 }
 
 const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** Nearly all requests are written as the API describes them, and need not be taken apart. */
-const hasOnly = (value: unknown, names: readonly string[]): boolean =>
+/** Whether the object has only known field names. Almost all requests do, and need no normalization. */
+const hasOnlyKnownFields = (value: unknown, names: readonly string[]): boolean =>
   !isObject(value) ||
-  Object.keys(value).every((key) => names.includes(key) && (key !== 'callback' || hasOnly(value[key], CALLBACK_NAMES)));
+  Object.keys(value).every(
+    (key) => names.includes(key) && (key !== 'callback' || hasOnlyKnownFields(value[key], CALLBACK_FIELD_NAMES)),
+  );
 
-function withoutRest(bytes: Buffer): Result<JsonBody, ApiError> {
+function parseIgnoringTrailingText(bytes: Buffer): Result<JsonBody, ApiError> {
   const text = bytes.toString('utf8');
-  return parseJsonBody(Buffer.from(text.slice(0, jsonFaultIn(text).at)));
+  return parseJsonBody(Buffer.from(text.slice(0, findJsonSyntaxError(text).at)));
 }
 
-/** The text of the object at this path with only these names, and its values as they are written. */
-function withNames(text: string, value: unknown, path: readonly string[], names: readonly string[]): string {
-  if (!isObject(value) || hasOnly(value, names)) return cutAt(text, path) ?? '';
-  const kept = names.flatMap((name) => {
-    const own = Object.hasOwn(value, name) ? name : Object.keys(value).findLast((key) => key.toLowerCase() === name);
-    if (own === undefined) return [];
-    const at = [...path, own];
-    return `${JSON.stringify(name)}:${name === 'callback' ? withNames(text, value[own], at, CALLBACK_NAMES) : cutAt(text, at)}`;
+/** Rebuilds the object at `path` with only the known field names, in lowercase. Values are copied verbatim. */
+function normalizeFields(text: string, value: unknown, path: readonly string[], names: readonly string[]): string {
+  if (!isObject(value) || hasOnlyKnownFields(value, names)) return rawJsonAt(text, path) ?? '';
+  const members = names.flatMap((name) => {
+    const actualName = Object.hasOwn(value, name)
+      ? name
+      : Object.keys(value).findLast((key) => key.toLowerCase() === name);
+    if (actualName === undefined) return [];
+    const at = [...path, actualName];
+    return `${JSON.stringify(name)}:${name === 'callback' ? normalizeFields(text, value[actualName], at, CALLBACK_FIELD_NAMES) : rawJsonAt(text, at)}`;
   });
-  return `{${kept.join(',')}}`;
+  return `{${members.join(',')}}`;
 }

@@ -11,23 +11,29 @@ import {
   PAGE_ITEMS_DEFAULT,
   PAGE_ITEMS_MAX,
 } from '../limits.ts';
-import type { Answer } from '../operation.ts';
-import { CONSISTENCY } from './shared-parameters.ts';
+import type { ApiResponse } from '../operation.ts';
+import { CONSISTENCY_PARAMETER } from './shared-parameters.ts';
 
-/** Lists are answered in pages: `limit` says how long a page is, and `cursor` where it begins. */
+/** Cursor-based pagination: `limit` sets the page size, and `cursor` the start of the page. */
 
 type Query = Readonly<Record<string, string>>;
 
-interface CountBounds {
-  readonly standard: number;
+interface PageLimits {
+  readonly defaultSize: number;
   readonly max: number;
 }
 
-export const TASK_PAGE: CountBounds = { standard: PAGE_ITEMS_DEFAULT, max: PAGE_ITEMS_MAX };
-export const EXECUTION_PAGE: CountBounds = { standard: EXECUTION_PAGE_ITEMS_DEFAULT, max: EXECUTION_PAGE_ITEMS_MAX };
+export const TASK_PAGE_LIMITS: PageLimits = { defaultSize: PAGE_ITEMS_DEFAULT, max: PAGE_ITEMS_MAX };
+export const EXECUTION_PAGE_LIMITS: PageLimits = {
+  defaultSize: EXECUTION_PAGE_ITEMS_DEFAULT,
+  max: EXECUTION_PAGE_ITEMS_MAX,
+};
 
-/** A number in a query, where all values are text. `max` is a power of ten, which keeps the pattern short. */
-export function countText(max: number, meaning: string) {
+/**
+ * The schema of a numeric query parameter, which arrives as a string. `max` must be a power of ten, which keeps the
+ * pattern short.
+ */
+export function countParameterSchema(max: number, meaning: string) {
   const zeros = String(max).length - 1;
   return Type.Optional(
     Type.String({
@@ -37,29 +43,29 @@ export function countText(max: number, meaning: string) {
   );
 }
 
-/** The query of a list. */
-export const pageQuery = ({ standard, max }: CountBounds, filters: Record<string, TSchema> = {}): TSchema =>
+/** Builds the query schema of a paginated list. */
+export const pageQuerySchema = ({ defaultSize, max }: PageLimits, filters: Record<string, TSchema> = {}): TSchema =>
   Type.Object(
     {
-      limit: countText(max, `the most items on a page; the default is ${standard}`),
+      limit: countParameterSchema(max, `the most items on a page; the default is ${defaultSize}`),
       cursor: Type.Optional(
         Type.String({ maxLength: CURSOR_CHARS_MAX, description: '`next_cursor` of the previous page.' }),
       ),
-      ...CONSISTENCY,
+      ...CONSISTENCY_PARAMETER,
       ...filters,
     },
     { additionalProperties: false },
   );
 
-/** Reads which page is wanted. `after` is null for the first one. */
-export function readPage<Place>(
+/** Parses `limit` and `cursor`. `after` is null for the first page. */
+export function parsePageQuery<Position>(
   query: Query,
-  bounds: CountBounds,
-  readCursor: (cursor: string) => Place | null,
-): Result<{ readonly limit: number; readonly after: Place | null }, ApiError> {
-  const limit = Number(query.limit ?? bounds.standard);
+  limits: PageLimits,
+  decode: (cursor: string) => Position | null,
+): Result<{ readonly limit: number; readonly after: Position | null }, ApiError> {
+  const limit = Number(query.limit ?? limits.defaultSize);
   if (query.cursor === undefined) return ok({ limit, after: null });
-  const after = readCursor(query.cursor);
+  const after = decode(query.cursor);
   if (after !== null) return ok({ limit, after });
   return refused(
     apiError('cursor_refused', 'the cursor does not come from this list', [
@@ -69,81 +75,84 @@ export function readPage<Place>(
 }
 
 /**
- * Answers with one page. The caller reads one item more than `limit`: if it is there, another page follows. `through`
- * says where a list goes on that ended early.
+ * Builds the response for one page. The caller fetches one item more than `limit` to detect a next page. `resumeCursor`
+ * is the cursor for a scan that ended early.
  */
-export function pageAnswer<Item>(
-  read: readonly Item[],
+export function pageResponse<Item>(
+  items: readonly Item[],
   limit: number,
   json: (item: Item) => string,
   cursorOf: (item: Item) => string,
-  through: string | null = null,
-): Answer {
-  const shown = read.slice(0, limit);
-  const last = shown.at(-1);
-  const next = read.length > limit && last !== undefined ? cursorOf(last) : through;
-  return { status: 200, body: pageJson(shown.map(json), next) };
+  resumeCursor: string | null = null,
+): ApiResponse {
+  const page = items.slice(0, limit);
+  const last = page.at(-1);
+  const next = items.length > limit && last !== undefined ? cursorOf(last) : resumeCursor;
+  return { status: 200, body: pageJson(page.map(json), next) };
 }
 
 /**
- * A cursor says where the next page begins. Clients must not look into it, because its content may change. It contains
- * the kind of its list, so that the cursor of another list is refused and not misread.
+ * The list that a cursor belongs to. Cursors are opaque to clients, and their format may change. Each cursor embeds its
+ * list kind, so that a cursor from another list is rejected instead of misinterpreted.
  */
 type ListKind = 'tasks' | 'next' | 'failing' | 'executions' | 'letters' | 'missed';
 
-const print = (kind: ListKind, after: string): string => Buffer.from(`${kind}:${after}`).toString('base64url');
+const encodeCursor = (kind: ListKind, after: string): string => Buffer.from(`${kind}:${after}`).toString('base64url');
 
-function read(kind: ListKind, cursor: string): string | null {
+function decodeCursor(kind: ListKind, cursor: string): string | null {
   if (cursor.length > CURSOR_CHARS_MAX) return null;
   const after = Buffer.from(cursor, 'base64url')
     .toString('latin1')
     .slice(kind.length + 1);
-  // Printing it again must give the same text. That checks the kind, and what the decoder of base64url overlooks.
-  return print(kind, after) === cursor ? after : null;
+  // Re-encoding must yield the same cursor. This checks the list kind and catches input that the lenient base64url
+  // decoder accepts.
+  return encodeCursor(kind, after) === cursor ? after : null;
 }
 
-const readNumber = (text: string): number | null => (/^[1-9][0-9]{0,14}$/.test(text) ? Number(text) : null);
+const parsePositiveInteger = (text: string): number | null => (/^[1-9][0-9]{0,14}$/.test(text) ? Number(text) : null);
 
-export const taskCursor = (after: TaskId): string => print('tasks', after);
-export const readTaskCursor = (cursor: string): TaskId | null => parseTaskId(read('tasks', cursor) ?? '');
+export const encodeTaskCursor = (after: TaskId): string => encodeCursor('tasks', after);
+export const decodeTaskCursor = (cursor: string): TaskId | null => parseTaskId(decodeCursor('tasks', cursor) ?? '');
 
-export const executionCursor = (beforeRun: number): string => print('executions', String(beforeRun));
-export const readExecutionCursor = (cursor: string): number | null => readNumber(read('executions', cursor) ?? '');
+export const encodeExecutionCursor = (beforeRun: number): string => encodeCursor('executions', String(beforeRun));
+export const decodeExecutionCursor = (cursor: string): number | null =>
+  parsePositiveInteger(decodeCursor('executions', cursor) ?? '');
 
-export const deadLetterCursor = ({ endedAtMs, taskId, run }: DeadLetter): string =>
-  print('letters', `${endedAtMs}-${taskId}-${run}`);
+export const encodeDeadLetterCursor = ({ endedAtMs, taskId, run }: DeadLetter): string =>
+  encodeCursor('letters', `${endedAtMs}-${taskId}-${run}`);
 
-export function readDeadLetterCursor(cursor: string): DeadLetter | null {
-  const place = readPlace('letters', cursor);
-  return place === null ? null : { endedAtMs: place.atMs, taskId: place.taskId, run: place.number };
+export function decodeDeadLetterCursor(cursor: string): DeadLetter | null {
+  const position = decodePosition('letters', cursor);
+  return position === null ? null : { endedAtMs: position.atMs, taskId: position.taskId, run: position.number };
 }
 
-export const missedCursor = ({ atMs, taskId, fromMs }: MissedCursor): string =>
-  print('missed', `${atMs}-${taskId}-${fromMs}`);
+export const encodeMissedCursor = ({ atMs, taskId, fromMs }: MissedCursor): string =>
+  encodeCursor('missed', `${atMs}-${taskId}-${fromMs}`);
 
-export function readMissedCursor(cursor: string): MissedCursor | null {
-  const place = readPlace('missed', cursor);
-  return place === null ? null : { atMs: place.atMs, taskId: place.taskId, fromMs: place.number };
+export function decodeMissedCursor(cursor: string): MissedCursor | null {
+  const position = decodePosition('missed', cursor);
+  return position === null ? null : { atMs: position.atMs, taskId: position.taskId, fromMs: position.number };
 }
 
-export const nextCursor = ({ dueAtMs, taskId, run }: DuePosition): string =>
-  print('next', `${dueAtMs}-${taskId}-${run + 1}`);
+export const encodeDueCursor = ({ dueAtMs, taskId, run }: DuePosition): string =>
+  encodeCursor('next', `${dueAtMs}-${taskId}-${run + 1}`);
 
-export function readNextCursor(cursor: string): DuePosition | null {
-  const place = readPlace('next', cursor);
-  return place === null ? null : { dueAtMs: place.atMs, taskId: place.taskId, run: place.number - 1 };
+export function decodeDueCursor(cursor: string): DuePosition | null {
+  const position = decodePosition('next', cursor);
+  return position === null ? null : { dueAtMs: position.atMs, taskId: position.taskId, run: position.number - 1 };
 }
 
-export const failingCursor = ({ sinceMs, taskId }: FailingTask): string => print('failing', `${sinceMs}-${taskId}-1`);
+export const encodeFailingCursor = ({ sinceMs, taskId }: FailingTask): string =>
+  encodeCursor('failing', `${sinceMs}-${taskId}-1`);
 
-export function readFailingCursor(cursor: string): FailingTask | null {
-  const place = readPlace('failing', cursor);
-  return place === null ? null : { sinceMs: place.atMs, taskId: place.taskId };
+export function decodeFailingCursor(cursor: string): FailingTask | null {
+  const position = decodePosition('failing', cursor);
+  return position === null ? null : { sinceMs: position.atMs, taskId: position.taskId };
 }
 
-/** A time, a task, and a number that tells apart what happened to this task at that time. */
-function readPlace(kind: ListKind, cursor: string): { atMs: number; taskId: TaskId; number: number } | null {
-  const [at = '', id = '', count = '', ...more] = read(kind, cursor)?.split('-') ?? [];
-  const [atMs, taskId, number] = [readNumber(at), parseTaskId(id), readNumber(count)];
+/** Decodes a cursor made of a time, a task ID and a number that distinguishes the task's entries at that time. */
+function decodePosition(kind: ListKind, cursor: string): { atMs: number; taskId: TaskId; number: number } | null {
+  const [at = '', id = '', count = '', ...more] = decodeCursor(kind, cursor)?.split('-') ?? [];
+  const [atMs, taskId, number] = [parsePositiveInteger(at), parseTaskId(id), parsePositiveInteger(count)];
   return atMs === null || taskId === null || number === null || more.length > 0 ? null : { atMs, taskId, number };
 }

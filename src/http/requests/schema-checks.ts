@@ -1,7 +1,7 @@
 import compilerOf from '@fastify/ajv-compiler';
 import type { FastifySchemaCompiler } from 'fastify';
 import type { FieldError } from '../answers/api-error.ts';
-import { ERRORS_TOLD_MAX } from '../limits.ts';
+import { ERRORS_REPORTED_MAX } from '../limits.ts';
 
 /** An error that Ajv reports for a value that does not match its schema. */
 export interface SchemaViolation {
@@ -14,34 +14,34 @@ export interface SchemaViolation {
     | undefined;
 }
 
-export const pointerToken = (name: string): string => name.replaceAll('~', '~0').replaceAll('/', '~1');
+export const escapeJsonPointer = (name: string): string => name.replaceAll('~', '~0').replaceAll('/', '~1');
 
 /**
- * Rewrites the errors in our own words: the place, the problem, and what is allowed. The value is not repeated, because
- * it may be a secret (I11).
+ * Converts Ajv violations to field errors that state the path, the problem and what is allowed. The value is never
+ * echoed, because it may be a secret (I11).
  */
-export function fieldErrors(violations: readonly SchemaViolation[]): FieldError[] {
-  const told = violations.slice(0, ERRORS_TOLD_MAX).map(fieldError);
-  const left = violations.length - told.length;
-  if (left > 0) told.push({ path: '', message: `and ${left} more` });
-  return told;
+export function toFieldErrors(violations: readonly SchemaViolation[]): FieldError[] {
+  const reported = violations.slice(0, ERRORS_REPORTED_MAX).map(toFieldError);
+  const omitted = violations.length - reported.length;
+  if (omitted > 0) reported.push({ path: '', message: `and ${omitted} more` });
+  return reported;
 }
 
-function fieldError({ keyword, instancePath, params, message, parentSchema }: SchemaViolation): FieldError {
+function toFieldError({ keyword, instancePath, params, message, parentSchema }: SchemaViolation): FieldError {
   const path = instancePath;
   switch (keyword) {
     case 'required':
-      return { path: `${path}/${pointerToken(String(params.missingProperty))}`, message: 'is required' };
+      return { path: `${path}/${escapeJsonPointer(String(params.missingProperty))}`, message: 'is required' };
     case 'additionalProperties':
-      return unknownMember(path, String(params.additionalProperty), Object.keys(parentSchema?.properties ?? {}));
+      return unknownFieldError(path, String(params.additionalProperty), Object.keys(parentSchema?.properties ?? {}));
     case 'type':
-      // The description of a text with a pattern says more, such as "a duration such as 30s".
+      // For a string with a pattern, the description is more helpful, as in "a duration such as 30s".
       if (parentSchema?.pattern !== undefined && parentSchema.description !== undefined)
-        return { path, message: `must be ${typeInWords(params.type)}: ${parentSchema.description}` };
-      // The whole body has no name that could stand before the message.
-      return { path, message: `${path === '' ? 'the body ' : ''}must be ${typeInWords(params.type)}` };
+        return { path, message: `must be ${formatType(params.type)}: ${parentSchema.description}` };
+      // The root has an empty path, so the message has to name the body.
+      return { path, message: `${path === '' ? 'the body ' : ''}must be ${formatType(params.type)}` };
     case 'enum':
-      return { path, message: `must be one of ${allowedInWords(params.allowedValues)}` };
+      return { path, message: `must be one of ${formatAllowedValues(params.allowedValues)}` };
     case 'pattern':
       return { path, message: `must be ${parentSchema?.description ?? String(params.pattern)}` };
     case 'minLength':
@@ -64,22 +64,22 @@ function fieldError({ keyword, instancePath, params, message, parentSchema }: Sc
 }
 
 /**
- * People write the same name as `taskId`, `Task-Id` or `task_id`. If only the spelling differs, the message shows the
- * right one.
+ * Reports an unknown field. If it differs from a known field only in case or separators (`taskId`, `Task-Id`,
+ * `task_id`), the message suggests the correct name.
  */
-function unknownMember(path: string, name: string, known: readonly string[]): FieldError {
-  const meant = known.find((one) => letters(one) === letters(name));
-  const hint = meant === undefined ? '' : `; write ${meant}`;
-  return { path: `${path}/${shortened(pointerToken(name))}`, message: `is not a known field${hint}` };
+function unknownFieldError(path: string, name: string, known: readonly string[]): FieldError {
+  const suggestion = known.find((one) => normalizeName(one) === normalizeName(name));
+  const hint = suggestion === undefined ? '' : `; write ${suggestion}`;
+  return { path: `${path}/${truncateName(escapeJsonPointer(name))}`, message: `is not a known field${hint}` };
 }
 
-const letters = (name: string): string => name.toLowerCase().replace(/[-_ ]/g, '');
+const normalizeName = (name: string): string => name.toLowerCase().replace(/[-_ ]/g, '');
 
-const NAME_CHARS_TOLD_MAX = 64;
-const shortened = (name: string): string =>
-  name.length <= NAME_CHARS_TOLD_MAX ? name : `${name.slice(0, NAME_CHARS_TOLD_MAX)}…`;
+const REPORTED_NAME_CHARS_MAX = 64;
+const truncateName = (name: string): string =>
+  name.length <= REPORTED_NAME_CHARS_MAX ? name : `${name.slice(0, REPORTED_NAME_CHARS_MAX)}…`;
 
-const TYPES_IN_WORDS: Readonly<Record<string, string>> = {
+const TYPE_LABELS: Readonly<Record<string, string>> = {
   string: 'a string',
   number: 'a number',
   integer: 'a whole number',
@@ -89,19 +89,18 @@ const TYPES_IN_WORDS: Readonly<Record<string, string>> = {
   boolean: 'true or false',
 };
 
-function typeInWords(type: unknown): string {
+function formatType(type: unknown): string {
   const types = Array.isArray(type) ? type : [type];
-  return types.map((name) => TYPES_IN_WORDS[String(name)] ?? String(name)).join(' or ');
+  return types.map((name) => TYPE_LABELS[String(name)] ?? String(name)).join(' or ');
 }
 
-const allowedInWords = (values: unknown): string =>
+const formatAllowedValues = (values: unknown): string =>
   Array.isArray(values) ? values.map((value) => JSON.stringify(value)).join(', ') : '';
 
 /**
- * The framework's checks of bodies and queries. Each one is compiled when it is first needed. Compiling all of them
- * took a tenth of a second of processor time at every start, for routes that most nodes never serve. Instants, the
- * names of headers, and what depends on other fields are left to the code that reads them, because it tells better what
- * is wrong.
+ * Fastify's validator compiler for bodies and queries. Validators are compiled lazily: compiling all of them cost 0.1 s
+ * of CPU at every startup, mostly for routes that a node never serves. Timestamps, header names and cross-field rules
+ * are validated by the code that reads them, which gives better error messages.
  */
 const compile = compilerOf()(
   {},
@@ -114,9 +113,8 @@ const compile = compilerOf()(
       allErrors: true,
       verbose: true,
       strict: false,
-      // Both are off to save time, because the first createTask of a node waits until its check is compiled: 33 ms
-      // instead of 87. A test checks our schemas against the meta-schema. Without optimized code, a check takes 0.2 µs
-      // for each body, the same as with it.
+      // These options shorten compilation, which a node's first createTask waits for, from 87 ms to 33 ms. A test
+      // validates the schemas against the meta-schema. Unoptimized validators are just as fast, at 0.2 µs per body.
       meta: false,
       validateSchema: false,
       code: { optimize: false },
@@ -126,14 +124,14 @@ const compile = compilerOf()(
   },
 );
 
-export const schemaChecks: FastifySchemaCompiler<object> = ({ schema }) => {
+export const lazyValidatorCompiler: FastifySchemaCompiler<object> = ({ schema }) => {
   let compiled: ReturnType<typeof compile> | null = null;
   const check: ReturnType<FastifySchemaCompiler<object>> = (value: unknown) => {
     compiled ??= compile({ schema });
-    const fits = compiled(value) === true;
-    // The framework reads the errors from here.
+    const isValid = compiled(value) === true;
+    // Fastify reads the errors from this property.
     check.errors = compiled.errors ?? null;
-    return fits;
+    return isValid;
   };
   return check;
 };

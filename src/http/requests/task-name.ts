@@ -4,52 +4,55 @@ import { describeTaskName, parseTaskName, type TaskName } from '../../tasks/task
 import { type ApiError, apiError, unavailableError } from '../answers/api-error.ts';
 import type { ApiRequest } from '../operation.ts';
 
-/** Finds the task that a request names, by its id or by its key. */
+/** Resolves the task that a request refers to by ID or by key. */
 
-/** Null if the text can be neither an id nor a key. */
-export const readTaskName = ({ params }: ApiRequest): TaskName | null => parseTaskName(params.task_id ?? '');
+/** Parses the `task_id` path parameter. Returns null if it is neither an ID nor a key. */
+export const taskNameFromPath = ({ params }: ApiRequest): TaskName | null => parseTaskName(params.task_id ?? '');
 
-export const notFound = (request: ApiRequest): ApiError => noSuchTask(readTaskName(request));
+export const requestedTaskNotFound = (request: ApiRequest): ApiError => taskNotFoundError(taskNameFromPath(request));
 
-export const noSuchTask = (name: TaskName | null): ApiError =>
+export const taskNotFoundError = (name: TaskName | null): ApiError =>
   apiError('task_not_found', `no task has ${describeTaskName(name)}`);
 
 export const findTask = (
   request: ApiRequest,
   node: Pick<SchedulerNode, 'readTask'>,
   consistency?: Consistency,
-): Promise<Task | ApiError> => readNamed(readTaskName(request), node, consistency);
+): Promise<Task | ApiError> => findTaskByName(taskNameFromPath(request), node, consistency);
 
-async function readNamed(
+async function findTaskByName(
   name: TaskName | null,
   node: Pick<SchedulerNode, 'readTask'>,
   consistency?: Consistency,
 ): Promise<Task | ApiError> {
-  if (name === null) return noSuchTask(name);
+  if (name === null) return taskNotFoundError(name);
   const read = await node.readTask(name, consistency);
   if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
-  return read.value ?? noSuchTask(name);
+  return read.value ?? taskNotFoundError(name);
 }
 
 export const findTaskId = (
   request: ApiRequest,
   node: Pick<SchedulerNode, 'readTask'>,
   consistency?: Consistency,
-): Promise<TaskId | ApiError> => idOfNamed(readTaskName(request), node, consistency);
+): Promise<TaskId | ApiError> => resolveTaskId(taskNameFromPath(request), node, consistency);
 
-/** An id is returned without looking for its task. The operation that uses it finds out whether the task exists. */
-export async function idOfNamed(
+/**
+ * Resolves a task name to an ID. An ID is returned without a lookup; the command that uses it checks that the task
+ * exists.
+ */
+export async function resolveTaskId(
   name: TaskName | null,
   node: Pick<SchedulerNode, 'readTask'>,
   consistency?: Consistency,
 ): Promise<TaskId | ApiError> {
   if (typeof name === 'string') return name;
-  const task = await readNamed(name, node, consistency);
+  const task = await findTaskByName(name, node, consistency);
   return 'failed' in task ? task : task.taskId;
 }
 
-/** The task as clients see it: a run that was claimed ahead of its due time has not begun. */
-export async function asSeen(task: Task, node: Pick<SchedulerNode, 'readTaskViews'>): Promise<Task> {
-  const seen = await node.readTaskViews([task], 1, 'stale');
-  return (seen.ok ? seen.value[0]?.task : undefined) ?? task;
+/** Returns the client's view of the task, in which a preclaimed run has not started yet. */
+export async function toClientView(task: Task, node: Pick<SchedulerNode, 'readTaskViews'>): Promise<Task> {
+  const views = await node.readTaskViews([task], 1, 'stale');
+  return (views.ok ? views.value[0]?.task : undefined) ?? task;
 }

@@ -1,49 +1,49 @@
-import { inNamespace } from '../namespaces.ts';
-import type { Operation } from '../operation.ts';
-import { bulkActions } from './bulk-actions.ts';
-import { bulkOperations } from './bulk-operations.ts';
-import { calendarOperations } from './calendar-operations.ts';
-import { clusterOperations } from './cluster-operations.ts';
-import { eventOperations } from './event-operations.ts';
-import { executionOperations } from './execution-operations.ts';
-import { failureOperations } from './failure-operations.ts';
-import { healthOperations } from './health-operations.ts';
-import { originalOperations } from './original-api.ts';
-import { overviewOperations } from './overview-operations.ts';
+import { toNamespacedRoutes } from '../namespaces.ts';
+import type { ApiRoute } from '../operation.ts';
+import { bulkActionRoutes } from './bulk-actions.ts';
+import { bulkWriteRoutes } from './bulk-operations.ts';
+import { calendarRoutes } from './calendar-operations.ts';
+import { clusterRoutes } from './cluster-operations.ts';
+import { eventRoutes } from './event-operations.ts';
+import { executionRoutes } from './execution-operations.ts';
+import { failureRoutes } from './failure-operations.ts';
+import { healthRoutes } from './health-operations.ts';
+import { originalApiRoutes } from './original-api.ts';
+import { overviewRoutes } from './overview-operations.ts';
 import { connectReceiver } from './receiver-operation.ts';
 import { reportRun } from './report-operation.ts';
-import { runOperations } from './run-operations.ts';
-import { scheduleOperations } from './schedule-operations.ts';
-import { statisticsOperation } from './statistics-operation.ts';
-import { targetOperations } from './target-operations.ts';
-import { putTask, taskOperations, updateTask } from './task-operations.ts';
-import { tokenOperations } from './token-operations.ts';
-import { readTraceOfAll } from './trace-operation.ts';
+import { manualRunRoutes } from './run-operations.ts';
+import { schedulePreviewRoutes } from './schedule-operations.ts';
+import { statisticsRoute } from './statistics-operation.ts';
+import { targetRoutes } from './target-operations.ts';
+import { putTask, taskRoutes, updateTask } from './task-operations.ts';
+import { tokenRoutes } from './token-operations.ts';
+import { clusterTraceRoute } from './trace-operation.ts';
 
-/** The operations outside of namespaces. */
-export const PLAIN_OPERATIONS: readonly Operation[] = [
-  ...originalOperations,
-  ...taskOperations,
-  ...runOperations,
+/** The routes without a namespace in their path. */
+export const BASE_ROUTES: readonly ApiRoute[] = [
+  ...originalApiRoutes,
+  ...taskRoutes,
+  ...manualRunRoutes,
   putTask,
-  ...bulkOperations,
-  ...bulkActions,
+  ...bulkWriteRoutes,
+  ...bulkActionRoutes,
   updateTask,
-  ...executionOperations,
+  ...executionRoutes,
   reportRun,
   connectReceiver,
-  ...failureOperations,
-  ...scheduleOperations,
-  ...overviewOperations,
-  ...clusterOperations,
-  ...targetOperations,
-  ...calendarOperations,
-  ...tokenOperations,
-  ...eventOperations,
-  statisticsOperation,
-  readTraceOfAll,
-  ...healthOperations,
+  ...failureRoutes,
+  ...schedulePreviewRoutes,
+  ...overviewRoutes,
+  ...clusterRoutes,
+  ...targetRoutes,
+  ...calendarRoutes,
+  ...tokenRoutes,
+  ...eventRoutes,
+  statisticsRoute,
+  clusterTraceRoute,
+  ...healthRoutes,
 ];
 
-/** All operations of the API, except two that each node creates at its start: its metrics and /openapi.json. */
-export const API_OPERATIONS: readonly Operation[] = [...PLAIN_OPERATIONS, ...inNamespace(PLAIN_OPERATIONS)];
+/** All API routes except /metrics and /openapi.json, which each node creates at startup. */
+export const API_ROUTES: readonly ApiRoute[] = [...BASE_ROUTES, ...toNamespacedRoutes(BASE_ROUTES)];

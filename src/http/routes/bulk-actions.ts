@@ -6,20 +6,25 @@ import { problemSchema } from '../answers/answer-schema.ts';
 import {
   type ApiError,
   apiError,
-  failedSubmit,
   fieldError,
-  problemJson,
+  submitError,
+  toProblemJson,
   unavailableError,
 } from '../answers/api-error.ts';
-import { ACTION_SLICE_TASKS, BULK_TASKS_MAX, CURSOR_CHARS_MAX, NAME_CHARS_MAX, TAG_CHARS_MAX } from '../limits.ts';
-import type { ApiContext, Operation } from '../operation.ts';
-import { readTaskCursor, taskCursor } from '../requests/page.ts';
-import { IDEMPOTENCY_HEADER, keyForm, readIdempotency, SELECTING } from '../requests/shared-parameters.ts';
-import { oneOf } from '../requests/task-schema.ts';
+import { ACTION_BATCH_TASKS, BULK_TASKS_MAX, CURSOR_CHARS_MAX, NAME_CHARS_MAX, TAG_CHARS_MAX } from '../limits.ts';
+import type { ApiContext, ApiRoute } from '../operation.ts';
+import { decodeTaskCursor, encodeTaskCursor } from '../requests/page.ts';
+import {
+  IDEMPOTENCY_HEADER,
+  idempotencyKeyFormat,
+  NON_EMPTY_FILTER,
+  parseIdempotencyKey,
+} from '../requests/shared-parameters.ts';
+import { enumSchema } from '../requests/task-schema.ts';
 
 /**
- * Actions on all tasks that match a filter. Each request handles a limited number of tasks and returns a cursor for the
- * next one.
+ * Bulk actions on all tasks that match a filter. Each request processes a limited number of tasks and returns a cursor
+ * for the next request.
  */
 
 const bulkActionBody = Type.Object(
@@ -37,7 +42,7 @@ const bulkActionBody = Type.Object(
               'Tasks whose name contains this text, in upper or lower case. The key stands in for a missing name.',
           }),
         ),
-        state: Type.Optional(oneOf<TaskState>(['scheduled', 'paused', 'completed'], 'Tasks in this state.')),
+        state: Type.Optional(enumSchema<TaskState>(['scheduled', 'paused', 'completed'], 'Tasks in this state.')),
         ids: Type.Optional(
           Type.Array(Type.String({ pattern: '^[1-9][0-9]{0,18}$' }), {
             minItems: 1,
@@ -48,9 +53,9 @@ const bulkActionBody = Type.Object(
         all: Type.Optional(Type.Boolean({ description: 'Must be true if there is no other filter.' })),
       },
       {
-        ...SELECTING,
+        ...NON_EMPTY_FILTER,
         dependentSchemas: {
-          ...SELECTING.dependentSchemas,
+          ...NON_EMPTY_FILTER.dependentSchemas,
           ids: { properties: { tag: false, name: false, state: false, all: { const: false } } },
         },
       },
@@ -74,7 +79,7 @@ const bulkActionBody = Type.Object(
   { additionalProperties: false },
 );
 
-const bulkActionAnswer = Type.Object(
+const bulkActionResponse = Type.Object(
   {
     matched: Type.Integer({ minimum: 0, description: 'Number of tasks that match.' }),
     done: Type.Integer({ minimum: 0, description: 'Number of tasks for which it was done.' }),
@@ -96,32 +101,32 @@ const bulkActionAnswer = Type.Object(
   { additionalProperties: false },
 );
 
-/** No id is longer. */
-const LAST_TASK_ID = '9223372036854775807';
+/** The largest possible task ID, used to compute the maximum length of derived idempotency keys. */
+const LARGEST_TASK_ID = '9223372036854775807';
 
 const RUN_KEY_HEADER = {
   ...IDEMPOTENCY_HEADER,
   description:
     'Makes it safe to repeat the request within 24 hours: under the same key, no task runs twice, whatever the filter.',
-  form: keyForm(`/${LAST_TASK_ID}`),
+  form: idempotencyKeyFormat(`/${LARGEST_TASK_ID}`),
 };
 
-interface Verb {
+interface BulkAction {
   readonly type: ActionCommand['type'];
   /**
-   * The states that this action applies to. Tasks in other states are skipped, so repeating a request does nothing
-   * twice.
+   * The task states that the action applies to. Tasks in other states are skipped, which makes the request safe to
+   * repeat.
    */
   readonly states: readonly TaskState[];
-  /** Whether there may be something to do for the task. */
-  readonly concerns?: (task: Task, nowMs: number) => boolean;
+  /** An optional prefilter: whether the action can have any effect on the task. */
+  readonly appliesTo?: (task: Task, nowMs: number) => boolean;
   readonly summary: string;
 }
 
-const mayWait = ({ openRuns, nextAtMs }: Task, nowMs: number): boolean =>
+const mayHaveWaitingRun = ({ openRuns, nextAtMs }: Task, nowMs: number): boolean =>
   openRuns.length > 0 || (nextAtMs !== null && nextAtMs <= nowMs);
 
-const VERBS: Readonly<Record<string, Verb>> = {
+const BULK_ACTIONS: Readonly<Record<string, BulkAction>> = {
   pause: { type: 'PauseTask', states: ['scheduled'], summary: 'Pause all tasks that fit a filter' },
   resume: { type: 'ResumeTask', states: ['paused'], summary: 'Resume all paused tasks that fit a filter' },
   cancel: { type: 'CancelTask', states: ['scheduled', 'paused'], summary: 'Cancel all tasks that fit a filter' },
@@ -129,27 +134,33 @@ const VERBS: Readonly<Record<string, Verb>> = {
   retry: {
     type: 'RetryWaiting',
     states: ['scheduled'],
-    concerns: mayWait,
+    appliesTo: mayHaveWaitingRun,
     summary: 'Try the runs of all tasks that fit a filter now, if they wait for their next attempt or for their target',
   },
 };
 
-/** Repeating it would do it twice, unless the request has an Idempotency-Key. */
-const takesKey = ({ type }: Verb): boolean => type === 'RunTask';
+/**
+ * Whether the action accepts an Idempotency-Key. Only `run` needs one, because repeating it would run the tasks twice.
+ */
+const acceptsIdempotencyKey = ({ type }: BulkAction): boolean => type === 'RunTask';
 
-const action = (name: string, verb: Verb): Operation => ({
+const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute => ({
   id: `${name}Tasks`,
   method: 'POST',
   path: `/v1/tasks/bulk/${name}`,
-  summary: verb.summary,
-  takesMany: true,
+  summary: bulkAction.summary,
+  isBulk: true,
   body: bulkActionBody,
-  ...(takesKey(verb) ? { headers: [RUN_KEY_HEADER] } : {}),
-  success: { status: 200, description: 'The number of tasks, and where to continue.', schema: bulkActionAnswer },
-  errors: ['cursor_refused', ...(takesKey(verb) ? (['idempotency_key_refused'] as const) : []), 'outcome_unknown'],
+  ...(acceptsIdempotencyKey(bulkAction) ? { headers: [RUN_KEY_HEADER] } : {}),
+  success: { status: 200, description: 'The number of tasks, and where to continue.', schema: bulkActionResponse },
+  errors: [
+    'cursor_refused',
+    ...(acceptsIdempotencyKey(bulkAction) ? (['idempotency_key_refused'] as const) : []),
+    'outcome_unknown',
+  ],
   async handle({ json, headers }, context) {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
-    const commandFor = commandsOf(verb, headers['idempotency-key']);
+    const commandFor = createCommandBuilder(bulkAction, headers['idempotency-key']);
     if ('failed' in commandFor) return commandFor;
     const {
       filter,
@@ -157,45 +168,48 @@ const action = (name: string, verb: Verb): Operation => ({
       cursor = null,
       dry_run: isDryRun = false,
     } = json.value as Static<typeof bulkActionBody>;
-    const { all = false, ids, ...wanted } = filter;
-    const isWanted = Object.keys(wanted).length > 0;
-    if (ids !== undefined && (isWanted || all))
+    const { all = false, ids, ...criteria } = filter;
+    const hasCriteria = Object.keys(criteria).length > 0;
+    if (ids !== undefined && (hasCriteria || all))
       return fieldError('validation_failed', '/filter/ids', 'cannot be combined with another filter');
-    if (!isWanted && ids === undefined && !all)
+    if (!hasCriteria && ids === undefined && !all)
       return fieldError('validation_failed', '/filter', 'must select tasks, or be {"all": true}');
-    let after = cursor === null ? null : readTaskCursor(cursor);
+    let after = cursor === null ? null : decodeTaskCursor(cursor);
     if (cursor !== null && after === null)
       return apiError('cursor_refused', 'the cursor does not come from this action');
-    // Tasks in other states are not even read.
-    const [onlyState, otherState] = verb.states;
-    const concerning = onlyState === undefined || otherState !== undefined ? {} : { state: onlyState };
-    let [looked, matched, done] = [0, 0, 0];
+    // If the action applies to a single state, filter by that state so that other tasks are not read.
+    const [onlyState, otherState] = bulkAction.states;
+    const stateFilter = onlyState === undefined || otherState !== undefined ? {} : { state: onlyState };
+    let [scanned, matched, done] = [0, 0, 0];
     for (;;) {
-      const slice = Math.min(ACTION_SLICE_TASKS, limit - looked);
+      const batchSize = Math.min(ACTION_BATCH_TASKS, limit - scanned);
       const listed =
         ids === undefined
-          ? await context.node.listTasks({ ...concerning, ...wanted, forChange: true }, after, slice)
-          : await readNamed(context.node, ids, after, slice);
-      // If nothing has been done yet, the whole request can be repeated. Otherwise the answer says what was done, and the
-      // next request continues from there.
-      if (!listed.ok && looked === 0) return unavailableError(listed.reason, listed.retryAfterMs);
+          ? await context.node.listTasks({ ...stateFilter, ...criteria, forChange: true }, after, batchSize)
+          : await readTasksById(context.node, ids, after, batchSize);
+      // If no task has been processed yet, the client can retry the entire request. Otherwise the response reports the
+      // progress, and the next request resumes from the cursor.
+      if (!listed.ok && scanned === 0) return unavailableError(listed.reason, listed.retryAfterMs);
       const tasks = listed.ok ? listed.value : [];
       const nowMs = context.clock.nowMs();
-      const concerned = tasks.filter(
+      const matching = tasks.filter(
         (task) =>
-          (verb.states.includes(task.state) || task.state === filter.state) && verb.concerns?.(task, nowMs) !== false,
+          (bulkAction.states.includes(task.state) || task.state === filter.state) &&
+          bulkAction.appliesTo?.(task, nowMs) !== false,
       );
-      matched += concerned.length;
-      const acted = isDryRun ? NOTHING : await actOn(concerned, commandFor, context);
-      const [failure] = acted.failed;
-      if (failure !== undefined && done + acted.done === 0 && !acted.isUnsure) return failure.error;
-      done += acted.done;
-      looked += tasks.length;
+      matched += matching.length;
+      const result = isDryRun ? EMPTY_RESULT : await submitBatch(matching, commandFor, context);
+      const [failure] = result.failed;
+      if (failure !== undefined && done + result.done === 0 && !result.hasUnknownOutcome) return failure.error;
+      done += result.done;
+      scanned += tasks.length;
       after = tasks.at(-1)?.taskId ?? after;
-      const isEnd = listed.ok && tasks.length < slice;
-      if (listed.ok && !isEnd && looked < limit && failure === undefined) continue;
-      const next = isEnd || after === null ? null : taskCursor(after);
-      const failed = acted.failed.map(({ taskId, error }) => `{"task_id":"${taskId}","error":${problemJson(error)}}`);
+      const isEnd = listed.ok && tasks.length < batchSize;
+      if (listed.ok && !isEnd && scanned < limit && failure === undefined) continue;
+      const next = isEnd || after === null ? null : encodeTaskCursor(after);
+      const failed = result.failed.map(
+        ({ taskId, error }) => `{"task_id":"${taskId}","error":${toProblemJson(error)}}`,
+      );
       const counts = `"matched":${matched},"done":${done},"failed":[${failed.join(',')}]`;
       return { status: 200, body: `{${counts},"next_cursor":${JSON.stringify(next)}}` };
     }
@@ -205,12 +219,18 @@ const action = (name: string, verb: Verb): Operation => ({
 type ActionCommand = PauseTask | ResumeTask | CancelTask | RunTask | RetryWaiting;
 type CommandFor = (taskId: TaskId) => ActionCommand;
 
-/** Each run gets a key of its own, derived from that of the request. So the whole request can be repeated. */
-function commandsOf({ type }: Verb, given: string | readonly string[] | undefined): CommandFor | ApiError {
-  const plain: CommandFor = (taskId) => ({ type, taskId, version: null });
-  if (type !== 'RunTask' || given === undefined) return plain;
-  const idempotencyOf = (taskId: string) => readIdempotency(given, 'POST /v1/tasks/bulk/run', '', `/${taskId}`);
-  const longest = idempotencyOf(LAST_TASK_ID);
+/**
+ * Returns a function that builds the command for a task. Each run gets an idempotency key derived from the request's
+ * key, so the entire request is safe to retry.
+ */
+function createCommandBuilder(
+  { type }: BulkAction,
+  keyHeader: string | readonly string[] | undefined,
+): CommandFor | ApiError {
+  const withoutKey: CommandFor = (taskId) => ({ type, taskId, version: null });
+  if (type !== 'RunTask' || keyHeader === undefined) return withoutKey;
+  const idempotencyOf = (taskId: string) => parseIdempotencyKey(keyHeader, 'POST /v1/tasks/bulk/run', '', `/${taskId}`);
+  const longest = idempotencyOf(LARGEST_TASK_ID);
   if (!longest.ok) return longest.error;
   return (taskId) => {
     const idempotency = idempotencyOf(taskId);
@@ -218,57 +238,63 @@ function commandsOf({ type }: Verb, given: string | readonly string[] | undefine
   };
 }
 
-/** The next of these tasks, in the order of all lists. One that does not exist is passed over. */
-async function readNamed(
+/** Reads the next batch of the given tasks in ID order. Tasks that do not exist are skipped. */
+async function readTasksById(
   node: SchedulerNode,
   ids: readonly string[],
   after: TaskId | null,
-  wanted: number,
+  count: number,
 ): Promise<ReadOutcome<readonly Task[]>> {
-  // The schema lets a few numbers pass that no id can have.
+  // The schema accepts some numbers that are too large to be task IDs.
   const possible = [...new Set(ids)].map(parseTaskId).filter((taskId) => taskId !== null);
   const sorted = possible.sort((one, other) => (isLaterTaskId(one, other) ? 1 : -1));
   const rest = sorted.filter((taskId) => after === null || isLaterTaskId(taskId, after));
   const tasks: Task[] = [];
-  for (let at = 0; at < rest.length && tasks.length < wanted; at += wanted) {
-    const read = await Promise.all(rest.slice(at, at + wanted).map((taskId) => node.readTask(taskId)));
+  for (let at = 0; at < rest.length && tasks.length < count; at += count) {
+    const read = await Promise.all(rest.slice(at, at + count).map((taskId) => node.readTask(taskId)));
     for (const one of read) {
       if (!one.ok) return one;
       if (one.value !== undefined) tasks.push(one.value);
     }
   }
-  return { ok: true, value: tasks.slice(0, wanted) };
+  return { ok: true, value: tasks.slice(0, count) };
 }
 
-interface Acted {
+interface BatchResult {
   readonly done: number;
   readonly failed: readonly { readonly taskId: TaskId; readonly error: ApiError }[];
-  /** Whether something may have been done that is reported as failed. */
-  readonly isUnsure: boolean;
+  /** Whether a command that is reported as failed may have been committed. */
+  readonly hasUnknownOutcome: boolean;
 }
 
-const NOTHING: Acted = { done: 0, failed: [], isUnsure: false };
+const EMPTY_RESULT: BatchResult = { done: 0, failed: [], hasUnknownOutcome: false };
 
 /**
- * If somebody else has changed or finished a task in the meantime, it is refused. That is no failure, and the others are
- * still handled.
+ * Submits the command for each task. A rejection, caused by a concurrent change to the task, does not count as a
+ * failure or affect the other tasks.
  */
-async function actOn(tasks: readonly Task[], commandFor: CommandFor, { node, asked }: ApiContext): Promise<Acted> {
+async function submitBatch(
+  tasks: readonly Task[],
+  commandFor: CommandFor,
+  { node, requestContext }: ApiContext,
+): Promise<BatchResult> {
   const outcomes = await Promise.all(
-    tasks.map(async ({ taskId }) => ({ taskId, outcome: await node.submit(commandFor(taskId), asked) })),
+    tasks.map(async ({ taskId }) => ({ taskId, outcome: await node.submit(commandFor(taskId), requestContext) })),
   );
   return {
     done: outcomes.filter(({ outcome }) => outcome.outcome === 'committed').length,
     failed: outcomes.flatMap(({ taskId, outcome }) =>
-      isNoRefusal(outcome) ? [{ taskId, error: failedSubmit(outcome) }] : [],
+      isSubmitFailure(outcome) ? [{ taskId, error: submitError(outcome) }] : [],
     ),
-    isUnsure: outcomes.some(({ outcome }) => outcome.outcome === 'unknown'),
+    hasUnknownOutcome: outcomes.some(({ outcome }) => outcome.outcome === 'unknown'),
   };
 }
 
-const isNoRefusal = (
+const isSubmitFailure = (
   outcome: SubmitOutcome,
 ): outcome is Extract<SubmitOutcome, { outcome: 'unavailable' | 'unknown' }> =>
   outcome.outcome === 'unavailable' || outcome.outcome === 'unknown';
 
-export const bulkActions: readonly Operation[] = Object.entries(VERBS).map(([name, verb]) => action(name, verb));
+export const bulkActionRoutes: readonly ApiRoute[] = Object.entries(BULK_ACTIONS).map(([name, bulkAction]) =>
+  createBulkActionRoute(name, bulkAction),
+);

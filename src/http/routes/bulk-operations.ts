@@ -9,25 +9,29 @@ import { problemSchema, taskSchema } from '../answers/answer-schema.ts';
 import {
   type ApiError,
   apiError,
-  failedSubmit,
   fieldError,
-  problemJson,
   refusalError,
+  submitError,
+  toProblemJson,
   unavailableError,
 } from '../answers/api-error.ts';
-import { fieldName, taskJson } from '../answers/task-json.ts';
-import { BULK_SLICE_TASKS, BULK_SLICES_AT_ONCE, BULK_TASKS_MAX, PAGE_CHARS_MAX } from '../limits.ts';
-import type { ApiContext, Operation } from '../operation.ts';
-import { itemsAt, type JsonBody, tooBroadAt } from '../requests/json-body.ts';
-import { fieldErrors, schemaChecks } from '../requests/schema-checks.ts';
-import { IDEMPOTENCY_HEADER, keyForm, readIdempotency, TRACE_HEADER, traceIn } from '../requests/shared-parameters.ts';
-import { draftTask, inWords } from '../requests/task-draft.ts';
+import { apiFieldName, taskJson } from '../answers/task-json.ts';
+import { BULK_BATCH_TASKS, BULK_BATCHES_IN_FLIGHT_MAX, BULK_TASKS_MAX, PAGE_CHARS_MAX } from '../limits.ts';
+import type { ApiContext, ApiRoute } from '../operation.ts';
+import { findOversizedContainer, type JsonBody, rawJsonItemsAt } from '../requests/json-body.ts';
+import { lazyValidatorCompiler, toFieldErrors } from '../requests/schema-checks.ts';
+import {
+  IDEMPOTENCY_HEADER,
+  idempotencyKeyFormat,
+  parseIdempotencyKey,
+  parseTraceparent,
+  TRACE_HEADER,
+} from '../requests/shared-parameters.ts';
+import { draftTask, formatFieldErrors } from '../requests/task-draft.ts';
 import { createTaskBody } from '../requests/task-schema.ts';
 import { lastRun } from './task-operations.ts';
 
-/**
- * Writes many tasks with one request. Tasks with a key are put, the others are created, and each has its own result.
- */
+/** Bulk writes. Tasks with a key are upserted, the others are created, and each task gets its own result. */
 
 const bulkBody = Type.Object(
   {
@@ -38,7 +42,7 @@ const bulkBody = Type.Object(
         'Each item is the body of a create request. A task with a key is created, changed or left unchanged, as with PUT.',
     }),
     idempotency_keys: Type.Optional(
-      Type.Array(Type.String(keyForm()), {
+      Type.Array(Type.String(idempotencyKeyFormat()), {
         maxItems: BULK_TASKS_MAX,
         uniqueItems: true,
         description:
@@ -68,19 +72,24 @@ const resultSchema = Type.Object(
   { additionalProperties: false },
 );
 
-const fitsTask = schemaChecks({ schema: createTaskBody, method: 'POST', url: '/v1/tasks', httpPart: 'body' });
+const validateTaskBody = lazyValidatorCompiler({
+  schema: createTaskBody,
+  method: 'POST',
+  url: '/v1/tasks',
+  httpPart: 'body',
+});
 
-/** The same checks as for a single new task. */
-function readTask(
+/** Validates one item like the body of a single create request, and builds its command. */
+function parseWriteCommand(
   json: JsonBody,
   { defaults, rules }: ApiContext,
   traced: Pick<TaskDraft, 'trace'>,
 ): Result<WriteCommand, ApiError> {
-  const broadAt = tooBroadAt(json.value);
-  if (broadAt !== null) return refused(apiError('validation_failed', `${broadAt} has too many members`));
-  if (fitsTask(json.value) !== true) {
-    const errors = fieldErrors(fitsTask.errors ?? []);
-    return refused(apiError('validation_failed', inWords(errors), errors));
+  const oversizedPath = findOversizedContainer(json.value);
+  if (oversizedPath !== null) return refused(apiError('validation_failed', `${oversizedPath} has too many members`));
+  if (validateTaskBody(json.value) !== true) {
+    const errors = toFieldErrors(validateTaskBody.errors ?? []);
+    return refused(apiError('validation_failed', formatFieldErrors(errors), errors));
   }
   const read = draftTask(json, defaults, rules);
   if (!read.ok) return read;
@@ -93,33 +102,33 @@ function readTask(
   );
 }
 
-function answered({ result, changed, isOver: over }: PutResult, taskId: string | null, task?: string): string {
-  const told = JSON.stringify({
+function resultJson({ result, changed, isOver: over }: PutResult, taskId: string | null, task?: string): string {
+  const serialized = JSON.stringify({
     result,
     task_id: over === true ? null : taskId,
-    changed: changed.map(fieldName),
+    changed: changed.map(apiFieldName),
     over,
   });
-  return task === undefined ? told : `${told.slice(0, -1)},"task":${task}}`;
+  return task === undefined ? serialized : `${serialized.slice(0, -1)},"task":${task}}`;
 }
 
 const refusedJson = (error: ApiError): string =>
-  `{"result":"refused","task_id":${JSON.stringify(error.taskId)},"changed":[],"error":${problemJson(error)}}`;
+  `{"result":"refused","task_id":${JSON.stringify(error.taskId)},"changed":[],"error":${toProblemJson(error)}}`;
 
 function outcomeJson(outcome: BulkItemOutcome, tasks: ReadonlyMap<TaskId, string>): string {
-  if (outcome.outcome !== 'committed') return refusedJson(failedSubmit(outcome));
+  if (outcome.outcome !== 'committed') return refusedJson(submitError(outcome));
   const { taskId, put, created } = outcome;
-  return answered(put ?? { result: created ? 'created' : 'unchanged', changed: [] }, taskId, tasks.get(taskId));
+  return resultJson(put ?? { result: created ? 'created' : 'unchanged', changed: [] }, taskId, tasks.get(taskId));
 }
 
-const writeTasks: Operation = {
+const writeTasks: ApiRoute = {
   id: 'writeTasks',
   method: 'POST',
   path: '/v1/tasks/bulk',
   summary: 'Create or change many tasks with one request',
-  takesMany: true,
+  isBulk: true,
   body: bulkBody,
-  headers: [{ ...IDEMPOTENCY_HEADER, form: keyForm(`/${BULK_TASKS_MAX - 1}`) }, TRACE_HEADER],
+  headers: [{ ...IDEMPOTENCY_HEADER, form: idempotencyKeyFormat(`/${BULK_TASKS_MAX - 1}`) }, TRACE_HEADER],
   success: {
     status: 200,
     description: 'The result for each task, in the same order. If one task is refused, the others are still written.',
@@ -131,137 +140,146 @@ const writeTasks: Operation = {
     const { tasks, dry_run: isDryRun = false, idempotency_keys: keys } = json.value as Static<typeof bulkBody>;
     if (keys !== undefined && keys.length !== tasks.length)
       return fieldError('validation_failed', '/idempotency_keys', 'must have one key for each task');
-    const texts = itemsAt(json.text, ['tasks']);
-    // Each task has a key of its own, or gets one that is derived from the key of the request. So the whole request can
-    // be repeated.
-    const traced = traceIn(headers);
-    const given = headers['idempotency-key'];
+    const texts = rawJsonItemsAt(json.text, ['tasks']);
+    // Each task has its own idempotency key, supplied or derived from the request's key, so the entire request is safe
+    // to retry.
+    const traced = parseTraceparent(headers);
+    const keyHeader = headers['idempotency-key'];
     const idempotencyOf = (at: number) =>
       keys === undefined
-        ? readIdempotency(given, 'POST /v1/tasks/bulk', texts[at] ?? '', `/${at}`)
-        : readIdempotency(keys[at], 'POST /v1/tasks', texts[at] ?? '');
-    const room = { chars: keys === undefined ? 0 : PAGE_CHARS_MAX };
-    // The last one is the longest. It is refused before anything is written.
+        ? parseIdempotencyKey(keyHeader, 'POST /v1/tasks/bulk', texts[at] ?? '', `/${at}`)
+        : parseIdempotencyKey(keys[at], 'POST /v1/tasks', texts[at] ?? '');
+    const budget = { chars: keys === undefined ? 0 : PAGE_CHARS_MAX };
+    // The last derived key is the longest. Validate it before anything is written.
     const longest = idempotencyOf(tasks.length - 1);
     if (!longest.ok) return longest.error;
-    const slices: Promise<readonly string[] | ApiError>[] = [];
-    const underWay = new Set<string>();
-    for (let from = 0; from < tasks.length; from += BULK_SLICE_TASKS) {
-      const writes = tasks.slice(from, from + BULK_SLICE_TASKS).map((value, offset) => {
+    const batches: Promise<readonly string[] | ApiError>[] = [];
+    const inFlightKeys = new Set<string>();
+    for (let from = 0; from < tasks.length; from += BULK_BATCH_TASKS) {
+      const writes = tasks.slice(from, from + BULK_BATCH_TASKS).map((value, offset) => {
         const at = from + offset;
-        const write = readTask({ value, text: texts[at] ?? '' }, context, traced);
+        const write = parseWriteCommand({ value, text: texts[at] ?? '' }, context, traced);
         const idempotency = idempotencyOf(at);
         if (!write.ok || write.value.type !== 'CreateTask' || !idempotency.ok) return write;
         return ok({ ...write.value, idempotency: idempotency.value });
       });
-      for (const part of cutAtRepeats(writes, underWay)) {
-        if (part.repeats) await Promise.all(slices);
-        const slice = isDryRun ? rehearsed(part.writes, context) : written(part.writes, context, room);
-        // It is waited for below. If it fails until then, it must not count as an error that nobody handles.
-        slice.catch(() => {});
-        slices.push(slice);
-        await slices.at(-BULK_SLICES_AT_ONCE);
+      for (const group of splitAtRepeatedKeys(writes, inFlightKeys)) {
+        if (group.repeatsKey) await Promise.all(batches);
+        const batch = isDryRun ? dryRunWrites(group.writes, context) : submitWrites(group.writes, context, budget);
+        // The batch is awaited below. Until then, a failure must not become an unhandled rejection.
+        batch.catch(() => {});
+        batches.push(batch);
+        await batches.at(-BULK_BATCHES_IN_FLIGHT_MAX);
       }
       await othersTurn();
     }
     const items: string[] = [];
-    for (const told of await Promise.all(slices)) {
-      if ('failed' in told) return told;
-      items.push(...told);
+    for (const batchResult of await Promise.all(batches)) {
+      if ('failed' in batchResult) return batchResult;
+      items.push(...batchResult);
     }
     return { status: 200, body: `{"items":[${items.join(',')}]}` };
   },
 };
 
-interface Part {
-  /** Whether it begins with a key that came before. It has to wait for what was said then. */
-  readonly repeats: boolean;
+interface WriteGroup {
+  /**
+   * Whether the batch starts with a task key that an earlier batch also writes. It must then wait for the earlier
+   * batches.
+   */
+  readonly repeatsKey: boolean;
   readonly writes: Result<WriteCommand, ApiError>[];
 }
 
 /**
- * A task that is put twice gets what was said last, so the second time must not be compared with the task as it was
- * before the first. `underWay` has the keys since the last cut.
+ * Splits the writes at each repeated task key. The last write to a key wins, so it must be compared with the task's
+ * state after the earlier write. `inFlightKeys` holds the keys since the last split.
  */
-function cutAtRepeats(writes: readonly Result<WriteCommand, ApiError>[], underWay: Set<string>): readonly Part[] {
-  let part: Part = { repeats: false, writes: [] };
-  const parts = [part];
+function splitAtRepeatedKeys(
+  writes: readonly Result<WriteCommand, ApiError>[],
+  inFlightKeys: Set<string>,
+): readonly WriteGroup[] {
+  let group: WriteGroup = { repeatsKey: false, writes: [] };
+  const groups = [group];
   for (const write of writes) {
     const key = write.ok ? (write.value.draft.key ?? null) : null;
-    if (key !== null && underWay.has(key)) {
-      underWay.clear();
-      part = { repeats: true, writes: [] };
-      parts.push(part);
+    if (key !== null && inFlightKeys.has(key)) {
+      inFlightKeys.clear();
+      group = { repeatsKey: true, writes: [] };
+      groups.push(group);
     }
-    if (key !== null) underWay.add(key);
-    part.writes.push(write);
+    if (key !== null) inFlightKeys.add(key);
+    group.writes.push(write);
   }
-  return parts.filter((one) => one.writes.length > 0);
+  return groups.filter((one) => one.writes.length > 0);
 }
 
-async function written(
+async function submitWrites(
   writes: readonly Result<WriteCommand, ApiError>[],
-  { node, asked }: ApiContext,
-  room: Room,
+  { node, requestContext }: ApiContext,
+  budget: SizeBudget,
 ): Promise<string[]> {
-  const outcomes = await node.submitMany(commandsOf(writes), asked);
-  const tasks = await wholeTasks(outcomes, node, room);
-  return inOrder(writes, outcomes, (outcome) => outcomeJson(outcome, tasks));
+  const outcomes = await node.submitMany(validCommands(writes), requestContext);
+  const tasks = await serializeTasks(outcomes, node, budget);
+  return mergeResults(writes, outcomes, (outcome) => outcomeJson(outcome, tasks));
 }
 
-/** How much of the answer is left for whole tasks. A task can have become long since it was created. */
-interface Room {
+/** The remaining response size available for full tasks. A task may have grown since it was created. */
+interface SizeBudget {
   chars: number;
 }
 
-/** A task that could not be read is left out. Whoever asked can ask for it by its key. */
-async function wholeTasks(
+/**
+ * Serializes the written tasks until the budget is used up. A task that cannot be read is omitted; the client can fetch
+ * it by its key.
+ */
+async function serializeTasks(
   outcomes: readonly BulkItemOutcome[],
   node: ApiContext['node'],
-  room: Room,
+  budget: SizeBudget,
 ): Promise<ReadonlyMap<TaskId, string>> {
-  const whole = new Map<TaskId, string>();
+  const jsonById = new Map<TaskId, string>();
   const ids = outcomes.flatMap((one) => (one.outcome === 'committed' ? [one.taskId] : []));
-  if (room.chars <= 0) return whole;
+  if (budget.chars <= 0) return jsonById;
   const read = await Promise.all(ids.map((taskId) => node.readTask(taskId)));
   const tasks = read.flatMap((one) => (one.ok && one.value !== undefined ? [one.value] : []));
-  const seen = await node.readTaskViews(tasks, 1, 'stale');
-  for (const one of seen.ok ? seen.value : []) {
-    if (room.chars <= 0) break;
+  const views = await node.readTaskViews(tasks, 1, 'stale');
+  for (const one of views.ok ? views.value : []) {
+    if (budget.chars <= 0) break;
     const text = taskJson(one.task, lastRun(one));
-    room.chars -= text.length;
-    whole.set(one.task.taskId, text);
+    budget.chars -= text.length;
+    jsonById.set(one.task.taskId, text);
   }
-  return whole;
+  return jsonById;
 }
 
-async function rehearsed(
+async function dryRunWrites(
   writes: readonly Result<WriteCommand, ApiError>[],
-  { node, asked }: ApiContext,
+  { node, requestContext }: ApiContext,
 ): Promise<string[] | ApiError> {
-  const told = await node.dryRun(commandsOf(writes), asked);
-  if (!told.ok) return unavailableError(told.reason, told.retryAfterMs);
-  return inOrder(writes, told.value, (result) =>
-    result.ok ? answered(result.value, null) : refusedJson(refusalError(result.error)),
+  const dryRun = await node.dryRun(validCommands(writes), requestContext);
+  if (!dryRun.ok) return unavailableError(dryRun.reason, dryRun.retryAfterMs);
+  return mergeResults(writes, dryRun.value, (result) =>
+    result.ok ? resultJson(result.value, null) : refusedJson(refusalError(result.error)),
   );
 }
 
-const commandsOf = (writes: readonly Result<WriteCommand, ApiError>[]): readonly WriteCommand[] =>
+const validCommands = (writes: readonly Result<WriteCommand, ApiError>[]): readonly WriteCommand[] =>
   writes.flatMap((write) => (write.ok ? [write.value] : []));
 
-/** Puts the results of the node, which only saw what can be written, between those that were refused here. */
-function inOrder<T>(
+/** Merges the node's results for the valid writes with the local validation errors, in request order. */
+function mergeResults<T>(
   writes: readonly Result<WriteCommand, ApiError>[],
   results: readonly T[],
-  inJson: (result: T) => string,
+  toJson: (result: T) => string,
 ): string[] {
-  const left = results.values();
+  const remaining = results.values();
   return writes.map((write) => {
     if (!write.ok) return refusedJson(write.error);
-    const { value: result } = left.next();
+    const { value: result } = remaining.next();
     invariant(result !== undefined, 'I10', 'a task has no result');
-    return inJson(result);
+    return toJson(result);
   });
 }
 
-export const bulkOperations: readonly Operation[] = [writeTasks];
+export const bulkWriteRoutes: readonly ApiRoute[] = [writeTasks];

@@ -9,18 +9,18 @@ import type { Task, TaskId } from '../../tasks/task.ts';
 import { describeTaskName } from '../../tasks/task-name.ts';
 import {
   type ApiError,
+  adminOperationError,
   apiError,
-  failedOperation,
   fieldError,
   refusalError,
   unavailableError,
 } from '../answers/api-error.ts';
-import type { Answer, ApiContext, Operation } from '../operation.ts';
-import { readCalendar } from '../requests/calendar-days.ts';
+import type { ApiContext, ApiResponse, ApiRoute } from '../operation.ts';
+import { parseCalendar } from '../requests/calendar-days.ts';
 
-/** Calendars of days off, which tasks can name. */
+/** /v1/calendars: calendars of excluded days that tasks can reference. */
 
-const closed = { additionalProperties: false } as const;
+const noExtraProperties = { additionalProperties: false } as const;
 const name = Type.String({ description: 'The name of the calendar.' });
 const days = Type.Array(Type.String(), {
   description: 'Days such as `2027-01-01`, and ranges such as `2027-12-24/2027-12-26`.',
@@ -41,38 +41,41 @@ const params = {
   }),
 };
 
-const calendarJson = (whole: string, text: string) => ({
-  name: stripCalendarNamespace(whole),
-  namespace: whole.includes('/') ? whole.slice(0, whole.indexOf('/')) : null,
+const calendarJson = (qualifiedName: string, text: string) => ({
+  name: stripCalendarNamespace(qualifiedName),
+  namespace: qualifiedName.includes('/') ? qualifiedName.slice(0, qualifiedName.indexOf('/')) : null,
   days: text.split(','),
   last_day: text.slice(-10),
 });
 
-/** A list shows what was acknowledged before, also on a node that is a little behind. */
-async function calendarsOf(node: SchedulerNode): Promise<Calendars | ApiError> {
+/** Reads the calendars after a read barrier, so that a lagging node also returns every acknowledged change. */
+async function readCalendars(node: SchedulerNode): Promise<Calendars | ApiError> {
   const read = await node.readTask({ key: 'none' });
   return read.ok ? node.calendars().days : unavailableError(read.reason, read.retryAfterMs);
 }
 
 const isError = (read: Calendars | ApiError): read is ApiError => 'failed' in read && typeof read.failed === 'boolean';
 
-/** Days off concern all tasks that name them, so a token for some tasks cannot change them. */
-function refuseChange({ caller: { tags, namespace } }: ApiContext, named: string | undefined): ApiError | null {
+/** A calendar affects every task that references it, so a tag-scoped token may not change it. */
+function authorizeChange({ caller: { tags, namespace } }: ApiContext, named: string | undefined): ApiError | null {
   if (tags !== null) return apiError('forbidden', 'a calendar is for all tasks, and your token only reaches some');
   return namespace !== null && named === undefined ? refusalError(namespaceRefusal(namespace)) : null;
 }
 
-const FOLLOWED_LOOK_MS = 10;
-const FOLLOWED_MAX_MS = 2_000;
+const RESCHEDULE_POLL_INTERVAL_MS = 10;
+const RESCHEDULE_TIMEOUT_MS = 2_000;
 
-/** The next runs move right after the change. Whoever asks for them after this answer sees the new times. */
-async function untilFollowed(node: SchedulerNode, clock: Clock, whole: string): Promise<void> {
-  const untilMs = clock.monotonicMs() + FOLLOWED_MAX_MS;
-  while (node.calendars().changing.includes(whole) && clock.monotonicMs() < untilMs)
-    await new Promise<void>((looked) => clock.setTimer(FOLLOWED_LOOK_MS, looked));
+/**
+ * Waits until the next runs of the calendar's tasks are rescheduled, so that reads after this response see the new
+ * times.
+ */
+async function waitForReschedule(node: SchedulerNode, clock: Clock, qualifiedName: string): Promise<void> {
+  const deadlineMs = clock.monotonicMs() + RESCHEDULE_TIMEOUT_MS;
+  while (node.calendars().changing.includes(qualifiedName) && clock.monotonicMs() < deadlineMs)
+    await new Promise<void>((resolve) => clock.setTimer(RESCHEDULE_POLL_INTERVAL_MS, resolve));
 }
 
-const setCalendar: Operation = {
+const setCalendar: ApiRoute = {
   id: 'setCalendar',
   method: 'PUT',
   path: '/v1/calendars/{name}',
@@ -93,29 +96,29 @@ const setCalendar: Operation = {
     description: 'The calendar as it is kept. Days before last year are left out.',
     schema: Type.Object(
       { ...calendar, changed: Type.Boolean({ description: 'False if it had these days already.' }) },
-      closed,
+      noExtraProperties,
     ),
   },
   errors: ['operation_refused', 'feature_level_too_low', 'outcome_unknown'],
-  async handle({ params: { name: plain = '', namespace }, file }, context) {
-    const { node, asked, clock } = context;
-    const refusal = refuseName(plain) ?? refuseChange(context, namespace);
+  async handle({ params: { name: localName = '', namespace }, file }, context) {
+    const { node, requestContext, clock } = context;
+    const refusal = validateName(localName) ?? authorizeChange(context, namespace);
     if (refusal !== null) return refusal;
     if (file === undefined || file.length === 0)
       return apiError('body_missing', 'Send a list of days, or an .ics file, as the body.');
-    const read = readCalendar(file, clock.nowMs());
+    const read = parseCalendar(file, clock.nowMs());
     if (!read.ok) return fieldError('validation_failed', '', read.error.message);
-    const whole = qualifyCalendarName(namespace, plain);
+    const qualifiedName = qualifyCalendarName(namespace, localName);
     const text = serializeCalendarDays(read.value);
-    const outcome = await node.operate({ type: 'set-calendar', name: whole, days: text }, asked, null);
-    if (outcome.outcome !== 'done') return failedOperation(outcome);
-    await untilFollowed(node, clock, whole);
-    return { status: 200, body: JSON.stringify({ ...calendarJson(whole, text), changed: outcome.changed }) };
+    const outcome = await node.operate({ type: 'set-calendar', name: qualifiedName, days: text }, requestContext, null);
+    if (outcome.outcome !== 'done') return adminOperationError(outcome);
+    await waitForReschedule(node, clock, qualifiedName);
+    return { status: 200, body: JSON.stringify({ ...calendarJson(qualifiedName, text), changed: outcome.changed }) };
   },
 };
 
-const refuseName = (plain: string): ApiError | null =>
-  new RegExp(CALENDAR_NAME_PATTERN).test(plain)
+const validateName = (localName: string): ApiError | null =>
+  new RegExp(CALENDAR_NAME_PATTERN).test(localName)
     ? null
     : fieldError(
         'validation_failed',
@@ -123,10 +126,10 @@ const refuseName = (plain: string): ApiError | null =>
         'must begin with a letter, and have up to 63 more letters, digits, . - _',
       );
 
-const notFound = (plain: string): ApiError =>
-  apiError('calendar_not_found', `there is no calendar ${JSON.stringify(plain)}`);
+const notFound = (localName: string): ApiError =>
+  apiError('calendar_not_found', `there is no calendar ${JSON.stringify(localName)}`);
 
-const listCalendars: Operation = {
+const listCalendars: ApiRoute = {
   id: 'listCalendars',
   method: 'GET',
   path: '/v1/calendars',
@@ -134,38 +137,43 @@ const listCalendars: Operation = {
   success: {
     status: 200,
     description: 'All calendars that tasks here can name, sorted by name.',
-    schema: Type.Object({ items: Type.Array(Type.Object(calendar, closed)) }, closed),
+    schema: Type.Object({ items: Type.Array(Type.Object(calendar, noExtraProperties)) }, noExtraProperties),
   },
   errors: ['validation_failed'],
   async handle({ params: { namespace } }, { node }) {
-    const known = await calendarsOf(node);
-    if (isError(known)) return known;
-    const isSeen = (whole: string): boolean => !whole.includes('/') || whole.startsWith(`${namespace}/`);
-    const items = Object.entries(known).flatMap(([whole, text]) => (isSeen(whole) ? [calendarJson(whole, text)] : []));
+    const calendars = await readCalendars(node);
+    if (isError(calendars)) return calendars;
+    const isVisible = (qualifiedName: string): boolean =>
+      !qualifiedName.includes('/') || qualifiedName.startsWith(`${namespace}/`);
+    const items = Object.entries(calendars).flatMap(([qualifiedName, text]) =>
+      isVisible(qualifiedName) ? [calendarJson(qualifiedName, text)] : [],
+    );
     items.sort((one, other) => (one.name < other.name ? -1 : 1));
     return { status: 200, body: JSON.stringify({ items }) };
   },
 };
 
-const readOneCalendar: Operation = {
+const readOneCalendar: ApiRoute = {
   id: 'getCalendar',
   method: 'GET',
   path: '/v1/calendars/{name}',
   params,
   summary: 'Show the days of a calendar',
-  success: { status: 200, description: 'The calendar.', schema: Type.Object(calendar, closed) },
+  success: { status: 200, description: 'The calendar.', schema: Type.Object(calendar, noExtraProperties) },
   errors: ['calendar_not_found', 'validation_failed'],
-  async handle({ params: { name: plain = '', namespace } }, { node }) {
-    const known = await calendarsOf(node);
-    if (isError(known)) return known;
-    const whole = [qualifyCalendarName(namespace, plain), plain].find((one) => Object.hasOwn(known, one));
-    const text = whole === undefined ? undefined : known[whole];
-    if (whole === undefined || text === undefined) return notFound(plain);
-    return { status: 200, body: JSON.stringify(calendarJson(whole, text)) };
+  async handle({ params: { name: localName = '', namespace } }, { node }) {
+    const calendars = await readCalendars(node);
+    if (isError(calendars)) return calendars;
+    const qualifiedName = [qualifyCalendarName(namespace, localName), localName].find((one) =>
+      Object.hasOwn(calendars, one),
+    );
+    const text = qualifiedName === undefined ? undefined : calendars[qualifiedName];
+    if (qualifiedName === undefined || text === undefined) return notFound(localName);
+    return { status: 200, body: JSON.stringify(calendarJson(qualifiedName, text)) };
   },
 };
 
-const removeCalendar: Operation = {
+const removeCalendar: ApiRoute = {
   id: 'removeCalendar',
   method: 'DELETE',
   path: '/v1/calendars/{name}',
@@ -174,47 +182,60 @@ const removeCalendar: Operation = {
   success: {
     status: 200,
     description: 'It is removed.',
-    schema: Type.Object({ name, removed: Type.Boolean({ description: 'Always true.' }) }, closed),
+    schema: Type.Object({ name, removed: Type.Boolean({ description: 'Always true.' }) }, noExtraProperties),
   },
   errors: ['calendar_not_found', 'validation_failed', 'operation_refused', 'feature_level_too_low', 'outcome_unknown'],
-  async handle({ params: { name: plain = '', namespace } }, context): Promise<Answer | ApiError> {
-    const { node, asked } = context;
-    const refusal = refuseChange(context, namespace);
+  async handle({ params: { name: localName = '', namespace } }, context): Promise<ApiResponse | ApiError> {
+    const { node, requestContext } = context;
+    const refusal = authorizeChange(context, namespace);
     if (refusal !== null) return refusal;
-    const whole = qualifyCalendarName(namespace, plain);
-    const known = await calendarsOf(node);
-    if (isError(known)) return known;
-    if (!Object.hasOwn(known, whole)) return notFound(plain);
-    const used = await refuseUsed(whole, known, node);
-    if (used !== null) return used;
-    const outcome = await node.operate({ type: 'remove-calendar', name: whole }, asked, null);
-    if (outcome.outcome !== 'done') return failedOperation(outcome);
-    return { status: 200, body: JSON.stringify({ name: plain, removed: true }) };
+    const qualifiedName = qualifyCalendarName(namespace, localName);
+    const calendars = await readCalendars(node);
+    if (isError(calendars)) return calendars;
+    if (!Object.hasOwn(calendars, qualifiedName)) return notFound(localName);
+    const inUseError = await checkNotInUse(qualifiedName, calendars, node);
+    if (inUseError !== null) return inUseError;
+    const outcome = await node.operate({ type: 'remove-calendar', name: qualifiedName }, requestContext, null);
+    if (outcome.outcome !== 'done') return adminOperationError(outcome);
+    return { status: 200, body: JSON.stringify({ name: localName, removed: true }) };
   },
 };
 
-const LOOKED_AT = 1_000;
+const SCAN_BATCH_SIZE = 1_000;
 
-/** Without its calendar, a task would run on days that are meant to be off. */
-async function refuseUsed(whole: string, known: Calendars, node: SchedulerNode): Promise<ApiError | null> {
+/**
+ * Rejects the removal of a calendar that an unfinished task references. The task would otherwise run on the excluded
+ * days.
+ */
+async function checkNotInUse(
+  qualifiedName: string,
+  calendars: Calendars,
+  node: SchedulerNode,
+): Promise<ApiError | null> {
   for (let after: TaskId | null = null; ; ) {
-    const read: ReadOutcome<readonly Task[]> = await node.listTasks({ calendar: whole }, after, LOOKED_AT);
+    const read: ReadOutcome<readonly Task[]> = await node.listTasks(
+      { calendar: qualifiedName },
+      after,
+      SCAN_BATCH_SIZE,
+    );
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
-    // A calendar of the same name in the namespace of a task comes first.
-    const user = read.value.find(({ finishedAtMs, definition: { schedule } }) => {
+    // A calendar in the task's namespace shadows a global calendar of the same name.
+    const referencingTask = read.value.find(({ finishedAtMs, definition: { schedule } }) => {
       const named = schedule.kind === 'once' ? undefined : schedule.within?.except?.calendars;
       return (
         finishedAtMs === null &&
-        named?.some((one) => (Object.hasOwn(known, one) ? one : stripCalendarNamespace(one)) === whole)
+        named?.some((one) => (Object.hasOwn(calendars, one) ? one : stripCalendarNamespace(one)) === qualifiedName)
       );
     });
-    if (user !== undefined) {
-      const named = describeTaskName(user.definition.key === undefined ? user.taskId : { key: user.definition.key });
+    if (referencingTask !== undefined) {
+      const named = describeTaskName(
+        referencingTask.definition.key === undefined ? referencingTask.taskId : { key: referencingTask.definition.key },
+      );
       return apiError('operation_refused', `the task with ${named} names this calendar in "except": change it first`);
     }
-    if (read.value.length < LOOKED_AT) return null;
+    if (read.value.length < SCAN_BATCH_SIZE) return null;
     after = read.value.at(-1)?.taskId ?? null;
   }
 }
 
-export const calendarOperations: readonly Operation[] = [setCalendar, listCalendars, readOneCalendar, removeCalendar];
+export const calendarRoutes: readonly ApiRoute[] = [setCalendar, listCalendars, readOneCalendar, removeCalendar];

@@ -5,14 +5,14 @@ import { VERBS } from '../../control/verbs.ts';
 import { ok, type Result } from '../../result.ts';
 import type { CommandId } from '../../tasks/command.ts';
 import { COMMAND_RESULT_RETENTION_MS } from '../../tasks/limits.ts';
-import { type ApiError, apiError, outcomeUnknown, unavailableError } from '../answers/api-error.ts';
-import { CATALOGUE } from '../answers/error-catalogue.ts';
-import type { ApiRequest, HeaderParameter, Operation } from '../operation.ts';
-import { keyForm, readIdempotency } from '../requests/shared-parameters.ts';
+import { type ApiError, apiError, outcomeUnknownError, unavailableError } from '../answers/api-error.ts';
+import { ERROR_CATALOGUE } from '../answers/error-catalogue.ts';
+import type { ApiRequest, ApiRoute, HeaderParameter } from '../operation.ts';
+import { idempotencyKeyFormat, parseIdempotencyKey } from '../requests/shared-parameters.ts';
 
-/** /v1/cluster: the state of the cluster, and a route for each operation of src/control. */
+/** /v1/cluster: the cluster status, and one route for each admin operation. */
 
-const readCluster: Operation = {
+const readCluster: ApiRoute = {
   id: 'readCluster',
   method: 'GET',
   path: '/v1/cluster',
@@ -22,61 +22,74 @@ const readCluster: Operation = {
   handle: (_request, { node, host }) => ({ status: 200, body: JSON.stringify(statusJson(node, host)) }),
 };
 
-/** Unlike the header for new tasks: keys are remembered for a shorter time, and reusing one is never refused. */
-const REPEATING_HEADER: HeaderParameter = {
+/**
+ * The Idempotency-Key of admin operations. Unlike keys for new tasks, it is retained for a shorter time, and reuse is
+ * never rejected.
+ */
+const ADMIN_IDEMPOTENCY_HEADER: HeaderParameter = {
   name: 'Idempotency-Key',
   description: `Makes the operation safe to repeat for ${COMMAND_RESULT_RETENTION_MS / 60_000} minutes: the same request with the same key is carried out only once. After that time, or with a different body, it counts as a new operation.`,
-  form: keyForm(),
+  form: idempotencyKeyFormat(),
 };
 
-export function operationOf(verb: Verb): Operation {
-  const { name, access, summary, input, output, errors } = verb;
-  const reads = access === 'read';
+export function createAdminRoute(operation: Verb): ApiRoute {
+  const { name, access, summary, input, output, errors } = operation;
+  const isRead = access === 'read';
   const hasInput = Object.keys(input.properties).length > 0;
   return {
     id: `${camelCase(name)}Cluster`,
-    method: reads ? 'GET' : 'POST',
+    method: isRead ? 'GET' : 'POST',
     path: `/v1/cluster/${name}`,
     summary,
-    role: verb.role ?? (reads ? 'viewer' : 'operator'),
-    ...(verb.ofAllTasks === true ? { ofAllTasks: true as const } : {}),
-    ...(reads ? (hasInput ? { query: asQuery(input) } : {}) : { body: input, headers: [REPEATING_HEADER] }),
-    ...(reads || needsBody(input) ? {} : { bodyOptional: true as const }),
+    role: operation.role ?? (isRead ? 'viewer' : 'operator'),
+    ...(operation.ofAllTasks === true ? { coversAllTasks: true as const } : {}),
+    ...(isRead
+      ? hasInput
+        ? { query: toQuerySchema(input) }
+        : {}
+      : { body: input, headers: [ADMIN_IDEMPOTENCY_HEADER] }),
+    ...(isRead || needsBody(input) ? {} : { bodyOptional: true as const }),
     success: {
       status: 200,
-      description: verb.answer ?? (reads ? 'The current state.' : 'The operation is done.'),
+      description: operation.answer ?? (isRead ? 'The current state.' : 'The operation is done.'),
       schema: output,
     },
-    errors: reads ? errors : [...errors, 'idempotency_key_refused'],
-    async handle(request, { node, asked, host, rules }) {
-      const requestId = reads ? ok(null) : requestIdOf(request, verb);
+    errors: isRead ? errors : [...errors, 'idempotency_key_refused'],
+    async handle(request, { node, requestContext, host, rules }) {
+      const requestId = isRead ? ok(null) : requestIdOf(request, operation);
       if (!requestId.ok) return requestId.error;
-      const given = reads ? fromQuery(request.query, input) : ((request.json?.value ?? {}) as VerbInput);
-      const outcome = await verb.run(given, { node, asked, host, rules, requestId: requestId.value });
-      return outcome.ok ? { status: 200, body: JSON.stringify(outcome.result) } : errorOf(outcome.error);
+      const inputValues = isRead ? parseQueryInput(request.query, input) : ((request.json?.value ?? {}) as VerbInput);
+      const outcome = await operation.run(inputValues, {
+        node,
+        asked: requestContext,
+        host,
+        rules,
+        requestId: requestId.value,
+      });
+      return outcome.ok ? { status: 200, body: JSON.stringify(outcome.result) } : toApiError(outcome.error);
     },
   };
 }
 
 function requestIdOf({ headers, json }: ApiRequest, { name }: Verb): Result<CommandId | null, ApiError> {
-  const key = readIdempotency(headers['idempotency-key'], `POST /v1/cluster/${name}`, json?.text ?? '');
+  const key = parseIdempotencyKey(headers['idempotency-key'], `POST /v1/cluster/${name}`, json?.text ?? '');
   if (!key.ok) return key;
   // The id includes the fingerprint, so the same key with a different request is a different operation.
   return ok(key.value === null ? null : (`key/${key.value.fingerprint}/${key.value.key}` as CommandId));
 }
 
-function errorOf({ code, detail, retryAfterMs, taskId }: ControlError): ApiError {
-  if (code === 'outcome_unknown') return { ...outcomeUnknown(taskId ?? null), detail };
+function toApiError({ code, detail, retryAfterMs, taskId }: ControlError): ApiError {
+  if (code === 'outcome_unknown') return { ...outcomeUnknownError(taskId ?? null), detail };
   if (retryAfterMs === undefined) return apiError(code, detail);
-  return { ...unavailableError('no_leader', retryAfterMs), code, detail: CATALOGUE[code].meaning };
+  return { ...unavailableError('no_leader', retryAfterMs), code, detail: ERROR_CATALOGUE[code].meaning };
 }
 
 const camelCase = (name: string): string => name.replace(/-(\w)/g, (_, letter: string) => letter.toUpperCase());
 
 const needsBody = (input: TObject): boolean => (input.required ?? []).length > 0;
 
-/** Query parameters are texts, so numbers are parsed from them. */
-function asQuery(input: TObject): TSchema {
+/** Builds the query schema of a read operation. Its numeric inputs arrive as strings. */
+function toQuerySchema(input: TObject): TSchema {
   const texts = Object.entries(input.properties).map(([name, schema]) => {
     const { description } = schema as { readonly description?: string };
     const text = Type.String({ pattern: '^[0-9]{1,15}$', ...(description === undefined ? {} : { description }) });
@@ -85,7 +98,7 @@ function asQuery(input: TObject): TSchema {
   return Type.Object(Object.fromEntries(texts), { additionalProperties: false });
 }
 
-function fromQuery(query: Readonly<Record<string, string>>, input: TObject): VerbInput {
+function parseQueryInput(query: Readonly<Record<string, string>>, input: TObject): VerbInput {
   const bounds = input.properties as Readonly<Record<string, { readonly maximum?: number } | undefined>>;
   const numbers = Object.entries(query).map(([name, text]) => {
     const max = bounds[name]?.maximum;
@@ -94,7 +107,7 @@ function fromQuery(query: Readonly<Record<string, string>>, input: TObject): Ver
   return Object.fromEntries(numbers);
 }
 
-export const clusterOperations: readonly Operation[] = [
+export const clusterRoutes: readonly ApiRoute[] = [
   readCluster,
-  ...VERBS.filter(({ name }) => name !== 'status').map(operationOf),
+  ...VERBS.filter(({ name }) => name !== 'status').map(createAdminRoute),
 ];

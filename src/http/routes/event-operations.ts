@@ -12,17 +12,17 @@ import {
   EVENT_HEARTBEAT_MS,
   EVENT_RETRY_MS,
   EVENTS_RETRY_AFTER_MS,
-  EVENTS_STUCK_MS,
-  TOKEN_LOOK_MS,
+  EVENTS_STALL_TIMEOUT_MS,
+  TOKEN_POLL_INTERVAL_MS,
 } from '../limits.ts';
-import type { AnswerStream, ApiRequest, Operation } from '../operation.ts';
-import { idOfNamed, noSuchTask } from '../requests/task-name.ts';
+import type { ApiRequest, ApiRoute, ResponseStream } from '../operation.ts';
+import { resolveTaskId, taskNotFoundError } from '../requests/task-name.ts';
 
-/** The live events of the cluster. */
+/** /v1/events: the live event stream of the cluster. */
 
 const ONE_KIND = `(${EVENT_KINDS.join('|')})`;
 
-const readEvents: Operation = {
+const readEvents: ApiRoute = {
   id: 'readEvents',
   method: 'GET',
   path: '/v1/events',
@@ -65,105 +65,111 @@ const readEvents: Operation = {
   },
   errors: ['task_not_found', 'event_id_refused', 'too_many_subscribers', 'starting', 'stopping'],
   async handle(request, { node, clock, caller }) {
-    const filter = await filterOf(request, node);
+    const filter = await parseEventFilter(request, node);
     if (!filter.ok) return filter.error;
-    const stream = new EventStream(clock, filter.value, caller.isRevocable ? () => caller.isStill() : null);
-    const subscribed = node.feed.subscribe(afterOf(request), stream);
-    if (!subscribed.ok) return refusalOf(subscribed.error);
+    const stream = new EventStream(clock, filter.value, caller.isRevocable ? () => caller.isStillValid() : null);
+    const subscribed = node.feed.subscribe(parseResumePosition(request), stream);
+    if (!subscribed.ok) return toSubscribeError(subscribed.error);
     return {
       status: 200,
       contentType: 'text/event-stream; charset=utf-8',
-      // With this header, proxies pass on each event immediately.
+      // `x-accel-buffering` disables proxy buffering, so each event is forwarded immediately.
       headers: { 'cache-control': 'no-store', 'x-accel-buffering': 'no' },
-      stream: (to) => stream.begin(subscribed.value, to),
+      stream: (output) => stream.start(subscribed.value, output),
     };
   },
 };
 
-function afterOf({ query, headers }: ApiRequest): EventStartPosition {
+function parseResumePosition({ query, headers }: ApiRequest): EventStartPosition {
   // A browser that reconnects repeats the original URL, but sends the newer id in this header.
-  const given = headers['last-event-id'];
-  const after = typeof given === 'string' && given !== '' ? given : query.after;
+  const lastEventId = headers['last-event-id'];
+  const after = typeof lastEventId === 'string' && lastEventId !== '' ? lastEventId : query.after;
   if (after === undefined) return 'now';
   return after === 'oldest' ? after : { id: after };
 }
 
-async function filterOf(
+async function parseEventFilter(
   { query }: ApiRequest,
   node: SchedulerNode,
 ): Promise<Result<(event: FeedEvent) => boolean, ApiError>> {
   const name = query.task_id === undefined ? undefined : parseTaskName(query.task_id);
-  if (name === null) return refused(noSuchTask(name));
-  const taskId = name === undefined ? null : await idOfNamed(name, node);
+  if (name === null) return refused(taskNotFoundError(name));
+  const taskId = name === undefined ? null : await resolveTaskId(name, node);
   if (taskId !== null && typeof taskId !== 'string') return refused(taskId);
   const kinds = query.kind === undefined ? null : new Set(query.kind.split(',').map((kind) => kind.trim()));
   return ok((event) => (kinds === null || kinds.has(event.kind)) && (taskId === null || event.taskId === taskId));
 }
 
-function refusalOf(why: SubscribeRefusal): ApiError {
-  switch (why) {
+function toSubscribeError(reason: SubscribeRefusal): ApiError {
+  switch (reason) {
     case 'malformed':
       return eventIdRefused('the id does not come from this API');
     case 'foreign':
       return eventIdRefused('the id comes from another cluster');
     case 'too_many_subscribers':
       return {
-        ...apiError(why, `${SUBSCRIBERS_MAX} readers already follow this node, which is the limit`),
+        ...apiError(reason, `${SUBSCRIBERS_MAX} readers already follow this node, which is the limit`),
         headers: { 'retry-after': String(EVENTS_RETRY_AFTER_MS / 1_000) },
       };
     case 'starting':
     case 'stopping':
-      return unavailableError(why, EVENTS_RETRY_AFTER_MS);
+      return unavailableError(reason, EVENTS_RETRY_AFTER_MS);
   }
 }
 
 const eventIdRefused = (detail: string): ApiError =>
   apiError('event_id_refused', detail, [{ path: '/after', message: 'must be the id of an event, or oldest' }]);
 
-export const eventOperations: readonly Operation[] = [readEvents];
+export const eventRoutes: readonly ApiRoute[] = [readEvents];
 
 /**
- * One reader of `/v1/events`, as Server-Sent Events (WHATWG HTML §9.2). If the client reads too slowly, the feed waits
- * at its place and the socket holds at most one batch. After EVENTS_STUCK_MS, the connection is closed. Heartbeats also
- * carry the current id, so that a reader with a narrow filter does not have to start far behind when it reconnects.
+ * Streams the event feed to one subscriber of `/v1/events` as Server-Sent Events (WHATWG HTML §9.2).
+ *
+ * Backpressure: if the client reads too slowly, the subscription pauses, and the socket buffers at most one batch. The
+ * connection is closed after `EVENTS_STALL_TIMEOUT_MS`. Heartbeats carry the current event ID, so that a subscriber
+ * with a narrow filter does not resume from far behind when it reconnects.
  */
 export class EventStream implements EventSubscriber {
   readonly wants: (event: FeedEvent) => boolean;
   readonly #clock: Clock;
-  readonly #isStill: (() => boolean) | null;
+  readonly #isTokenValid: (() => boolean) | null;
   #subscription: EventSubscription | null = null;
-  #to: AnswerStream | null = null;
+  #output: ResponseStream | null = null;
   #heartbeat: Timer | null = null;
-  #look: Timer | null = null;
-  #stuck: Timer | null = null;
+  #tokenTimer: Timer | null = null;
+  #stallTimer: Timer | null = null;
 
-  /** `isStill` tells whether the reader's token still works. Null if it cannot end. */
-  constructor(clock: Clock, wants: (event: FeedEvent) => boolean, isStill: (() => boolean) | null = null) {
+  /**
+   * `isTokenValid` reports whether the subscriber's token is still valid. It is null if the token cannot be revoked or
+   * expire.
+   */
+  constructor(clock: Clock, wants: (event: FeedEvent) => boolean, isTokenValid: (() => boolean) | null = null) {
     this.#clock = clock;
     this.wants = wants;
-    this.#isStill = isStill;
+    this.#isTokenValid = isTokenValid;
   }
 
-  begin(subscription: EventSubscription, to: AnswerStream): void {
+  start(subscription: EventSubscription, output: ResponseStream): void {
     this.#subscription = subscription;
-    this.#to = to;
-    to.onDrained(() => this.#drained());
+    this.#output = output;
+    output.onDrained(() => this.#onDrained());
     this.#write(`retry: ${EVENT_RETRY_MS}\nid: ${subscription.id}\n\n`);
-    this.#beat();
-    if (this.#isStill !== null) this.#lookLater();
-    // This must come last: if the client has already gone, the function is called immediately and cleans up everything
-    // that was started above.
-    to.onClosed(() => this.#over());
+    this.#scheduleHeartbeat();
+    if (this.#isTokenValid !== null) this.#scheduleTokenPoll();
+    // Register this last: if the client has already disconnected, the callback runs immediately and cleans up
+    // everything started above.
+    output.onClosed(() => this.#cleanUp());
   }
 
   events(events: readonly FeedEvent[]): void {
-    if (this.#isStill?.() === false) {
+    if (this.#isTokenValid?.() === false) {
       this.ended('token');
       return;
     }
     let text = '';
     for (const event of events) {
-      // A run that was claimed ahead is told after newer events. Its id must not take the client back to its place.
+      // A preclaimed run is published after newer events. Omit its ID, which would move the client's resume position
+      // backwards.
       const id = event.visibleAtMs === null ? `id: ${event.id}\n` : '';
       text += `${id}event: ${event.kind}\ndata: ${event.text}\n\n`;
     }
@@ -171,57 +177,57 @@ export class EventStream implements EventSubscriber {
   }
 
   gap({ id, reason }: Parameters<EventSubscriber['gap']>[0]): void {
-    const data = { id, kind: 'gap', reason, detail: GAP_IN_WORDS[reason] };
+    const data = { id, kind: 'gap', reason, detail: GAP_DESCRIPTIONS[reason] };
     this.#write(`id: ${id}\nevent: gap\ndata: ${JSON.stringify(data)}\n\n`);
   }
 
-  ended(why: 'stopping' | 'storage_failed' | 'token'): void {
-    this.#write(`event: end\ndata: ${JSON.stringify({ kind: 'end', reason: why })}\n\n`);
-    this.#to?.end();
-    this.#over();
+  ended(reason: 'stopping' | 'storage_failed' | 'token'): void {
+    this.#write(`event: end\ndata: ${JSON.stringify({ kind: 'end', reason })}\n\n`);
+    this.#output?.end();
+    this.#cleanUp();
   }
 
   #write(text: string): void {
-    if (this.#to === null || this.#to.write(text) || this.#stuck !== null) return;
+    if (this.#output === null || this.#output.write(text) || this.#stallTimer !== null) return;
     this.#subscription?.pause();
-    this.#stuck = this.#clock.setTimer(EVENTS_STUCK_MS, () => {
+    this.#stallTimer = this.#clock.setTimer(EVENTS_STALL_TIMEOUT_MS, () => {
       this.#subscription?.close('slow');
-      this.#to?.cutOff();
-      this.#over();
+      this.#output?.destroy();
+      this.#cleanUp();
     });
   }
 
-  #drained(): void {
-    this.#stuck?.cancel();
-    this.#stuck = null;
+  #onDrained(): void {
+    this.#stallTimer?.cancel();
+    this.#stallTimer = null;
     this.#subscription?.resume();
   }
 
-  #beat(): void {
+  #scheduleHeartbeat(): void {
     this.#heartbeat = this.#clock.setTimer(EVENT_HEARTBEAT_MS, () => {
-      if (this.#stuck === null) this.#write(`: heartbeat\nid: ${this.#subscription?.id ?? ''}\n\n`);
-      this.#beat();
+      if (this.#stallTimer === null) this.#write(`: heartbeat\nid: ${this.#subscription?.id ?? ''}\n\n`);
+      this.#scheduleHeartbeat();
     });
   }
 
-  /** A stream may be silent for long, and should end all the same. */
-  #lookLater(): void {
-    this.#look = this.#clock.setTimer(TOKEN_LOOK_MS, () => {
-      if (this.#isStill?.() === false) this.ended('token');
-      else this.#lookLater();
+  /** Polls the token, so that an idle stream also ends when its token is revoked. */
+  #scheduleTokenPoll(): void {
+    this.#tokenTimer = this.#clock.setTimer(TOKEN_POLL_INTERVAL_MS, () => {
+      if (this.#isTokenValid?.() === false) this.ended('token');
+      else this.#scheduleTokenPoll();
     });
   }
 
-  #over(): void {
-    this.#look?.cancel();
+  #cleanUp(): void {
+    this.#tokenTimer?.cancel();
     this.#subscription?.close('done');
     this.#heartbeat?.cancel();
-    this.#stuck?.cancel();
-    this.#to = null;
+    this.#stallTimer?.cancel();
+    this.#output = null;
   }
 }
 
-const GAP_IN_WORDS = {
+const GAP_DESCRIPTIONS = {
   forgotten: 'events after this id are missing, because they are no longer in the log of this node',
   replaced: 'the log of this node has a different entry at this id, so events may be missing',
 } as const;

@@ -1,44 +1,44 @@
 import { taskHistoryOf } from '../../tasks/evolve.ts';
-import { executionSchema, pageOf, recordSchema } from '../answers/answer-schema.ts';
+import { executionSchema, pageSchema, taskRecordSchema } from '../answers/answer-schema.ts';
 import { apiError, unavailableError } from '../answers/api-error.ts';
-import { executionJson, pageJson, recordJson, wholeExecutionJson } from '../answers/task-json.ts';
-import type { Operation } from '../operation.ts';
+import { executionDetailJson, executionJson, pageJson, taskRecordJson } from '../answers/task-json.ts';
+import type { ApiRoute } from '../operation.ts';
 import {
-  EXECUTION_PAGE,
-  executionCursor,
-  pageAnswer,
-  pageQuery,
-  readExecutionCursor,
-  readPage,
+  decodeExecutionCursor,
+  EXECUTION_PAGE_LIMITS,
+  encodeExecutionCursor,
+  pageQuerySchema,
+  pageResponse,
+  parsePageQuery,
 } from '../requests/page.ts';
 import { consistencyOf, consistencyQuery } from '../requests/shared-parameters.ts';
-import { findTask, findTaskId, notFound } from '../requests/task-name.ts';
+import { findTask, findTaskId, requestedTaskNotFound } from '../requests/task-name.ts';
 
-/** The history of a task: its executions with their attempts, and the events of the task itself. */
+/** Routes for the history of a task: its executions with their attempts, and its own events. */
 
-const listExecutions: Operation = {
+const listExecutions: ApiRoute = {
   id: 'listExecutions',
   method: 'GET',
   path: '/v1/tasks/{task_id}/executions',
   summary: 'List the executions of a task with their attempts, newest first',
-  query: pageQuery(EXECUTION_PAGE),
-  success: { status: 200, description: 'One page.', schema: pageOf(executionSchema) },
+  query: pageQuerySchema(EXECUTION_PAGE_LIMITS),
+  success: { status: 200, description: 'One page.', schema: pageSchema(executionSchema) },
   errors: ['task_not_found', 'cursor_refused'],
   async handle(request, { node }) {
     const { query } = request;
     const taskId = await findTaskId(request, node, consistencyOf(query));
     if (typeof taskId !== 'string') return taskId;
-    const page = readPage(query, EXECUTION_PAGE, readExecutionCursor);
+    const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeExecutionCursor);
     if (!page.ok) return page.error;
     const { limit, after } = page.value;
     const read = await node.listVisibleExecutions(taskId, after, limit + 1, consistencyOf(query));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
-    if (read.value === undefined) return notFound(request);
-    return pageAnswer(read.value, limit, executionJson, ({ run }) => executionCursor(run));
+    if (read.value === undefined) return requestedTaskNotFound(request);
+    return pageResponse(read.value, limit, executionJson, ({ run }) => encodeExecutionCursor(run));
   },
 };
 
-const readExecution: Operation = {
+const readExecution: ApiRoute = {
   id: 'readExecution',
   method: 'GET',
   path: '/v1/tasks/{task_id}/executions/{run}',
@@ -56,23 +56,23 @@ const readExecution: Operation = {
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     if (read.value === undefined) return missing;
     const task = await node.readTask(taskId, 'stale');
-    return { status: 200, body: wholeExecutionJson(read.value, task.ok ? task.value : undefined) };
+    return { status: 200, body: executionDetailJson(read.value, task.ok ? task.value : undefined) };
   },
 };
 
-const listEvents: Operation = {
+const listEvents: ApiRoute = {
   id: 'listTaskEvents',
   method: 'GET',
   path: '/v1/tasks/{task_id}/events',
   summary: 'List the events of the task itself, oldest first (only the newest 50 are kept)',
   query: consistencyQuery,
-  success: { status: 200, description: 'All events that are kept.', schema: pageOf(recordSchema) },
+  success: { status: 200, description: 'All events that are kept.', schema: pageSchema(taskRecordSchema) },
   errors: ['task_not_found'],
   async handle(request, { node }) {
     const task = await findTask(request, node, consistencyOf(request.query));
     if ('failed' in task) return task;
-    return { status: 200, body: pageJson(taskHistoryOf(task).map(recordJson), null) };
+    return { status: 200, body: pageJson(taskHistoryOf(task).map(taskRecordJson), null) };
   },
 };
 
-export const executionOperations: readonly Operation[] = [listExecutions, readExecution, listEvents];
+export const executionRoutes: readonly ApiRoute[] = [listExecutions, readExecution, listEvents];

@@ -2,16 +2,28 @@ import type { RunFailure } from '../../node/api.ts';
 import { DELIVERIES, type Delivery } from '../../tasks/fields/choices.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { failureCausesSchema } from '../answers/answer-schema.ts';
-import { instantJson } from '../answers/task-json.ts';
+import { toTimestamp } from '../answers/task-json.ts';
 import { FAILURES_GROUPED_MAX } from '../limits.ts';
-import type { Operation } from '../operation.ts';
-import { deadLetterCursor, EXECUTION_PAGE, pageQuery, readDeadLetterCursor, readPage } from '../requests/page.ts';
+import type { ApiRoute } from '../operation.ts';
+import {
+  decodeDeadLetterCursor,
+  EXECUTION_PAGE_LIMITS,
+  encodeDeadLetterCursor,
+  pageQuerySchema,
+  parsePageQuery,
+} from '../requests/page.ts';
 import { consistencyOf } from '../requests/shared-parameters.ts';
-import { FAILURE_FILTER, originOf, readFailures, readRange, reasonOf } from './failure-filter.ts';
+import {
+  callbackOriginOf,
+  FAILURE_FILTER,
+  failureReasonOf,
+  parseFailureRange,
+  scanFailures,
+} from './failure-filter.ts';
 
-/** Runs that failed for good, put together by target and reason: an outage of one target is then one line. */
+/** Dead letters grouped by target and failure reason, so that an outage of one target appears as one row. */
 
-/** Runs, and the tasks that they belong to. */
+/** A count of runs, and the set of tasks that they belong to. */
 interface Tally {
   runs: number;
   readonly tasks: Set<TaskId>;
@@ -23,64 +35,67 @@ interface Cause extends Tally {
   firstAtMs: number;
 }
 
-const tally = (): Tally => ({ runs: 0, tasks: new Set() });
+const createTally = (): Tally => ({ runs: 0, tasks: new Set() });
 
-function add(to: Tally, taskId: TaskId): void {
+function addToTally(to: Tally, taskId: TaskId): void {
   to.runs += 1;
   to.tasks.add(taskId);
 }
 
-/** A paused task has to be resumed first, and a cancelled one calls nobody any more. */
+/**
+ * Whether a task's runs can be retried. A paused task must be resumed first, and a cancelled task sends no more
+ * callbacks.
+ */
 const mayBeRetried = ({ state }: Task): boolean => state === 'scheduled' || state === 'completed';
 
-export const listFailureCauses: Operation = {
+export const listFailureCauses: ApiRoute = {
   id: 'listFailureCauses',
   method: 'GET',
   path: '/v1/dead-letters/causes',
   summary: `List why runs of all tasks failed for good, grouped by target and reason, most recent first. Each page covers up to ${FAILURES_GROUPED_MAX} runs; \`next_cursor\` leads to earlier ones`,
-  query: pageQuery(EXECUTION_PAGE, FAILURE_FILTER),
+  query: pageQuerySchema(EXECUTION_PAGE_LIMITS, FAILURE_FILTER),
   success: { status: 200, description: 'One page.', schema: failureCausesSchema },
   errors: ['cursor_refused'],
   async handle({ query }, { node }) {
-    const page = readPage(query, EXECUTION_PAGE, readDeadLetterCursor);
+    const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeDeadLetterCursor);
     if (!page.ok) return page.error;
-    const range = readRange(query);
+    const range = parseFailureRange(query);
     if (!range.ok) return range.error;
     const { limit, after } = page.value;
     const causes = new Map<string, Cause>();
-    const retriable: Readonly<Record<Delivery, Tally>> = { at_least_once: tally(), at_most_once: tally() };
-    const next = await readFailures(node, {
+    const retriable: Readonly<Record<Delivery, Tally>> = { at_least_once: createTally(), at_most_once: createTally() };
+    const next = await scanFailures(node, {
       filter: query,
       range: range.value,
       after,
       consistency: consistencyOf(query),
-      take(failure, task) {
-        const target = originOf(task);
-        const name = `${target} ${reasonOf(failure)}`;
-        const known = causes.get(name);
-        if (known === undefined && causes.size === limit) return false;
-        const cause = known ?? { ...tally(), target, newest: failure, firstAtMs: failure.endedAtMs };
+      visit(failure, task) {
+        const target = callbackOriginOf(task);
+        const name = `${target} ${failureReasonOf(failure)}`;
+        const existing = causes.get(name);
+        if (existing === undefined && causes.size === limit) return false;
+        const cause = existing ?? { ...createTally(), target, newest: failure, firstAtMs: failure.endedAtMs };
         causes.set(name, cause);
-        add(cause, task.taskId);
+        addToTally(cause, task.taskId);
         cause.firstAtMs = failure.endedAtMs;
-        if (mayBeRetried(task)) add(retriable[task.definition.delivery], task.taskId);
+        if (mayBeRetried(task)) addToTally(retriable[task.definition.delivery], task.taskId);
         return true;
       },
     });
     if (!next.ok) return next.error;
     const items = [...causes.values()].map(({ target, newest, runs, tasks, firstAtMs }) => ({
       target,
-      reason: reasonOf(newest),
+      reason: failureReasonOf(newest),
       runs,
       tasks: tasks.size,
-      first_at: instantJson(firstAtMs),
-      last_at: instantJson(newest.endedAtMs),
+      first_at: toTimestamp(firstAtMs),
+      last_at: toTimestamp(newest.endedAtMs),
     }));
     const sums = DELIVERIES.map((delivery) => {
       const { runs, tasks } = retriable[delivery];
       return [delivery, { runs, tasks: tasks.size }];
     });
-    const next_cursor = next.value && deadLetterCursor(next.value);
+    const next_cursor = next.value && encodeDeadLetterCursor(next.value);
     return { status: 200, body: JSON.stringify({ items, retriable: Object.fromEntries(sums), next_cursor }) };
   },
 };

@@ -7,11 +7,11 @@ import { parseTargetKeys } from '../../tasks/outage.ts';
 import { effectiveCallbackUrl } from '../../tasks/receiver.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { type ApiError, fieldError, unavailableError } from '../answers/api-error.ts';
-import { FAILURES_GROUPED_MAX, FAILURES_READ_AT_ONCE, NAME_CHARS_MAX, TAG_CHARS_MAX } from '../limits.ts';
-import { INSTANT_IN_WORDS, readInstant } from '../requests/task-draft.ts';
-import { instant, oneOf } from '../requests/task-schema.ts';
+import { FAILURES_BATCH_SIZE, FAILURES_GROUPED_MAX, NAME_CHARS_MAX, TAG_CHARS_MAX } from '../limits.ts';
+import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../requests/task-draft.ts';
+import { enumSchema, instantSchema } from '../requests/task-schema.ts';
 
-/** Finds runs that failed for good. The lists of them take the same filter as the request that retries them. */
+/** The filter for dead letters (permanently failed runs), shared by the list routes and the bulk retry. */
 
 export const FAILURE_FILTER = {
   task_id: Type.Optional(Type.String({ maxLength: 19, description: 'Runs of this task.' })),
@@ -44,21 +44,25 @@ export const FAILURE_FILTER = {
     }),
   ),
   delivery: Type.Optional(
-    oneOf(
+    enumSchema(
       DELIVERIES,
       'Runs of tasks with this `delivery`. `at_least_once` leaves out those that must not be sent twice.',
     ),
   ),
-  from: Type.Optional(instant('Runs that failed at this instant or later.')),
-  to: Type.Optional(instant('Runs that failed before this instant.')),
+  from: Type.Optional(instantSchema('Runs that failed at this instant or later.')),
+  to: Type.Optional(instantSchema('Runs that failed before this instant.')),
 };
 
 export type FailureFilter = { readonly [Field in keyof typeof FAILURE_FILTER]?: string };
 
-/** Scheme, host and port. A program without an address has a name instead. */
-export const originOf = ({ definition }: Task): string => parseTargetKeys(effectiveCallbackUrl(definition)).origin;
+/** Returns the scheme, host and port of the task's callback, or the name of its receiver. */
+export const callbackOriginOf = ({ definition }: Task): string =>
+  parseTargetKeys(effectiveCallbackUrl(definition)).origin;
 
-export function matchesTask(task: Task, { task_id, tag, name, target, origin, delivery }: FailureFilter): boolean {
+export function matchesFailureFilter(
+  task: Task,
+  { task_id, tag, name, target, origin, delivery }: FailureFilter,
+): boolean {
   const { taskId, definition } = task;
   return (
     (task_id === undefined || taskId === task_id) &&
@@ -66,71 +70,84 @@ export function matchesTask(task: Task, { task_id, tag, name, target, origin, de
     (name === undefined || (definition.name ?? definition.key ?? '').toLowerCase().includes(name.toLowerCase())) &&
     (target === undefined || effectiveCallbackUrl(definition).startsWith(target)) &&
     (delivery === undefined || definition.delivery === delivery) &&
-    (origin === undefined || originOf(task) === origin)
+    (origin === undefined || callbackOriginOf(task) === origin)
   );
 }
 
-export const reasonOf = ({ status, error }: Pick<RunFailure, 'status' | 'error'>): string =>
+export const failureReasonOf = ({ status, error }: Pick<RunFailure, 'status' | 'error'>): string =>
   status === null ? (error ?? 'unknown') : String(status);
 
-interface Range {
+interface FailureRange {
   readonly fromMs: number;
-  /** Null if there is no end. */
+  /** The exclusive upper bound, or null if the range has no end. */
   readonly below: DeadLetter | null;
 }
 
-export function readRange({ from, to }: { readonly from?: string; readonly to?: string }): Result<Range, ApiError> {
-  const [fromMs, toMs] = [from, to].map((text) => (text === undefined ? undefined : readInstant(text)));
-  if (fromMs === null) return refused(fieldError('validation_failed', '/from', INSTANT_IN_WORDS));
-  if (toMs === null) return refused(fieldError('validation_failed', '/to', INSTANT_IN_WORDS));
+export function parseFailureRange({
+  from,
+  to,
+}: {
+  readonly from?: string;
+  readonly to?: string;
+}): Result<FailureRange, ApiError> {
+  const [fromMs, toMs] = [from, to].map((text) => (text === undefined ? undefined : parseRfc3339(text)));
+  if (fromMs === null) return refused(fieldError('validation_failed', '/from', INVALID_INSTANT_MESSAGE));
+  if (toMs === null) return refused(fieldError('validation_failed', '/to', INVALID_INSTANT_MESSAGE));
   const below = toMs === undefined ? null : { endedAtMs: toMs, taskId: '1' as TaskId, run: 0 };
   return ok({ fromMs: fromMs ?? 0, below });
 }
 
-interface AskedFailures {
+interface FailureScanOptions {
   readonly filter: FailureFilter;
-  readonly range: Range;
-  /** Where the page before ended. */
+  readonly range: FailureRange;
+  /** The position at which the previous page ended. */
   readonly after: DeadLetter | null;
   readonly consistency: Consistency;
-  /** Takes a run that matches, newest first. False if there is no room for it: the next page then begins with it. */
-  readonly take: (failure: RunFailure, task: Task) => boolean;
+  /**
+   * Called for each matching run, newest first. Returns false if the page is full; the next page then starts with this
+   * run.
+   */
+  readonly visit: (failure: RunFailure, task: Task) => boolean;
 }
 
-/** Goes through at most FAILURES_GROUPED_MAX runs. Resolves to where the next page begins, or to null after the last run. */
-export async function readFailures(
+/**
+ * Scans up to `FAILURES_GROUPED_MAX` dead letters. Resolves to the position of the next page, or to null after the last
+ * run.
+ */
+export async function scanFailures(
   node: SchedulerNode,
-  { filter, range, after, consistency, take }: AskedFailures,
+  { filter, range, after, consistency, visit }: FailureScanOptions,
 ): Promise<Result<DeadLetter | null, ApiError>> {
   const tasks = new Map<TaskId, Task | null>();
   let below = after ?? range.below;
-  for (let looked = 0; looked < FAILURES_GROUPED_MAX; looked += FAILURES_READ_AT_ONCE) {
-    const read = await node.overview.failures(below, FAILURES_READ_AT_ONCE, consistency);
+  for (let scanned = 0; scanned < FAILURES_GROUPED_MAX; scanned += FAILURES_BATCH_SIZE) {
+    const read = await node.overview.failures(below, FAILURES_BATCH_SIZE, consistency);
     if (!read.ok) return refused(unavailableError(read.reason, read.retryAfterMs));
-    await readTasks(node, read.value, tasks);
+    await loadTasks(node, read.value, tasks);
     for (const failure of read.value) {
       if (failure.endedAtMs < range.fromMs) return ok(null);
       const task = tasks.get(failure.taskId) ?? null;
-      const isWanted = filter.reason === undefined || filter.reason === reasonOf(failure);
-      if (isWanted && task !== null && matchesTask(task, filter) && !take(failure, task)) return ok(below);
+      const matchesReason = filter.reason === undefined || filter.reason === failureReasonOf(failure);
+      if (matchesReason && task !== null && matchesFailureFilter(task, filter) && !visit(failure, task))
+        return ok(below);
       below = failure;
     }
-    if (read.value.length < FAILURES_READ_AT_ONCE) return ok(null);
+    if (read.value.length < FAILURES_BATCH_SIZE) return ok(null);
   }
   return ok(below);
 }
 
-/** Reads each task once, however often it has failed. */
-async function readTasks(
+/** Loads the tasks of the failures into the cache. Each task is read only once. */
+async function loadTasks(
   node: SchedulerNode,
   failures: readonly RunFailure[],
-  into: Map<TaskId, Task | null>,
+  cache: Map<TaskId, Task | null>,
 ): Promise<void> {
-  const unknown = new Set(failures.map(({ taskId }) => taskId).filter((taskId) => !into.has(taskId)));
+  const uncached = new Set(failures.map(({ taskId }) => taskId).filter((taskId) => !cache.has(taskId)));
   await Promise.all(
-    [...unknown].map(async (taskId) => {
+    [...uncached].map(async (taskId) => {
       const read = await node.readTask(taskId, 'stale');
-      into.set(taskId, read.ok ? (read.value ?? null) : null);
+      cache.set(taskId, read.ok ? (read.value ?? null) : null);
     }),
   );
 }

@@ -1,15 +1,15 @@
 import { Type } from 'typebox';
 import { healthSchema } from '../answers/answer-schema.ts';
-import type { Operation } from '../operation.ts';
+import type { ApiRoute } from '../operation.ts';
 
-/** Health checks. They need no token and cost little. */
+/** Liveness and readiness probes. They need no token and are cheap. */
 
-const livez: Operation = {
+const livez: ApiRoute = {
   id: 'readLiveness',
   method: 'GET',
   path: '/livez',
   summary: 'Check whether the process is alive; no answer means that it is not',
-  open: true,
+  isPublic: true,
   success: {
     status: 200,
     description: 'The process is alive.',
@@ -19,14 +19,14 @@ const livez: Operation = {
   handle: () => ({ status: 200, body: '{"live":true}' }),
 };
 
-const readyz: Operation = {
+const readyz: ApiRoute = {
   id: 'readReadiness',
   method: 'GET',
   path: '/readyz',
   summary: 'Check whether this node accepts requests, and why not',
-  open: true,
+  isPublic: true,
   success: { status: 200, description: 'The node is ready.', schema: healthSchema },
-  otherwise: { status: 503, description: 'The node is not ready; `reason` says why.' },
+  alternateStatus: { status: 503, description: 'The node is not ready; `reason` says why.' },
   errors: [],
   handle(_request, { node }) {
     const { ready, state, reason, warnings } = node.health();
@@ -34,4 +34,4 @@ const readyz: Operation = {
   },
 };
 
-export const healthOperations: readonly Operation[] = [livez, readyz];
+export const healthRoutes: readonly ApiRoute[] = [livez, readyz];

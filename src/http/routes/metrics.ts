@@ -2,11 +2,11 @@ import { statfs } from 'node:fs/promises';
 import { collectDefaultMetrics, type Metric, Registry } from 'prom-client';
 import { Type } from 'typebox';
 import type { Histogram, NodeMetrics, QueueMetrics, SchedulerNode } from '../../node/api.ts';
-import type { Operation } from '../operation.ts';
+import type { ApiRoute } from '../operation.ts';
 
 /**
- * The content of /metrics: the node's own counters, read at each scrape, and prom-client's figures about the process.
- * The node keeps its counters and histograms itself, so nothing is counted twice.
+ * Prometheus metrics: the node's own counters, read at each scrape, and prom-client's process metrics. The node
+ * maintains its counters and histograms itself, so nothing is counted twice.
  */
 
 interface Sample {
@@ -14,14 +14,19 @@ interface Sample {
   readonly labels?: Readonly<Record<string, string | number>>;
   readonly metricName?: string;
 }
-type Kind = 'counter' | 'gauge' | 'histogram';
-type Reading = readonly [name: string, kind: Kind, help: string, read: (metrics: NodeMetrics) => readonly Sample[]];
+type MetricType = 'counter' | 'gauge' | 'histogram';
+type MetricDefinition = readonly [
+  name: string,
+  kind: MetricType,
+  help: string,
+  read: (metrics: NodeMetrics) => readonly Sample[],
+];
 
-const one = (value: number): readonly Sample[] => [{ value }];
+const singleSample = (value: number): readonly Sample[] => [{ value }];
 const labelled = (label: string, values: Readonly<Record<string, number>>): readonly Sample[] =>
   Object.entries(values).map(([name, value]) => ({ value, labels: { [label]: name } }));
 
-function buckets(name: string, { buckets: counts, sum, count }: Histogram): readonly Sample[] {
+function histogramSamples(name: string, { buckets: counts, sum, count }: Histogram): readonly Sample[] {
   const finite = counts.filter(({ le }) => Number.isFinite(le));
   return [
     ...finite.map((bucket) => ({ metricName: `${name}_bucket`, value: bucket.count, labels: { le: bucket.le } })),
@@ -31,18 +36,18 @@ function buckets(name: string, { buckets: counts, sum, count }: Histogram): read
   ];
 }
 
-/** Each lost task is a time series of its own, so their number is limited. */
+/** Limits cardinality: each lost task is a separate time series. */
 const LOST_TASKS_MAX = 100;
-/** The same holds for targets. */
+/** Limits cardinality: each target with an open circuit breaker is a separate time series. */
 const TARGETS_DOWN_MAX = 100;
 
-const READINGS: readonly Reading[] = [
-  ['xcron_proposals_total', 'counter', 'Writes proposed to the log.', (m) => one(m.proposals)],
-  ['xcron_entries_total', 'counter', 'Entries appended to the log.', (m) => one(m.entries)],
-  ['xcron_turns_total', 'counter', 'Turns of the event loop that did some work.', (m) => one(m.turns)],
-  ['xcron_fsyncs_total', 'counter', 'Flushes of the log to disk.', (m) => one(m.fsyncs)],
-  ['xcron_elections_total', 'counter', 'Elections started by this node.', (m) => one(m.elections)],
-  ['xcron_fires_total', 'counter', 'Due times claimed.', (m) => one(m.fires)],
+const METRIC_DEFINITIONS: readonly MetricDefinition[] = [
+  ['xcron_proposals_total', 'counter', 'Writes proposed to the log.', (m) => singleSample(m.proposals)],
+  ['xcron_entries_total', 'counter', 'Entries appended to the log.', (m) => singleSample(m.entries)],
+  ['xcron_turns_total', 'counter', 'Turns of the event loop that did some work.', (m) => singleSample(m.turns)],
+  ['xcron_fsyncs_total', 'counter', 'Flushes of the log to disk.', (m) => singleSample(m.fsyncs)],
+  ['xcron_elections_total', 'counter', 'Elections started by this node.', (m) => singleSample(m.elections)],
+  ['xcron_fires_total', 'counter', 'Due times claimed.', (m) => singleSample(m.fires)],
   ['xcron_attempts_total', 'counter', 'Attempts by result.', (m) => labelled('result', m.attempts)],
   [
     'xcron_target_requests_total',
@@ -70,18 +75,23 @@ const READINGS: readonly Reading[] = [
     'xcron_dead_letters_total',
     'counter',
     'Executions that failed for good, on all nodes, as far as this node has applied the log.',
-    (m) => one(m.deadLetters),
+    (m) => singleSample(m.deadLetters),
   ],
-  ['xcron_claims_in_hand', 'gauge', 'Claims that this node holds.', (m) => one(m.activeClaims)],
-  ['xcron_claims_held_ahead', 'gauge', 'Claims that this node holds before their due time.', (m) => one(m.preclaims)],
-  ['xcron_requests_in_flight', 'gauge', 'Callbacks that are being sent.', (m) => one(m.requestsInFlight)],
-  ['xcron_parked', 'gauge', 'Due work that waits for its target.', (m) => one(m.parked)],
-  ['xcron_due_in_memory', 'gauge', 'Due times held in memory.', (m) => one(m.dueInMemory)],
-  ['xcron_log_bytes', 'gauge', 'Size of the log on disk.', (m) => one(m.logBytes)],
-  ['xcron_term', 'gauge', 'Current term.', (m) => one(m.term)],
-  ['xcron_commit_index', 'gauge', 'Newest committed entry.', (m) => one(m.commitIndex)],
-  ['xcron_applied_index', 'gauge', 'Newest applied entry.', (m) => one(m.appliedIndex)],
-  ['xcron_durable_index', 'gauge', 'Newest entry whose effects are on disk.', (m) => one(m.durableIndex)],
+  ['xcron_claims_in_hand', 'gauge', 'Claims that this node holds.', (m) => singleSample(m.activeClaims)],
+  [
+    'xcron_claims_held_ahead',
+    'gauge',
+    'Claims that this node holds before their due time.',
+    (m) => singleSample(m.preclaims),
+  ],
+  ['xcron_requests_in_flight', 'gauge', 'Callbacks that are being sent.', (m) => singleSample(m.requestsInFlight)],
+  ['xcron_parked', 'gauge', 'Due work that waits for its target.', (m) => singleSample(m.parked)],
+  ['xcron_due_in_memory', 'gauge', 'Due times held in memory.', (m) => singleSample(m.dueInMemory)],
+  ['xcron_log_bytes', 'gauge', 'Size of the log on disk.', (m) => singleSample(m.logBytes)],
+  ['xcron_term', 'gauge', 'Current term.', (m) => singleSample(m.term)],
+  ['xcron_commit_index', 'gauge', 'Newest committed entry.', (m) => singleSample(m.commitIndex)],
+  ['xcron_applied_index', 'gauge', 'Newest applied entry.', (m) => singleSample(m.appliedIndex)],
+  ['xcron_durable_index', 'gauge', 'Newest entry whose effects are on disk.', (m) => singleSample(m.durableIndex)],
   ['xcron_tasks', 'gauge', 'Tasks by state.', (m) => labelled('state', m.counts.tasks)],
   [
     'xcron_lost_task',
@@ -89,7 +99,7 @@ const READINGS: readonly Reading[] = [
     'A task that is lost because every copy of it was damaged; /readyz says what to do.',
     (m) => m.lostTasks.slice(0, LOST_TASKS_MAX).map((task) => ({ value: 1, labels: { task } })),
   ],
-  ['xcron_executions', 'gauge', 'Executions in the state file.', (m) => one(m.counts.executions)],
+  ['xcron_executions', 'gauge', 'Executions in the state file.', (m) => singleSample(m.counts.executions)],
   [
     'xcron_transport_messages_total',
     'counter',
@@ -118,54 +128,65 @@ const READINGS: readonly Reading[] = [
     'xcron_transport_reconnects_total',
     'counter',
     'Times that the connection to NATS was restored.',
-    (m) => one(m.transport.reconnects),
+    (m) => singleSample(m.transport.reconnects),
   ],
   [
     'xcron_nats_max_payload_bytes',
     'gauge',
     'Largest message that the NATS server accepts; 0 while there is no connection.',
-    (m) => one(m.transport.messageBytesMax),
+    (m) => singleSample(m.transport.messageBytesMax),
   ],
-  ['xcron_event_subscribers', 'gauge', 'Readers that follow the events of this node.', (m) => one(m.feed.subscribers)],
-  ['xcron_events_told_total', 'counter', 'Events sent, counted once for each reader.', (m) => one(m.feed.published)],
-  ['xcron_event_gaps_total', 'counter', 'Times that a reader missed events.', (m) => one(m.feed.gaps)],
+  [
+    'xcron_event_subscribers',
+    'gauge',
+    'Readers that follow the events of this node.',
+    (m) => singleSample(m.feed.subscribers),
+  ],
+  [
+    'xcron_events_told_total',
+    'counter',
+    'Events sent, counted once for each reader.',
+    (m) => singleSample(m.feed.published),
+  ],
+  ['xcron_event_gaps_total', 'counter', 'Times that a reader missed events.', (m) => singleSample(m.feed.gaps)],
   [
     'xcron_event_readers_cut_off_total',
     'counter',
     'Readers that were disconnected because they read too slowly.',
-    (m) => one(m.feed.slow),
+    (m) => singleSample(m.feed.slow),
   ],
   [
     'xcron_fsync_seconds',
     'histogram',
     'Duration of a flush of the log.',
-    (m) => buckets('xcron_fsync_seconds', m.fsyncSeconds),
+    (m) => histogramSamples('xcron_fsync_seconds', m.fsyncSeconds),
   ],
   [
     'xcron_lateness_seconds',
     'histogram',
     'Delay between the due time and the sending of an attempt.',
-    (m) => buckets('xcron_lateness_seconds', m.latenessSeconds),
+    (m) => histogramSamples('xcron_lateness_seconds', m.latenessSeconds),
   ],
   [
     'xcron_loop_lag_seconds',
     'histogram',
     'Delay of the event loop, measured about ten times a second.',
-    (m) => buckets('xcron_loop_lag_seconds', m.loopLagSeconds),
+    (m) => histogramSamples('xcron_loop_lag_seconds', m.loopLagSeconds),
   ],
 ];
 
 /**
- * The event loop metrics of prom-client are removed, because their timer would wake an idle node more often than
- * anything else. It cannot be turned off, only slowed down. The node's own ticks measure the delay of the loop instead.
+ * prom-client's event loop metrics, which are removed because their timer would wake an idle node more often than
+ * anything else. The timer cannot be disabled, only slowed down. The node measures event loop lag with its own ticks
+ * instead.
  */
-const LOOP_LAGS = ['', '_min', '_max', '_mean', '_stddev', '_p50', '_p90', '_p99'].map(
+const EVENT_LOOP_LAG_METRICS = ['', '_min', '_max', '_mean', '_stddev', '_p50', '_p90', '_p99'].map(
   (which) => `nodejs_eventloop_lag${which}_seconds`,
 );
 const HOUR_MS = 3_600_000;
 
-/** The things around the node that its metrics include. Null if there are none. */
-export interface Surroundings {
+/** Sources of metrics outside the node. A member is null if it does not apply. */
+export interface MetricsEnvironment {
   readonly dataDirectory: string | null;
   readonly certificateExpiresAtMs: (() => number) | null;
 }
@@ -173,17 +194,19 @@ export interface Surroundings {
 export function createMetricsRegistry(
   node: SchedulerNode,
   version: string,
-  { dataDirectory, certificateExpiresAtMs }: Surroundings,
+  { dataDirectory, certificateExpiresAtMs }: MetricsEnvironment,
 ): Registry {
   const registry = new Registry();
   const readNode = cachePerScrape(() => node.metrics());
   const readQueues = cachePerScrape(() => node.queueMetrics());
   collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: HOUR_MS });
-  for (const name of LOOP_LAGS) registry.removeSingleMetric(name);
+  for (const name of EVENT_LOOP_LAG_METRICS) registry.removeSingleMetric(name);
   register(registry, 'xcron_info', 'gauge', 'The running version.', () => [{ value: 1, labels: { version } }]);
-  register(registry, 'xcron_ready', 'gauge', '1 if the node accepts requests.', () => one(node.health().ready ? 1 : 0));
+  register(registry, 'xcron_ready', 'gauge', '1 if the node accepts requests.', () =>
+    singleSample(node.health().ready ? 1 : 0),
+  );
   register(registry, 'xcron_leader', 'gauge', '1 if this node is the leader.', () =>
-    one(node.status().role === 'leader' ? 1 : 0),
+    singleSample(node.status().role === 'leader' ? 1 : 0),
   );
   if (dataDirectory !== null) {
     register(
@@ -199,9 +222,10 @@ export function createMetricsRegistry(
     'xcron_certificate_expires_timestamp_seconds',
     'gauge',
     'When the HTTPS certificate of this node expires, in Unix time. No value without HTTPS.',
-    () => (certificateExpiresAtMs === null ? [] : one(certificateExpiresAtMs() / 1_000)),
+    () => (certificateExpiresAtMs === null ? [] : singleSample(certificateExpiresAtMs() / 1_000)),
   );
-  for (const [name, kind, help, read] of READINGS) register(registry, name, kind, help, () => read(readNode()));
+  for (const [name, kind, help, read] of METRIC_DEFINITIONS)
+    register(registry, name, kind, help, () => read(readNode()));
   register(
     registry,
     'xcron_queue_depth',
@@ -223,7 +247,7 @@ export function createMetricsRegistry(
   return registry;
 }
 
-/** All metrics of one scrape are read in the same turn of the event loop, so they can share one call of `read`. */
+/** Memoizes `read` for one scrape. All metrics of a scrape are collected in the same event loop iteration. */
 function cachePerScrape<T extends object>(read: () => T): () => T {
   let cached: T | null = null;
   return () => {
@@ -246,24 +270,24 @@ const labelQueue = ({ target, namespace, limit, kind, isSlowPath }: QueueMetrics
   slow_path: String(isSlowPath),
 });
 
-/** If the free space cannot be read, there is no sample. The scrape must not fail because of it. */
+/** Samples the free disk space. An error yields no sample, so that the scrape does not fail. */
 async function freeBytes(directory: string): Promise<readonly Sample[]> {
   try {
     const { bavail, bsize } = await statfs(directory);
-    return one(bavail * bsize);
+    return singleSample(bavail * bsize);
   } catch {
     return [];
   }
 }
 
 /**
- * prom-client's own metric classes do the counting themselves. Our values are already counted, so the registry gets a
- * minimal object that looks like a metric.
+ * Registers a metric whose samples come from `read`. prom-client's metric classes do their own counting, but these
+ * values are already counted, so the registry gets a minimal metric-like object.
  */
 function register(
   registry: Registry,
   name: string,
-  type: Kind,
+  type: MetricType,
   help: string,
   read: () => readonly Sample[] | Promise<readonly Sample[]>,
 ): void {
@@ -278,12 +302,12 @@ function register(
   registry.registerMetric(metric as unknown as Metric);
 }
 
-export function metricsOperation(registry: Registry): Operation {
+export function createMetricsRoute(registry: Registry): ApiRoute {
   return {
     id: 'readMetrics',
     method: 'GET',
     path: '/metrics',
-    ofAllTasks: true,
+    coversAllTasks: true,
     summary: 'Metrics of this node, as Prometheus reads them',
     success: {
       status: 200,

@@ -2,41 +2,41 @@ import { randomUUID } from 'node:crypto';
 import { Type } from 'typebox';
 import { ok, type Result, refused } from '../../result.ts';
 import { parseTaskId, type TaskId } from '../../tasks/task.ts';
-import { type ApiError, apiError, failedSubmit, unavailableError } from '../answers/api-error.ts';
-import { CATALOGUE, type ErrorCode } from '../answers/error-catalogue.ts';
+import { type ApiError, apiError, submitError, unavailableError } from '../answers/api-error.ts';
+import { ERROR_CATALOGUE, type ErrorCode } from '../answers/error-catalogue.ts';
 import { originalTaskJson } from '../answers/task-json.ts';
-import type { Answer, Operation } from '../operation.ts';
-import { cutAt, type JsonBody } from '../requests/json-body.ts';
-import { IDEMPOTENCY_HEADER, readIdempotency, traceIn } from '../requests/shared-parameters.ts';
-import { draftOriginal } from '../requests/task-draft.ts';
-import { asSeen } from '../requests/task-name.ts';
+import type { ApiResponse, ApiRoute } from '../operation.ts';
+import { type JsonBody, rawJsonAt } from '../requests/json-body.ts';
+import { IDEMPOTENCY_HEADER, parseIdempotencyKey, parseTraceparent } from '../requests/shared-parameters.ts';
+import { draftOriginalApiTask } from '../requests/task-draft.ts';
+import { toClientView } from '../requests/task-name.ts';
 import { originalCreateBody, originalDeleteBody } from '../requests/task-schema.ts';
 
 /**
- * The original API, for clients that were written for it. It always answers with status 200 and `{uuid, code, message?,
- * data?}`.
+ * The original API (createTask, deleteTask, queryTask). It responds with status 200 and the envelope `{uuid, code,
+ * message?, data?}`.
  */
-export const ORIGINAL_PREFIX = '/xcron/';
+export const ORIGINAL_API_PREFIX = '/xcron/';
 
-const envelope = (data: string): Answer => ({
+const envelope = (data: string): ApiResponse => ({
   status: 200,
   body: `{"uuid":"${randomUUID()}","code":0,"data":${data}}`,
 });
 
 /**
- * Older clients go by the number, which is that of the first wrong field. People read the message, which is about all of
- * them, so its title is not that of one field.
+ * Serializes an error as the envelope. Existing clients switch on the number, which belongs to the first invalid field.
+ * The message is for humans and covers all fields, so it uses the general title.
  */
-export function envelopeError(error: ApiError): string {
-  const { number } = CATALOGUE[originalCode(error)];
-  const { title } = CATALOGUE[error.code];
+export function toErrorEnvelope(error: ApiError): string {
+  const { number } = ERROR_CATALOGUE[originalApiErrorCode(error)];
+  const { title } = ERROR_CATALOGUE[error.code];
   const message = error.detail === '' ? title : `${title}: ${error.detail}`;
   const data = error.taskId === null ? {} : { data: { task_id: error.taskId } };
   return JSON.stringify({ uuid: randomUUID(), code: number, message, ...data });
 }
 
-/** Older clients know a separate error number for each wrong field of a new task. */
-export function originalCode(error: ApiError): ErrorCode {
+/** Maps a validation error to the field-specific error code that clients of the original API expect. */
+export function originalApiErrorCode(error: ApiError): ErrorCode {
   if (error.code !== 'validation_failed') return error.code;
   const [first] = error.errors;
   if (first?.path === '/type') return 'type_refused';
@@ -54,7 +54,7 @@ const envelopeSchema = (data: Parameters<typeof Type.Object>[0]) =>
     data: Type.Optional(Type.Object(data)),
   });
 
-const createTask: Operation = {
+const createTask: ApiRoute = {
   id: 'originalCreateTask',
   method: 'POST',
   path: '/xcron/createTask',
@@ -74,32 +74,35 @@ const createTask: Operation = {
     'idempotency_key_reused',
     'outcome_unknown',
   ],
-  async handle({ json, headers }, { node, rules, defaults, asked }) {
+  async handle({ json, headers }, { node, rules, defaults, requestContext }) {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
-    const idempotency = readIdempotency(headers['idempotency-key'], 'POST /xcron/createTask', json.text);
+    const idempotency = parseIdempotencyKey(headers['idempotency-key'], 'POST /xcron/createTask', json.text);
     if (!idempotency.ok) return idempotency.error;
-    const draft = draftOriginal(json, defaults, rules);
-    if (!draft.ok) return inOriginalWords(draft.error);
+    const draft = draftOriginalApiTask(json, defaults, rules);
+    if (!draft.ok) return toOriginalFieldNames(draft.error);
     const outcome = await node.submit(
-      { type: 'CreateTask', draft: { ...draft.value, ...traceIn(headers) }, idempotency: idempotency.value },
-      asked,
+      { type: 'CreateTask', draft: { ...draft.value, ...parseTraceparent(headers) }, idempotency: idempotency.value },
+      requestContext,
     );
-    if (outcome.outcome !== 'committed') return inOriginalWords(failedSubmit(outcome));
+    if (outcome.outcome !== 'committed') return toOriginalFieldNames(submitError(outcome));
     return envelope(`{"task_id":"${outcome.task.taskId}"}`);
   },
 };
 
-/** This API calls the schedule `format`. */
-function inOriginalWords(error: ApiError): ApiError {
+/** Renames `/schedule` to `/format` in field errors, to match the original API. */
+function toOriginalFieldNames(error: ApiError): ApiError {
   if (!error.errors.some(({ path }) => path === '/schedule')) return error;
   const errors = error.errors.map((one) => (one.path === '/schedule' ? { ...one, path: '/format' } : one));
   return { ...error, errors };
 }
 
-/** A task that was taken over from the original xcron has a new id. Its old one, which clients know, is its key. */
-const keptAs = (taskId: TaskId) => ({ key: taskId });
+/**
+ * Names a task that was migrated from the first xcron. The task has a new ID, and its old ID, which clients know, is
+ * its key.
+ */
+const migratedTaskName = (taskId: TaskId) => ({ key: taskId });
 
-const deleteTask: Operation = {
+const deleteTask: ApiRoute = {
   id: 'originalDeleteTask',
   method: 'POST',
   path: '/xcron/deleteTask',
@@ -107,34 +110,35 @@ const deleteTask: Operation = {
   body: originalDeleteBody,
   success: { status: 200, description: 'Deleted.', schema: envelopeSchema({ task_id: TASK_ID }) },
   errors: ['task_not_found', 'task_finished', 'outcome_unknown'],
-  async handle({ json }, { node, asked }) {
+  async handle({ json }, { node, requestContext }) {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
     const taskId = readTaskId(json);
     if (!taskId.ok) return taskId.error;
-    const cancel = (id: TaskId) => node.submit({ type: 'CancelTask', taskId: id, version: null }, asked);
+    const cancel = (id: TaskId) => node.submit({ type: 'CancelTask', taskId: id, version: null }, requestContext);
     let outcome = await cancel(taskId.value);
     if (outcome.outcome === 'refused' && outcome.refusal.code === 'task_not_found') {
-      const kept = await node.readTask(keptAs(taskId.value));
-      if (!kept.ok) return unavailableError(kept.reason, kept.retryAfterMs);
-      if (kept.value !== undefined) outcome = await cancel(kept.value.taskId);
+      const migrated = await node.readTask(migratedTaskName(taskId.value));
+      if (!migrated.ok) return unavailableError(migrated.reason, migrated.retryAfterMs);
+      if (migrated.value !== undefined) outcome = await cancel(migrated.value.taskId);
     }
-    if (outcome.outcome !== 'committed') return failedSubmit(outcome);
+    if (outcome.outcome !== 'committed') return submitError(outcome);
     return envelope(`{"task_id":"${taskId.value}"}`);
   },
 };
 
 /**
- * Older clients send the id as a number. JSON.parse would round it beyond 2^53, so its digits are read from the text.
+ * Parses `task_id`. Existing clients send it as a number, which JSON.parse would round above 2^53, so the digits are
+ * read from the source text.
  */
 function readTaskId(json: JsonBody): Result<TaskId, ApiError> {
   const { task_id: parsed } = json.value as { readonly task_id: string | number };
-  const text = typeof parsed === 'string' ? parsed : (cutAt(json.text, ['task_id']) ?? '');
+  const text = typeof parsed === 'string' ? parsed : (rawJsonAt(json.text, ['task_id']) ?? '');
   const taskId = parseTaskId(text);
   if (taskId !== null) return ok(taskId);
   return refused(apiError('task_not_found', 'a task id is a whole number from 1 to 2^63 - 1, in decimal digits'));
 }
 
-const queryTask: Operation = {
+const queryTask: ApiRoute = {
   id: 'originalQueryTask',
   method: 'GET',
   path: '/xcron/queryTask',
@@ -160,20 +164,20 @@ const queryTask: Operation = {
   },
   errors: ['task_not_found'],
   async handle({ query }, { node }) {
-    const asked = query.task_id ?? '';
-    const taskId = parseTaskId(asked);
+    const requestedId = query.task_id ?? '';
+    const taskId = parseTaskId(requestedId);
     if (taskId === null) {
       return apiError('task_not_found', 'a task id is a whole number from 1 to 2^63 - 1, in decimal digits');
     }
     let read = await node.readTask(taskId);
-    if (read.ok && read.value === undefined) read = await node.readTask(keptAs(taskId));
+    if (read.ok && read.value === undefined) read = await node.readTask(migratedTaskName(taskId));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
-    // The answer has no field for the state, so a deleted task would look like an active one.
+    // The response has no state field, so a cancelled task would appear to be active.
     if (read.value === undefined || read.value.state === 'cancelled') {
       return apiError('task_not_found', `no task has the id ${taskId}, or it was deleted`);
     }
-    return envelope(originalTaskJson(taskId, await asSeen(read.value, node)));
+    return envelope(originalTaskJson(taskId, await toClientView(read.value, node)));
   },
 };
 
-export const originalOperations: readonly Operation[] = [createTask, deleteTask, queryTask];
+export const originalApiRoutes: readonly ApiRoute[] = [createTask, deleteTask, queryTask];

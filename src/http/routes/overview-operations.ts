@@ -2,27 +2,30 @@ import { Type } from 'typebox';
 import type { ExecutionWithTask } from '../../node/api.ts';
 import { deadLetterSchema } from '../answers/answer-schema.ts';
 import { unavailableError } from '../answers/api-error.ts';
-import { executionJson, namedTask } from '../answers/task-json.ts';
-import type { Operation } from '../operation.ts';
-import { countText, EXECUTION_PAGE } from '../requests/page.ts';
-import { CONSISTENCY, consistencyOf, consistencyQuery } from '../requests/shared-parameters.ts';
+import { executionJson, taskReference } from '../answers/task-json.ts';
+import type { ApiRoute } from '../operation.ts';
+import { countParameterSchema, EXECUTION_PAGE_LIMITS } from '../requests/page.ts';
+import { CONSISTENCY_PARAMETER, consistencyOf, consistencyQuery } from '../requests/shared-parameters.ts';
 
-/** The running executions, and those of the next day. */
+/** Routes for the overview: running executions, and the forecast for the next 24 hours. */
 
-const closed = { additionalProperties: false } as const;
+const noExtraProperties = { additionalProperties: false } as const;
 const count = (description: string) => Type.Integer({ minimum: 0, description });
 
-const listRunning: Operation = {
+const listRunning: ApiRoute = {
   id: 'listRunning',
   method: 'GET',
   path: '/v1/running',
   summary: 'List the runs of all tasks that are under way, those that have run for longest first',
   query: Type.Object(
     {
-      limit: countText(EXECUTION_PAGE.max, `the most runs to list; the default is ${EXECUTION_PAGE.standard}`),
-      ...CONSISTENCY,
+      limit: countParameterSchema(
+        EXECUTION_PAGE_LIMITS.max,
+        `the most runs to list; the default is ${EXECUTION_PAGE_LIMITS.defaultSize}`,
+      ),
+      ...CONSISTENCY_PARAMETER,
     },
-    closed,
+    noExtraProperties,
   ),
   success: {
     status: 200,
@@ -32,12 +35,12 @@ const listRunning: Operation = {
         items: Type.Array(deadLetterSchema),
         more: Type.Boolean({ description: 'Whether more runs than these are under way.' }),
       },
-      closed,
+      noExtraProperties,
     ),
   },
   errors: [],
   async handle({ query }, { node }) {
-    const limit = Number(query.limit ?? EXECUTION_PAGE.standard);
+    const limit = Number(query.limit ?? EXECUTION_PAGE_LIMITS.defaultSize);
     const read = await node.overview.running(limit, consistencyOf(query));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { runs, isTruncated } = read.value;
@@ -46,14 +49,14 @@ const listRunning: Operation = {
 };
 
 export function runOfTaskJson({ task, execution }: ExecutionWithTask): string {
-  return `{"task":${JSON.stringify(namedTask(task))},"execution":${executionJson(execution)}}`;
+  return `{"task":${JSON.stringify(taskReference(task))},"execution":${executionJson(execution)}}`;
 }
 
-const readForecast: Operation = {
+const readForecast: ApiRoute = {
   id: 'readForecast',
   method: 'GET',
   path: '/v1/schedule/forecast',
-  ofAllTasks: true,
+  coversAllTasks: true,
   summary: 'Read how many runs of all tasks are due in each minute of the next 24 hours',
   query: consistencyQuery,
   success: {
@@ -70,7 +73,7 @@ const readForecast: Operation = {
             'False if there are too many tasks: then only the next run is counted of those that are due later.',
         }),
       },
-      closed,
+      noExtraProperties,
     ),
   },
   errors: [],
@@ -85,4 +88,4 @@ const readForecast: Operation = {
   },
 };
 
-export const overviewOperations: readonly Operation[] = [listRunning, readForecast];
+export const overviewRoutes: readonly ApiRoute[] = [listRunning, readForecast];

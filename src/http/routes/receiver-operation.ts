@@ -1,11 +1,14 @@
 import { Type } from 'typebox';
 import { apiError } from '../answers/api-error.ts';
 import { RECEIVER_NAME_PATTERN, RECEIVERS_PATH } from '../connections/receiving.ts';
-import type { Operation } from '../operation.ts';
-import { noBody } from '../requests/task-schema.ts';
+import type { ApiRoute } from '../operation.ts';
+import { emptyBodySchema } from '../requests/task-schema.ts';
 
-/** Only a request that asks for the protocol gets a connection (connections/receiving.ts). This one did not, or lost that. */
-export const connectReceiver: Operation = {
+/**
+ * Documents the receiver endpoint, and rejects requests without the Upgrade header, which a proxy may have removed.
+ * Real upgrades are handled in `receiving.ts`.
+ */
+export const connectReceiver: ApiRoute = {
   id: 'connectReceiver',
   method: 'POST',
   path: `${RECEIVERS_PATH}{name}`,
@@ -13,7 +16,7 @@ export const connectReceiver: Operation = {
   role: 'receiver',
   params: { name: Type.String({ pattern: RECEIVER_NAME_PATTERN, description: 'The name of the program.' }) },
   headers: [{ name: 'Upgrade', description: 'Must be `xcron`, with `Connection: upgrade`.' }],
-  body: noBody,
+  body: emptyBodySchema,
   bodyOptional: true,
   success: {
     status: 101,

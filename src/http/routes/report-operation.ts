@@ -1,11 +1,11 @@
 import { type Static, Type } from 'typebox';
 import type { Execution } from '../../tasks/execution.ts';
 import { JOB_MESSAGE_CHARS_MAX } from '../../tasks/limits.ts';
-import { bearerIn } from '../admission.ts';
-import { reportedSchema } from '../answers/answer-schema.ts';
-import { type ApiError, apiError, fieldError, outcomeUnknown, unavailableError } from '../answers/api-error.ts';
-import { instantJson } from '../answers/task-json.ts';
-import type { Operation } from '../operation.ts';
+import { parseBearerToken } from '../admission.ts';
+import { reportResponseSchema } from '../answers/answer-schema.ts';
+import { type ApiError, apiError, fieldError, outcomeUnknownError, unavailableError } from '../answers/api-error.ts';
+import { toTimestamp } from '../answers/task-json.ts';
+import type { ApiRoute } from '../operation.ts';
 
 const STATUSES = ['running', 'succeeded', 'failed'] as const;
 
@@ -36,53 +36,56 @@ const reportBody = Type.Object(
   { additionalProperties: false },
 );
 
-/** The token of the callback is all that a target needs. It does not have, and should not have, a token of the API. */
-export const reportRun: Operation = {
+/**
+ * Lets a target report the progress or result of a run. The callback's report token authenticates the request; targets
+ * should not hold API tokens.
+ */
+export const reportRun: ApiRoute = {
   id: 'reportExecution',
   method: 'POST',
   path: '/v1/executions/{execution_id}/report',
   summary: 'Report the progress or the end of a run that the target has accepted',
-  open: true,
-  ofCallback: true,
+  isPublic: true,
+  usesReportToken: true,
   body: reportBody,
   success: {
     status: 200,
     description: 'The report was taken, now or before.',
-    schema: reportedSchema,
+    schema: reportResponseSchema,
   },
   errors: ['report_token_refused', 'report_late', 'outcome_unknown'],
   async handle({ params, headers, json }, { node }) {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
     const { status, progress = null, message = null } = json.value as Static<typeof reportBody>;
-    // Half of a surrogate pair has no UTF-8 form.
+    // A lone surrogate has no UTF-8 encoding.
     if (message?.isWellFormed() === false)
       return fieldError('validation_failed', '/message', 'must not contain half of a surrogate pair');
-    const token = bearerIn(headers);
-    if (token === undefined) return refusedToken('the request has no bearer token');
+    const token = parseBearerToken(headers);
+    if (token === undefined) return invalidTokenError('the request has no bearer token');
     const { execution_id: id = '' } = params;
-    const taken = await node.report(id, token, { status, progress, message });
-    switch (taken.outcome) {
+    const result = await node.report(id, token, { status, progress, message });
+    switch (result.outcome) {
       case 'taken':
-        return { status: 200, body: JSON.stringify(reported(taken.execution)) };
+        return { status: 200, body: JSON.stringify(reportResponseJson(result.execution)) };
       case 'forged':
-        return refusedToken('the token does not belong to this run');
+        return invalidTokenError('the token does not belong to this run');
       case 'late':
-        return apiError('report_late', taken.message);
+        return apiError('report_late', result.message);
       case 'unavailable':
-        return unavailableError(taken.reason, taken.retryAfterMs);
+        return unavailableError(result.reason, result.retryAfterMs);
       case 'unknown':
-        return outcomeUnknown(taken.taskId);
+        return outcomeUnknownError(result.taskId);
     }
   },
 };
 
-const refusedToken = (detail: string): ApiError => ({
+const invalidTokenError = (detail: string): ApiError => ({
   ...apiError('report_token_refused', detail),
   headers: { 'www-authenticate': 'Bearer realm="xcron report"' },
 });
 
-const reported = (execution: Execution) => ({
+const reportResponseJson = (execution: Execution) => ({
   id: execution.executionId,
   state: execution.state,
-  deadline_at: execution.state === 'running' ? instantJson(execution.nextAttemptAtMs) : null,
+  deadline_at: execution.state === 'running' ? toTimestamp(execution.nextAttemptAtMs) : null,
 });

@@ -15,18 +15,18 @@ import { nextPollAtMs } from '../../tasks/due-times.ts';
 import { type Execution, hasOpenAttempt } from '../../tasks/execution.ts';
 import type { Task } from '../../tasks/task.ts';
 import { taskSchema } from '../answers/answer-schema.ts';
-import { type ApiError, apiError, failedSubmit, fieldError, unavailableError } from '../answers/api-error.ts';
-import { instantJson } from '../answers/task-json.ts';
-import { BACKFILL_SLICE_TIMES, BACKFILL_TIMES_MAX, EXECUTION_PAGE_ITEMS_MAX, UPDATE_TRIES_MAX } from '../limits.ts';
-import type { Operation } from '../operation.ts';
-import { IF_MATCH_HEADER, readConditions } from '../requests/conditions.ts';
-import { IDEMPOTENCY_HEADER, readIdempotency, traceIn } from '../requests/shared-parameters.ts';
-import { draftRunBody, INSTANT_IN_WORDS, readInstant } from '../requests/task-draft.ts';
-import { asSeen, findTask } from '../requests/task-name.ts';
-import { instant, noBody } from '../requests/task-schema.ts';
-import { taskAnswer } from './task-operations.ts';
+import { type ApiError, apiError, fieldError, submitError, unavailableError } from '../answers/api-error.ts';
+import { toTimestamp } from '../answers/task-json.ts';
+import { BACKFILL_BATCH_TIMES, BACKFILL_TIMES_MAX, EXECUTION_PAGE_ITEMS_MAX, UPDATE_ATTEMPTS_MAX } from '../limits.ts';
+import type { ApiRoute } from '../operation.ts';
+import { IF_MATCH_HEADER, parsePreconditions } from '../requests/conditions.ts';
+import { IDEMPOTENCY_HEADER, parseIdempotencyKey, parseTraceparent } from '../requests/shared-parameters.ts';
+import { draftRunBody, INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../requests/task-draft.ts';
+import { findTask, toClientView } from '../requests/task-name.ts';
+import { emptyBodySchema, instantSchema } from '../requests/task-schema.ts';
+import { taskResponse } from './task-operations.ts';
 
-/** Single runs by hand: one now, in addition to the schedule, or the next one left out. */
+/** Routes for manual runs: run now, skip the next run, and backfill. */
 
 const runBody = Type.Object(
   {
@@ -39,7 +39,7 @@ const runBody = Type.Object(
   { additionalProperties: false },
 );
 
-const runTask: Operation = {
+const runTask: ApiRoute = {
   id: 'runTask',
   method: 'POST',
   path: '/v1/tasks/{task_id}/run',
@@ -73,37 +73,37 @@ const runTask: Operation = {
   ],
   async handle(request, context) {
     const { json, headers } = request;
-    const { node, asked, basePath } = context;
-    const version = readConditions(headers);
+    const { node, requestContext, basePath } = context;
+    const version = parsePreconditions(headers);
     if (!version.ok) return version.error;
     const task = await findTask(request, node);
     if ('failed' in task) return task;
     const { taskId } = task;
-    const own = json === null ? undefined : draftRunBody(json, task);
-    if (own?.ok === false) return own.error;
-    const about = `POST /v1/tasks/${taskId}/run`;
-    const idempotency = readIdempotency(headers['idempotency-key'], about, json?.text ?? '');
+    const bodyOverride = json === null ? undefined : draftRunBody(json, task);
+    if (bodyOverride?.ok === false) return bodyOverride.error;
+    const methodAndPath = `POST /v1/tasks/${taskId}/run`;
+    const idempotency = parseIdempotencyKey(headers['idempotency-key'], methodAndPath, json?.text ?? '');
     if (!idempotency.ok) return idempotency.error;
     const outcome = await node.submit(
       {
         type: 'RunTask',
         taskId,
         version: version.value,
-        ...traceIn(headers),
-        ...(own?.value === undefined ? {} : { own: own.value }),
+        ...parseTraceparent(headers),
+        ...(bodyOverride?.value === undefined ? {} : { own: bodyOverride.value }),
         ...(idempotency.value === null ? {} : { idempotency: idempotency.value }),
       },
-      asked,
+      requestContext,
     );
-    if (outcome.outcome !== 'committed') return failedSubmit(outcome);
-    return taskAnswer(node, outcome.task, 202, { location: `${basePath}/v1/tasks/${taskId}/executions` });
+    if (outcome.outcome !== 'committed') return submitError(outcome);
+    return taskResponse(node, outcome.task, 202, { location: `${basePath}/v1/tasks/${taskId}/executions` });
   },
 };
 
 const skipBody = Type.Object(
   {
     at: Type.Optional(
-      instant(
+      instantSchema(
         'The due time to skip, as `next_at` of the task shows it. So a repeated request does not skip another run.',
       ),
     ),
@@ -111,7 +111,7 @@ const skipBody = Type.Object(
   { additionalProperties: false },
 );
 
-const skipAnswer = Type.Object(
+const skipResponseSchema = Type.Object(
   {
     skipped_at: Type.String({ format: 'date-time', description: 'The due time of the run that is skipped.' }),
     next_at: Type.Unsafe<string | null>({
@@ -123,14 +123,14 @@ const skipAnswer = Type.Object(
   { additionalProperties: false },
 );
 
-const skipRun: Operation = {
+const skipRun: ApiRoute = {
   id: 'skipRun',
   method: 'POST',
   path: '/v1/tasks/{task_id}/skip',
   summary: 'Skip the next run of a task',
   body: skipBody,
   bodyOptional: true,
-  success: { status: 200, description: 'The skipped run.', schema: skipAnswer },
+  success: { status: 200, description: 'The skipped run.', schema: skipResponseSchema },
   errors: [
     'task_not_found',
     'task_finished',
@@ -142,32 +142,35 @@ const skipRun: Operation = {
     'update_contended',
     'outcome_unknown',
   ],
-  async handle(request, { node, asked, clock }) {
+  async handle(request, { node, requestContext, clock }) {
     const { at } = (request.json?.value ?? {}) as { readonly at?: string };
-    const atMs = at === undefined ? null : readInstant(at);
-    if (at !== undefined && atMs === null) return fieldError('validation_failed', '/at', INSTANT_IN_WORDS);
-    for (let tries = 0; tries < UPDATE_TRIES_MAX; tries += 1) {
+    const atMs = at === undefined ? null : parseRfc3339(at);
+    if (at !== undefined && atMs === null) return fieldError('validation_failed', '/at', INVALID_INSTANT_MESSAGE);
+    for (let attempt = 0; attempt < UPDATE_ATTEMPTS_MAX; attempt += 1) {
       const task = await findTask(request, node);
       if ('failed' in task) return task;
-      const open = await newestOf(task, node);
-      if ('failed' in open) return open;
-      if (atMs !== null && wasSkipped(task, atMs)) return skipped(await asSeen(task, node), atMs);
-      const dueAtMs = atMs ?? nextOf(task, open, clock.nowMs());
+      const recent = await readRecentExecutions(task, node);
+      if ('failed' in recent) return recent;
+      if (atMs !== null && wasSkipped(task, atMs)) return skipResponse(await toClientView(task, node), atMs);
+      const dueAtMs = atMs ?? nextDueAtMs(task, recent, clock.nowMs());
       if (dueAtMs === null && task.finishedAtMs === null && task.state === 'scheduled')
         return apiError('schedule_exhausted', 'the task has no further run');
       const command = { type: 'SkipRun', taskId: task.taskId, version: null, dueAtMs: dueAtMs ?? 0 } as const;
-      const outcome = await node.submit(command, asked);
-      if (outcome.outcome === 'committed') return skipped(await asSeen(outcome.task, node), command.dueAtMs);
-      // The run has just begun, so another one is next. Or the same request has skipped it at the same time.
-      const isOver = outcome.outcome === 'refused' && outcome.refusal.code === 'run_not_next';
-      if (!isOver || (atMs !== null && tries > 0)) return failedSubmit(outcome);
+      const outcome = await node.submit(command, requestContext);
+      if (outcome.outcome === 'committed') return skipResponse(await toClientView(outcome.task, node), command.dueAtMs);
+      // Either the run has just started and another one is next, or a concurrent duplicate of this request has skipped
+      // it.
+      const isNoLongerNext = outcome.outcome === 'refused' && outcome.refusal.code === 'run_not_next';
+      if (!isNoLongerNext || (atMs !== null && attempt > 0)) return submitError(outcome);
     }
-    return apiError('update_contended', `the next run began ${UPDATE_TRIES_MAX} times before it was skipped`);
+    return apiError('update_contended', `the next run began ${UPDATE_ATTEMPTS_MAX} times before it was skipped`);
   },
 };
 
-/** Executions are only needed if one may be held by a node before its due time. */
-async function newestOf(
+/**
+ * Reads the newest executions, which include any that a node has preclaimed. Skips the read if the task has never run.
+ */
+async function readRecentExecutions(
   task: Task,
   node: Pick<SchedulerNode, 'listExecutions'>,
 ): Promise<readonly Execution[] | ApiError> {
@@ -176,28 +179,31 @@ async function newestOf(
   return read.ok ? (read.value ?? []) : unavailableError(read.reason, read.retryAfterMs);
 }
 
-function nextOf(task: Task, newest: readonly Execution[], nowMs: number): number | null {
-  const held = newest.filter((execution) => hasOpenAttempt(execution) && isFutureRun(execution, nowMs));
+function nextDueAtMs(task: Task, newest: readonly Execution[], nowMs: number): number | null {
+  const preclaimed = newest.filter((execution) => hasOpenAttempt(execution) && isFutureRun(execution, nowMs));
   const nextAtMs = nextPollAtMs(task);
-  const times = [...held.map(({ scheduledAtMs }) => scheduledAtMs), ...(nextAtMs === null ? [] : [nextAtMs])];
+  const times = [...preclaimed.map(({ scheduledAtMs }) => scheduledAtMs), ...(nextAtMs === null ? [] : [nextAtMs])];
   return times.length === 0 ? null : Math.min(...times);
 }
 
 const wasSkipped = ({ records }: Task, atMs: number): boolean =>
   records.some(({ by, throughMs }) => by !== 'schedule' && throughMs === atMs);
 
-const skipped = (task: Task, atMs: number) => ({
+const skipResponse = (task: Task, atMs: number) => ({
   status: 200,
-  body: JSON.stringify({ skipped_at: new Date(atMs).toISOString(), next_at: instantJson(nextPollAtMs(task)) }),
+  body: JSON.stringify({ skipped_at: new Date(atMs).toISOString(), next_at: toTimestamp(nextPollAtMs(task)) }),
 });
 
-/** Runs for due times in the past. Each request looks at a limited number of them, and says where to go on. */
+/**
+ * A backfill runs past due times. Each request scans a limited number of them and returns the position to continue
+ * from.
+ */
 
 const backfillBody = Type.Object(
   {
-    from: instant('The beginning of the range (RFC 3339).'),
+    from: instantSchema('The beginning of the range (RFC 3339).'),
     to: Type.Optional(
-      instant('Its end, which does not belong to it. By default now; what is still to come is left out.'),
+      instantSchema('Its end, which does not belong to it. By default now; what is still to come is left out.'),
     ),
     again: Type.Optional(
       Type.Boolean({
@@ -219,7 +225,7 @@ const backfillBody = Type.Object(
 const instantOrNull = (description: string) =>
   Type.Unsafe<string | null>({ type: ['string', 'null'], format: 'date-time', description });
 
-const backfillAnswer = Type.Object(
+const backfillResponseSchema = Type.Object(
   {
     matched: Type.Integer({ minimum: 0, description: 'Number of due times that have not run yet.' }),
     done: Type.Integer({ minimum: 0, description: 'Number of runs that were requested; 0 with `dry_run`.' }),
@@ -231,13 +237,13 @@ const backfillAnswer = Type.Object(
   { additionalProperties: false },
 );
 
-const backfillTask: Operation = {
+const backfillTask: ApiRoute = {
   id: 'backfillTask',
   method: 'POST',
   path: '/v1/tasks/{task_id}/backfill',
   summary: 'Run the due times of a range in the past, except for those that have run already',
   body: backfillBody,
-  success: { status: 200, description: 'What runs, and where to go on.', schema: backfillAnswer },
+  success: { status: 200, description: 'What runs, and where to go on.', schema: backfillResponseSchema },
   errors: [
     'task_not_found',
     'task_finished',
@@ -248,97 +254,98 @@ const backfillTask: Operation = {
     'update_contended',
     'outcome_unknown',
   ],
-  async handle(request, { node, asked, clock }) {
+  async handle(request, { node, requestContext, clock }) {
     const { json } = request;
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
     const body = json.value as Static<typeof backfillBody>;
-    const range = readRange(body, clock.nowMs());
+    const range = parseBackfillRange(body, clock.nowMs());
     if (!range.ok) return range.error;
-    for (let tries = 0; tries < UPDATE_TRIES_MAX; tries += 1) {
+    for (let attempt = 0; attempt < UPDATE_ATTEMPTS_MAX; attempt += 1) {
       const task = await findTask(request, node);
       if ('failed' in task) return task;
-      const newest = await newestOf(task, node);
+      const newest = await readRecentExecutions(task, node);
       if ('failed' in newest) return newest;
-      const found = await find(task, newest, range.value, { nowMs: clock.nowMs(), planner: node.planner });
-      if (body.dry_run === true || found.count === 0) return told(found, 0);
+      const found = await scanDueTimes(task, newest, range.value, { nowMs: clock.nowMs(), planner: node.planner });
+      if (body.dry_run === true || found.count === 0) return backfillResponse(found, 0);
       const { fromMs: sinceMs, again } = range.value;
       const command = { type: 'BackfillTask', taskId: task.taskId, version: null, sinceMs, again } as const;
-      const lookedUp = { spans: found.spans, replannedAtMs: replannedAtMs(task) };
-      const outcome = await node.submit({ ...command, ...lookedUp }, asked);
-      if (outcome.outcome === 'committed') return told(found, found.count);
-      // Somebody else has asked for some of it in the meantime.
-      if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch') return failedSubmit(outcome);
+      const scanResult = { spans: found.spans, replannedAtMs: replannedAtMs(task) };
+      const outcome = await node.submit({ ...command, ...scanResult }, requestContext);
+      if (outcome.outcome === 'committed') return backfillResponse(found, found.count);
+      // A version mismatch means that a concurrent request has backfilled part of the range, so try again.
+      if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch') return submitError(outcome);
     }
-    return apiError('update_contended', `other changes interfered ${UPDATE_TRIES_MAX} times; try again`);
+    return apiError('update_contended', `other changes interfered ${UPDATE_ATTEMPTS_MAX} times; try again`);
   },
 };
 
-type Range = BackfillRequest & { readonly limit: number };
+type BackfillRange = BackfillRequest & { readonly limit: number };
 
-function readRange(
+function parseBackfillRange(
   { from, to, again = false, limit = BACKFILL_TIMES_MAX }: Static<typeof backfillBody>,
   nowMs: number,
-): Result<Range, ApiError> {
-  const fromMs = readInstant(from);
-  if (fromMs === null) return refused(fieldError('validation_failed', '/from', INSTANT_IN_WORDS));
-  const toMs = to === undefined ? nowMs : readInstant(to);
-  if (toMs === null) return refused(fieldError('validation_failed', '/to', INSTANT_IN_WORDS));
+): Result<BackfillRange, ApiError> {
+  const fromMs = parseRfc3339(from);
+  if (fromMs === null) return refused(fieldError('validation_failed', '/from', INVALID_INSTANT_MESSAGE));
+  const toMs = to === undefined ? nowMs : parseRfc3339(to);
+  if (toMs === null) return refused(fieldError('validation_failed', '/to', INVALID_INSTANT_MESSAGE));
   if (toMs <= fromMs) return refused(fieldError('validation_failed', '/to', 'must be later than from'));
   return ok({ fromMs, toMs, again, limit });
 }
 
-/** Looks in slices, so that a long range does not hold up other requests. */
-async function find(
+/** Finds the due times to backfill. Scans in batches, so that a long range does not block other requests. */
+async function scanDueTimes(
   task: Task,
   newest: readonly Execution[],
-  { limit, ...range }: Range,
+  { limit, ...range }: BackfillRange,
   { nowMs, planner }: Pick<DecisionContext, 'nowMs' | 'planner'>,
 ): Promise<BackfillScan> {
   let found = EMPTY_BACKFILL_SCAN;
-  for (let looked = 0; looked < limit; looked += BACKFILL_SLICE_TIMES) {
-    const until = Math.min(limit, looked + BACKFILL_SLICE_TIMES);
+  for (let scanned = 0; scanned < limit; scanned += BACKFILL_BATCH_TIMES) {
+    const until = Math.min(limit, scanned + BACKFILL_BATCH_TIMES);
     found = scanBackfillDueTimes(task, newest, range, { nowMs, planner, limit: until }, found);
-    // It is at its end, or has as many separate ranges as it may have.
+    // The scan has reached the end of the range, or the maximum number of separate spans.
     if (found.nextFromMs === null || found.count + found.ranAlready < until) break;
     await othersTurn();
   }
   return found;
 }
 
-const printed = (ms: number | null | undefined): string | null => (ms == null ? null : new Date(ms).toISOString());
+const formatTimestamp = (ms: number | null | undefined): string | null =>
+  ms == null ? null : new Date(ms).toISOString();
 
-const told = ({ spans, count, ranAlready, nextFromMs }: BackfillScan, done: number) => ({
+const backfillResponse = ({ spans, count, ranAlready, nextFromMs }: BackfillScan, done: number) => ({
   status: 200,
   body: JSON.stringify({
     matched: count,
     done,
     ran_already: ranAlready,
-    first: printed(spans[0]?.fromMs),
-    last: printed(spans.at(-1)?.throughMs),
-    next_from: printed(nextFromMs),
+    first: formatTimestamp(spans[0]?.fromMs),
+    last: formatTimestamp(spans.at(-1)?.throughMs),
+    next_from: formatTimestamp(nextFromMs),
   }),
 });
 
-const stopBackfill: Operation = {
+const stopBackfill: ApiRoute = {
   id: 'stopBackfill',
   method: 'DELETE',
   path: '/v1/tasks/{task_id}/backfill',
   summary: 'Stop the backfills of a task; runs that have begun go on',
-  body: noBody,
+  body: emptyBodySchema,
   bodyOptional: true,
   success: { status: 200, description: 'The task as it is now.', schema: taskSchema },
   errors: ['task_not_found', 'task_finished', 'update_contended', 'outcome_unknown'],
-  async handle(request, { node, asked }) {
-    for (let tries = 0; tries < UPDATE_TRIES_MAX; tries += 1) {
+  async handle(request, { node, requestContext }) {
+    for (let attempt = 0; attempt < UPDATE_ATTEMPTS_MAX; attempt += 1) {
       const task = await findTask(request, node);
       if ('failed' in task) return task;
-      if (task.backfills === undefined) return taskAnswer(node, task);
-      const outcome = await node.submit({ type: 'StopBackfill', taskId: task.taskId, version: null }, asked);
-      if (outcome.outcome === 'committed') return taskAnswer(node, outcome.task);
-      if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch') return failedSubmit(outcome);
+      if (task.backfills === undefined) return taskResponse(node, task);
+      const outcome = await node.submit({ type: 'StopBackfill', taskId: task.taskId, version: null }, requestContext);
+      if (outcome.outcome === 'committed') return taskResponse(node, outcome.task);
+      if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch') return submitError(outcome);
     }
-    return apiError('update_contended', `other changes interfered ${UPDATE_TRIES_MAX} times; try again`);
+    return apiError('update_contended', `other changes interfered ${UPDATE_ATTEMPTS_MAX} times; try again`);
   },
 };
 
-export const runOperations: readonly Operation[] = [runTask, skipRun, backfillTask, stopBackfill];
+export const manualRunRoutes: readonly ApiRoute[] = [runTask, skipRun, backfillTask, stopBackfill];

@@ -22,21 +22,33 @@ import type { Task, TaskId } from '../../tasks/task.ts';
 import { previewSchema } from '../answers/answer-schema.ts';
 import { type ApiError, apiError, fieldError } from '../answers/api-error.ts';
 import { PREVIEW_COUNT_DEFAULT, PREVIEW_COUNT_MAX } from '../limits.ts';
-import type { Answer, ApiContext, ApiRequest, Operation } from '../operation.ts';
-import { countText } from '../requests/page.ts';
-import { type AskedTiming, draftTiming, previewBody, previewQuery, timingIn } from '../requests/preview-draft.ts';
-import { INSTANT_IN_WORDS, readInstant } from '../requests/task-draft.ts';
-import { asSeen, findTask } from '../requests/task-name.ts';
-import { instant } from '../requests/task-schema.ts';
+import type { ApiContext, ApiRequest, ApiResponse, ApiRoute } from '../operation.ts';
+import { countParameterSchema } from '../requests/page.ts';
+import {
+  draftTiming,
+  parseTimingQuery,
+  previewBody,
+  previewQuery,
+  type TimingInput,
+} from '../requests/preview-draft.ts';
+import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../requests/task-draft.ts';
+import { findTask, toClientView } from '../requests/task-name.ts';
+import { instantSchema } from '../requests/task-schema.ts';
 
-/** Previews: what a schedule would do if a task were created with it, and what a task does next. */
+/** Schedule previews: the fire times of a task that does not exist yet, and the next fire times of an existing task. */
 
-/** The task does not exist yet, so it has no id. `H` shows an example, and jitter is only told as a range. */
-const NO_TASK = '1' as TaskId;
-const COUNT = countText(PREVIEW_COUNT_MAX, `how many times to show; the default is ${PREVIEW_COUNT_DEFAULT}`);
+/**
+ * A placeholder ID for a task that does not exist yet. `H` therefore yields example times, and jitter is shown only as
+ * a range.
+ */
+const PLACEHOLDER_TASK_ID = '1' as TaskId;
+const COUNT = countParameterSchema(
+  PREVIEW_COUNT_MAX,
+  `how many times to show; the default is ${PREVIEW_COUNT_DEFAULT}`,
+);
 const countOf = ({ count }: ApiRequest['query']): number => Number(count ?? PREVIEW_COUNT_DEFAULT);
-const FROM = Type.Optional(instant('As if the task were created at this instant (RFC 3339); by default now.'));
-const CHANGED = Type.Optional(
+const FROM = Type.Optional(instantSchema('As if the task were created at this instant (RFC 3339); by default now.'));
+const NEW_SCHEDULE = Type.Optional(
   Type.String({
     description:
       'Another schedule, as in a task. The answer says what the task would do with it and with the fields below, each of which has its default if it is left out.',
@@ -44,7 +56,7 @@ const CHANGED = Type.Optional(
 );
 const SUCCESS = { status: 200, description: 'The next times.', schema: previewSchema } as const;
 
-const previewSchedule: Operation = {
+const previewSchedule: ApiRoute = {
   id: 'previewSchedule',
   method: 'GET',
   path: '/v1/schedule/preview',
@@ -52,17 +64,17 @@ const previewSchedule: Operation = {
   query: Type.Object({ ...previewQuery, from: FROM, count: COUNT }, { additionalProperties: false }),
   success: SUCCESS,
   errors: ['schedule_refused', 'timezone_refused'],
-  handle: ({ query }, context) => aboutFormat(previewOfNew(timingIn(query), query, context)),
+  handle: ({ query }, context) => renameScheduleErrors(previewDraft(parseTimingQuery(query), query, context)),
 };
 
-/** In a query, the schedule has another name. */
-function aboutFormat(answer: Answer | ApiError): Answer | ApiError {
-  if (!('failed' in answer)) return answer;
-  const errors = answer.errors.map((error) => ({ ...error, path: error.path.replace(/^\/schedule$/, '/format') }));
-  return { ...answer, errors };
+/** Renames `/schedule` to `/format` in field errors, to match the query parameter. */
+function renameScheduleErrors(response: ApiResponse | ApiError): ApiResponse | ApiError {
+  if (!('failed' in response)) return response;
+  const errors = response.errors.map((error) => ({ ...error, path: error.path.replace(/^\/schedule$/, '/format') }));
+  return { ...response, errors };
 }
 
-const previewNewTask: Operation = {
+const previewNewTask: ApiRoute = {
   id: 'previewNewTask',
   method: 'POST',
   role: 'viewer',
@@ -74,41 +86,42 @@ const previewNewTask: Operation = {
   errors: ['schedule_refused', 'timezone_refused'],
   handle({ query, json }, context) {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
-    return previewOfNew(json.value as Static<typeof previewBody>, query, context);
+    return previewDraft(json.value as Static<typeof previewBody>, query, context);
   },
 };
 
-function previewOfNew(
-  asked: AskedTiming,
+function previewDraft(
+  timing: TimingInput,
   query: ApiRequest['query'],
   { clock, defaults, node: { planner } }: ApiContext,
-): Answer | ApiError {
+): ApiResponse | ApiError {
   const { from } = query;
-  const nowMs = from === undefined ? clock.nowMs() : readInstant(from);
-  if (nowMs === null) return fieldError('validation_failed', '/from', INSTANT_IN_WORDS);
-  const draft = draftTiming(asked, defaults);
+  const nowMs = from === undefined ? clock.nowMs() : parseRfc3339(from);
+  if (nowMs === null) return fieldError('validation_failed', '/from', INVALID_INSTANT_MESSAGE);
+  const draft = draftTiming(timing, defaults);
   if (!draft.ok) return draft.error;
   const context = contextAt(nowMs, planner);
-  const created = createdAs(draft.value, context);
-  if (!created.ok) return answerRefused(created.error, draft.value);
+  const created = simulateCreate(draft.value, context);
+  if (!created.ok) return refusalResponse(created.error, draft.value);
   const schedule = planner.resolveCalendars(created.value.definition.schedule);
-  // Jitter depends on the id, but it does not change which times there are.
-  const plain = draft.value.jitterMs == null ? created : createdAs({ ...draft.value, jitterMs: null }, context);
-  const shownIn = { count: countOf(query), timezone: draft.value.timezone };
-  const next = plain.ok ? timesOf(plain.value, context, shownIn) : [];
-  const shown = next.map((time) => ({ ...time, notes: [...time.notes, ...jitterNotes(schedule, time.atMs)] }));
+  // Jitter depends on the task ID but does not change which occurrences exist, so compute them without it.
+  const withoutJitter =
+    draft.value.jitterMs == null ? created : simulateCreate({ ...draft.value, jitterMs: null }, context);
+  const display = { count: countOf(query), timezone: draft.value.timezone };
+  const next = withoutJitter.ok ? computePreviewTimes(withoutJitter.value, context, display) : [];
+  const times = next.map((time) => ({ ...time, notes: [...time.notes, ...jitterNotes(schedule, time.atMs)] }));
   const example = 'H and ~ stand for values that depend on the id of the task: these times are an example';
-  return answerOf(shown, inWords(created.value), dependsOnTaskId(schedule) ? example : null);
+  return previewResponse(times, describeTiming(created.value), dependsOnTaskId(schedule) ? example : null);
 }
 
-function answerRefused({ code, message, errors }: Refusal, { schedule }: TaskDraft): Answer | ApiError {
-  if (code === 'instant_past') return answerOf([], `Once, at ${schedule}`, message);
+function refusalResponse({ code, message, errors }: Refusal, { schedule }: TaskDraft): ApiResponse | ApiError {
+  if (code === 'instant_past') return previewResponse([], `Once, at ${schedule}`, message);
   return apiError(code === 'timezone_refused' ? code : 'schedule_refused', message, errors);
 }
 
-/** The task as it would be created. The same code decides. */
-function createdAs(draft: TaskDraft, context: DecisionContext): Result<Task, Refusal> {
-  const decided = decideCreate({ type: 'CreateTask', draft, idempotency: null }, NO_TASK, context);
+/** Simulates the creation of the task, with the same decision logic as a real creation. */
+function simulateCreate(draft: TaskDraft, context: DecisionContext): Result<Task, Refusal> {
+  const decided = decideCreate({ type: 'CreateTask', draft, idempotency: null }, PLACEHOLDER_TASK_ID, context);
   if (!decided.ok) return decided;
   const [event] = decided.value.events;
   invariant(event?.type === 'TaskCreated', 'I7', 'a creation begins with another event');
@@ -123,12 +136,12 @@ const contextAt = (nowMs: number, planner: SchedulePlanner): DecisionContext => 
   level: ENTRY_VERSION,
 });
 
-const previewTask: Operation = {
+const previewTask: ApiRoute = {
   id: 'previewTask',
   method: 'GET',
   path: '/v1/tasks/{task_id}/preview',
   summary: 'Show when a task fires next, or would fire after a change of its schedule',
-  query: Type.Object({ ...previewQuery, format: CHANGED, count: COUNT }, { additionalProperties: false }),
+  query: Type.Object({ ...previewQuery, format: NEW_SCHEDULE, count: COUNT }, { additionalProperties: false }),
   success: SUCCESS,
   errors: ['task_not_found', 'schedule_refused', 'timezone_refused'],
   async handle(request, { node, clock, defaults }) {
@@ -138,42 +151,56 @@ const previewTask: Operation = {
     const found = await findTask(request, node);
     if ('failed' in found) return found;
     const context = contextAt(clock.nowMs(), node.planner);
-    let task = await asSeen(found, node);
+    let task = await toClientView(found, node);
     if (format !== undefined) {
-      const draft = draftTiming(timingIn(request.query), defaults);
-      if (!draft.ok) return aboutFormat(draft.error);
-      const changed = changedTo(draft.value, task, context);
-      if (!changed.ok) return aboutFormat(answerRefused(changed.error, draft.value));
+      const draft = draftTiming(parseTimingQuery(request.query), defaults);
+      if (!draft.ok) return renameScheduleErrors(draft.error);
+      const changed = simulateUpdate(draft.value, task, context);
+      if (!changed.ok) return renameScheduleErrors(refusalResponse(changed.error, draft.value));
       task = changed.value;
     }
-    const { resumed, note } = goingOn(task, context, node.status().schedulingPaused);
+    const { resumed, note } = simulateResume(task, context, node.status().schedulingPaused);
     const timezone = scheduleZoneOf(task.definition.schedule) ?? defaults.timezone;
-    return answerOf(timesOf(resumed, context, { count: countOf(request.query), timezone }), inWords(task), note);
+    return previewResponse(
+      computePreviewTimes(resumed, context, { count: countOf(request.query), timezone }),
+      describeTiming(task),
+      note,
+    );
   },
 };
 
-/** The task with another schedule. An interval goes on as before if it is the same, and runs that were made count. */
-function changedTo(draft: TaskDraft, task: Task, context: DecisionContext): Result<Task, Refusal> {
-  const judged = planPut({ draft: { ...draft, key: '' }, version: null }, task, context);
-  if (!judged.ok) return judged;
-  if (judged.value.kind !== 'change') return ok(task);
-  const ofTimes: readonly string[] = [...SCHEDULE_FIELDS, 'maxRuns'];
-  const changes = Object.fromEntries(Object.entries(judged.value.changes).filter(([field]) => ofTimes.includes(field)));
+/**
+ * Simulates a schedule change. An unchanged interval keeps its phase, and past runs still count toward the run limit.
+ */
+function simulateUpdate(draft: TaskDraft, task: Task, context: DecisionContext): Result<Task, Refusal> {
+  const putDecision = planPut({ draft: { ...draft, key: '' }, version: null }, task, context);
+  if (!putDecision.ok) return putDecision;
+  if (putDecision.value.kind !== 'change') return ok(task);
+  const timingFields: readonly string[] = [...SCHEDULE_FIELDS, 'maxRuns'];
+  const changes = Object.fromEntries(
+    Object.entries(putDecision.value.changes).filter(([field]) => timingFields.includes(field)),
+  );
   const decided = decideUpdate({ type: 'UpdateTask', taskId: task.taskId, version: null, changes }, task, [], context);
   if (!decided.ok) return decided;
   const { definition, nextAtMs } = decided.value;
   return ok({ ...task, definition, nextAtMs });
 }
 
-/** A paused task shows what it would do if it were resumed now. */
-function goingOn(
+/**
+ * Simulates resuming a paused task now, so that its upcoming times can be shown, and returns a note on the task's
+ * state.
+ */
+function simulateResume(
   task: Task,
   context: DecisionContext,
-  isHeld: boolean,
+  isSchedulingPaused: boolean,
 ): { readonly resumed: Task; readonly note: string | null } {
   if (task.finishedAtMs !== null) return { resumed: task, note: `the task is ${task.state}` };
   if (task.state !== 'paused')
-    return { resumed: task, note: isHeld ? 'all scheduling is paused: nothing is sent until it is resumed' : null };
+    return {
+      resumed: task,
+      note: isSchedulingPaused ? 'all scheduling is paused: nothing is sent until it is resumed' : null,
+    };
   const command = { type: 'ResumeTask', taskId: task.taskId, version: null } as const;
   const decided = decideChange(command, { ...task, openRuns: [] }, [], context);
   if (!decided.ok)
@@ -184,30 +211,30 @@ function goingOn(
   return { resumed: { ...task, state: 'scheduled', nextAtMs }, note };
 }
 
-interface Shown extends UpcomingRun {
+interface PreviewTime extends UpcomingRun {
   readonly local: string;
 }
 
-function timesOf(
+function computePreviewTimes(
   task: Task,
   { nowMs, planner }: DecisionContext,
   { count, timezone }: { readonly count: number; readonly timezone: string },
-): readonly Shown[] {
+): readonly PreviewTime[] {
   const { maxRuns } = task.definition;
   const schedule = planner.resolveCalendars(task.definition.schedule);
-  const shown: Shown[] = [];
+  const times: PreviewTime[] = [];
   let beforeMs = Math.min(nowMs, (task.nextAtMs ?? nowMs) - 1);
   for (const { atMs, notes } of previewRuns(task, nowMs, planner)) {
-    // One more is computed, to know whether this is the last one.
-    if (shown.length === count) return shown;
+    // One extra run is computed, to detect whether the last run shown is the final one.
+    if (times.length === count) return times;
     const { local, note } = describeFire(schedule, beforeMs, atMs, timezone);
-    shown.push({ atMs, local, notes: note === undefined ? notes : [note, ...notes] });
+    times.push({ atMs, local, notes: note === undefined ? notes : [note, ...notes] });
     beforeMs = atMs;
   }
-  const last = shown.at(-1);
+  const last = times.at(-1);
   const hasEnd = schedule.kind !== 'once' && schedule.within?.endsAtMs !== undefined;
-  if (last === undefined || !hasEnd || (maxRuns ?? Number.POSITIVE_INFINITY) <= shown.length) return shown;
-  return [...shown.slice(0, -1), { ...last, notes: [...last.notes, 'ends_at: this is the last one'] }];
+  if (last === undefined || !hasEnd || (maxRuns ?? Number.POSITIVE_INFINITY) <= times.length) return times;
+  return [...times.slice(0, -1), { ...last, notes: [...last.notes, 'ends_at: this is the last one'] }];
 }
 
 function jitterNotes(schedule: Schedule, atMs: number): readonly string[] {
@@ -215,7 +242,7 @@ function jitterNotes(schedule: Schedule, atMs: number): readonly string[] {
   return note === null ? [] : [note];
 }
 
-function inWords({ definition: { schedule, maxRuns } }: Task): string {
+function describeTiming({ definition: { schedule, maxRuns } }: Task): string {
   const runs =
     maxRuns === undefined || schedule.kind === 'once'
       ? ''
@@ -223,7 +250,7 @@ function inWords({ definition: { schedule, maxRuns } }: Task): string {
   return `${describeSchedule(schedule)}${describeRestrictions(schedule)}${runs}`;
 }
 
-function answerOf(times: readonly Shown[], text: string, note: string | null): Answer {
+function previewResponse(times: readonly PreviewTime[], text: string, note: string | null): ApiResponse {
   const next = times.map(({ atMs, local, notes }) => ({
     at: new Date(atMs).toISOString(),
     local,
@@ -232,4 +259,4 @@ function answerOf(times: readonly Shown[], text: string, note: string | null): A
   return { status: 200, body: JSON.stringify({ next, text, ...(note === null ? {} : { note }) }) };
 }
 
-export const scheduleOperations: readonly Operation[] = [previewSchedule, previewNewTask, previewTask];
+export const schedulePreviewRoutes: readonly ApiRoute[] = [previewSchedule, previewNewTask, previewTask];

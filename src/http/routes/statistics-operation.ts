@@ -1,10 +1,10 @@
 import { Type } from 'typebox';
 import { printDuration } from '../../duration.ts';
 import { STATISTICS_WINDOWS, type StatisticsCounts, type StatisticsWindow } from '../../node/watching/statistics.ts';
-import type { Operation } from '../operation.ts';
-import { oneOf } from '../requests/task-schema.ts';
+import type { ApiRoute } from '../operation.ts';
+import { enumSchema } from '../requests/task-schema.ts';
 
-const closed = { additionalProperties: false } as const;
+const noExtraProperties = { additionalProperties: false } as const;
 const instant = Type.String({ format: 'date-time', description: 'When the bucket begins.' });
 const count = (description: string) => Type.Integer({ minimum: 0, description });
 const milliseconds = (description: string) => Type.Number({ minimum: 0, description });
@@ -34,18 +34,18 @@ const counts = {
   }),
 };
 
-export const countsSchema = Type.Object(counts, closed);
+export const statisticsCountsSchema = Type.Object(counts, noExtraProperties);
 
 const statisticsSchema = Type.Object(
   {
-    window: oneOf(WINDOWS),
+    window: enumSchema(WINDOWS),
     bucket: Type.String({ description: 'The length of a bucket.' }),
     since: Type.String({
       format: 'date-time',
       description: 'Log time since which this node has counted: its start, or the last snapshot that it received.',
     }),
-    total: countsSchema,
-    buckets: Type.Array(Type.Object({ at: instant, ...counts }, closed), {
+    total: statisticsCountsSchema,
+    buckets: Type.Array(Type.Object({ at: instant, ...counts }, noExtraProperties), {
       description: 'Oldest first; the last bucket is not complete.',
     }),
     slow_targets: Type.Array(
@@ -56,7 +56,7 @@ const statisticsSchema = Type.Object(
           mean_ms: milliseconds('How long these took on average.'),
           max_ms: milliseconds('How long the slowest took.'),
         },
-        closed,
+        noExtraProperties,
       ),
       {
         description:
@@ -64,16 +64,19 @@ const statisticsSchema = Type.Object(
       },
     ),
   },
-  closed,
+  noExtraProperties,
 );
 
-export const statisticsOperation: Operation = {
+export const statisticsRoute: ApiRoute = {
   id: 'readStatistics',
   method: 'GET',
   path: '/v1/stats',
-  ofAllTasks: true,
+  coversAllTasks: true,
   summary: 'Read recent statistics of the whole cluster, as far as this node has applied its log',
-  query: Type.Object({ window: Type.Optional(oneOf(WINDOWS, '`hour` (the default) or `day`.')) }, closed),
+  query: Type.Object(
+    { window: Type.Optional(enumSchema(WINDOWS, '`hour` (the default) or `day`.')) },
+    noExtraProperties,
+  ),
   success: { status: 200, description: 'Counts, by log time.', schema: statisticsSchema },
   errors: [],
   handle({ query }, { node }) {
@@ -96,22 +99,22 @@ export const statisticsOperation: Operation = {
   },
 };
 
-const countsJson = (seen: StatisticsCounts) => ({
-  created: seen.created,
-  fires: seen.fires,
-  succeeded: seen.succeeded,
-  failed_attempts: seen.failedAttempts,
-  dead_letters: seen.deadLetters,
-  unknown: seen.unknown,
-  lost_attempts: seen.lostAttempts,
-  skips: seen.skips,
+const countsJson = (values: StatisticsCounts) => ({
+  created: values.created,
+  fires: values.fires,
+  succeeded: values.succeeded,
+  failed_attempts: values.failedAttempts,
+  dead_letters: values.deadLetters,
+  unknown: values.unknown,
+  lost_attempts: values.lostAttempts,
+  skips: values.skips,
   lateness:
-    seen.lateness === null
+    values.lateness === null
       ? null
       : {
-          p50_ms: seen.lateness.p50Ms,
-          p90_ms: seen.lateness.p90Ms,
-          p99_ms: seen.lateness.p99Ms,
-          max_ms: seen.lateness.maxMs,
+          p50_ms: values.lateness.p50Ms,
+          p90_ms: values.lateness.p90Ms,
+          p99_ms: values.lateness.p99Ms,
+          max_ms: values.lateness.maxMs,
         },
 });

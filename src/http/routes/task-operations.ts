@@ -19,63 +19,63 @@ import { taskPageSchema, taskSchema } from '../answers/answer-schema.ts';
 import {
   type ApiError,
   apiError,
-  failedSubmit,
+  backpressureError,
   fieldError,
   refusalError,
-  tooMuchHeld,
+  submitError,
   unavailableError,
 } from '../answers/api-error.ts';
 import type { ErrorCode } from '../answers/error-catalogue.ts';
-import { instantJson, pageJson, runSummary, taskJson } from '../answers/task-json.ts';
+import { pageJson, runSummary, taskJson, toTimestamp } from '../answers/task-json.ts';
 import {
-  FAILING_COUNTED_MAX,
-  LIST_LOOKED_AT_MAX,
+  FAILING_TASKS_SCAN_MAX,
+  LIST_SCAN_MAX,
   NAME_CHARS_MAX,
+  PAGE_BATCH_ITEMS,
   PAGE_CHARS_MAX,
-  PAGE_SLICE_ITEMS,
   RECENT_RUNS_MAX,
   SEARCH_CHARS_MAX,
   TAG_CHARS_MAX,
-  UPDATE_TRIES_MAX,
+  UPDATE_ATTEMPTS_MAX,
 } from '../limits.ts';
-import type { Answer, ApiContext, ApiRequest, Operation } from '../operation.ts';
+import type { ApiContext, ApiRequest, ApiResponse, ApiRoute } from '../operation.ts';
 import {
   CREATE_ONLY_HEADER,
   etagOf,
   IF_MATCH_HEADER,
   IF_NONE_MATCH_HEADER,
-  readConditions,
+  parsePreconditions,
 } from '../requests/conditions.ts';
 import {
-  countText,
-  failingCursor,
-  nextCursor,
-  pageQuery,
-  readFailingCursor,
-  readNextCursor,
-  readPage,
-  readTaskCursor,
-  TASK_PAGE,
-  taskCursor,
+  countParameterSchema,
+  decodeDueCursor,
+  decodeFailingCursor,
+  decodeTaskCursor,
+  encodeDueCursor,
+  encodeFailingCursor,
+  encodeTaskCursor,
+  pageQuerySchema,
+  parsePageQuery,
+  TASK_PAGE_LIMITS,
 } from '../requests/page.ts';
 import {
   consistencyOf,
   consistencyQuery,
   IDEMPOTENCY_HEADER,
-  readIdempotency,
+  parseIdempotencyKey,
+  parseTraceparent,
   TRACE_HEADER,
-  traceIn,
 } from '../requests/shared-parameters.ts';
 import { draftChanges, draftTask } from '../requests/task-draft.ts';
-import { findTask, findTaskId, readTaskName } from '../requests/task-name.ts';
-import { createTaskBody, noBody, oneOf, updateTaskBody } from '../requests/task-schema.ts';
+import { findTask, findTaskId, taskNameFromPath } from '../requests/task-name.ts';
+import { createTaskBody, emptyBodySchema, enumSchema, updateTaskBody } from '../requests/task-schema.ts';
 
 /** /v1/tasks: create, put, update, read and list tasks, and the actions on a single task. */
 
 const TASK_ORDERS = ['oldest', 'newest', 'next'] as const;
-const ETAG_TEXT = { ETag: 'The version of the task, for If-Match.' };
-/** Errors in the fields of a task. */
-const FIELDS_REFUSED: readonly ErrorCode[] = [
+const ETAG_HEADER = { ETag: 'The version of the task, for If-Match.' };
+/** The error codes for invalid task fields. */
+const FIELD_ERROR_CODES: readonly ErrorCode[] = [
   'schedule_refused',
   'instant_past',
   'timezone_refused',
@@ -88,26 +88,26 @@ const FIELDS_REFUSED: readonly ErrorCode[] = [
 
 type Headers = Readonly<Record<string, string>>;
 
-/** The answer with a task after a write, or after a linearizable read. */
-export async function taskAnswer(
+/** Builds the response for a task after a write or a linearizable read. */
+export async function taskResponse(
   node: Pick<SchedulerNode, 'readTaskViews'>,
   task: Task,
   status = 200,
   headers: Headers = {},
-): Promise<Answer> {
-  if (task.runCount === 0) return answerOf({ task, runs: [] }, status, headers);
+): Promise<ApiResponse> {
+  if (task.runCount === 0) return toTaskResponse({ task, runs: [] }, status, headers);
   // Another node may have made the change, and this node may not have applied the newest run yet.
   const read = await node.readTaskViews([task], 1);
-  const known = read.ok ? read : await node.readTaskViews([task], 1, 'stale');
-  return answerOf((known.ok ? known.value[0] : undefined) ?? { task, runs: [] }, status, headers);
+  const available = read.ok ? read : await node.readTaskViews([task], 1, 'stale');
+  return toTaskResponse((available.ok ? available.value[0] : undefined) ?? { task, runs: [] }, status, headers);
 }
 
-function answerOf(seen: TaskView, status: number, headers: Headers): Answer {
-  const body = taskJson(seen.task, lastRun(seen));
-  return { status, body, headers: { etag: etagOf(seen.task, body), ...headers } };
+function toTaskResponse(view: TaskView, status: number, headers: Headers): ApiResponse {
+  const body = taskJson(view.task, lastRun(view));
+  return { status, body, headers: { etag: etagOf(view.task, body), ...headers } };
 }
 
-const createTask: Operation = {
+const createTask: ApiRoute = {
   id: 'createTask',
   method: 'POST',
   path: '/v1/tasks',
@@ -120,39 +120,39 @@ const createTask: Operation = {
       'The task was created, or an earlier request with the same Idempotency-Key had created it (`Idempotent-Replayed: true`).',
     schema: taskSchema,
     headers: {
-      ...ETAG_TEXT,
+      ...ETAG_HEADER,
       Location: 'Path of the task.',
       'Idempotent-Replayed': '`true` if an earlier request had created the task.',
     },
   },
   errors: [
-    ...FIELDS_REFUSED,
+    ...FIELD_ERROR_CODES,
     'key_taken',
     'feature_level_too_low',
     'idempotency_key_refused',
     'idempotency_key_reused',
     'outcome_unknown',
   ],
-  async handle({ json, headers }, { node, rules, defaults, asked, basePath }) {
+  async handle({ json, headers }, { node, rules, defaults, requestContext, basePath }) {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
-    const idempotency = readIdempotency(headers['idempotency-key'], 'POST /v1/tasks', json.text);
+    const idempotency = parseIdempotencyKey(headers['idempotency-key'], 'POST /v1/tasks', json.text);
     if (!idempotency.ok) return idempotency.error;
     const draft = draftTask(json, defaults, rules);
     if (!draft.ok) return draft.error;
     const outcome = await node.submit(
-      { type: 'CreateTask', draft: { ...draft.value, ...traceIn(headers) }, idempotency: idempotency.value },
-      asked,
+      { type: 'CreateTask', draft: { ...draft.value, ...parseTraceparent(headers) }, idempotency: idempotency.value },
+      requestContext,
     );
-    if (outcome.outcome !== 'committed') return failedSubmit(outcome);
+    if (outcome.outcome !== 'committed') return submitError(outcome);
     const { task, created } = outcome;
     const location = `${basePath}/v1/tasks/${task.taskId}`;
     return created
-      ? answerOf({ task, runs: [] }, 201, { location })
-      : taskAnswer(node, task, 201, { location, 'idempotent-replayed': 'true' });
+      ? toTaskResponse({ task, runs: [] }, 201, { location })
+      : taskResponse(node, task, 201, { location, 'idempotent-replayed': 'true' });
   },
 };
 
-export const putTask: Operation = {
+export const putTask: ApiRoute = {
   id: 'putTask',
   method: 'PUT',
   path: '/v1/tasks/{task_id}',
@@ -174,23 +174,23 @@ export const putTask: Operation = {
     description: 'The task existed. It was changed, or it already matched and nothing was written.',
     schema: taskSchema,
     headers: {
-      ...ETAG_TEXT,
+      ...ETAG_HEADER,
       'Xcron-Result': '`created`, `changed` or `unchanged`.',
       Location: 'Path of the task, with its id.',
     },
   },
-  otherwise: { status: 201, description: 'The task was created.' },
-  errors: [...FIELDS_REFUSED, 'version_mismatch', 'if_match_refused', 'feature_level_too_low', 'outcome_unknown'],
-  async handle(request, { node, rules, defaults, asked, basePath }) {
+  alternateStatus: { status: 201, description: 'The task was created.' },
+  errors: [...FIELD_ERROR_CODES, 'version_mismatch', 'if_match_refused', 'feature_level_too_low', 'outcome_unknown'],
+  async handle(request, { node, rules, defaults, requestContext, basePath }) {
     const { json, headers } = request;
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
-    const named = readTaskName(request);
+    const named = taskNameFromPath(request);
     if (named === null || typeof named === 'string') {
       const detail =
         'PUT needs the key of a task, as in PUT /v1/tasks/key:nightly-report; a key has 1 to 200 characters, no control characters, and no spaces at the beginning or end';
       return apiError('validation_failed', detail);
     }
-    const version = readConditions(headers);
+    const version = parsePreconditions(headers);
     if (!version.ok) return version.error;
     const draft = draftTask(json, defaults, rules);
     if (!draft.ok) return draft.error;
@@ -198,20 +198,20 @@ export const putTask: Operation = {
     if (draft.value.key != null && draft.value.key !== key)
       return fieldError('validation_failed', '/key', 'must be the same as the key in the path, or be left out');
     const outcome = await node.submit(
-      { type: 'PutTask', draft: { ...draft.value, key, ...traceIn(headers) }, version: version.value },
-      asked,
+      { type: 'PutTask', draft: { ...draft.value, key, ...parseTraceparent(headers) }, version: version.value },
+      requestContext,
     );
-    if (outcome.outcome !== 'committed') return failedSubmit(outcome);
+    if (outcome.outcome !== 'committed') return submitError(outcome);
     const { task, created, put } = outcome;
     const result = put?.result ?? (created ? 'created' : 'changed');
-    return taskAnswer(node, task, result === 'created' ? 201 : 200, {
+    return taskResponse(node, task, result === 'created' ? 201 : 200, {
       location: `${basePath}/v1/tasks/${task.taskId}`,
       'xcron-result': result,
     });
   },
 };
 
-export const updateTask: Operation = {
+export const updateTask: ApiRoute = {
   id: 'updateTask',
   method: 'PATCH',
   path: '/v1/tasks/{task_id}',
@@ -222,12 +222,12 @@ export const updateTask: Operation = {
     status: 200,
     description: 'The task as it is now.',
     schema: taskSchema,
-    headers: ETAG_TEXT,
+    headers: ETAG_HEADER,
   },
   errors: [
     'task_not_found',
     'task_finished',
-    ...FIELDS_REFUSED,
+    ...FIELD_ERROR_CODES,
     'key_taken',
     'tags_refused',
     'feature_level_too_low',
@@ -236,54 +236,55 @@ export const updateTask: Operation = {
     'if_match_refused',
     'outcome_unknown',
   ],
-  async handle(request, { node, rules, defaults, asked }) {
+  async handle(request, { node, rules, defaults, requestContext }) {
     const { json } = request;
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
-    const expected = readConditions(request.headers);
+    const expected = parsePreconditions(request.headers);
     if (!expected.ok) return expected.error;
-    // The change is merged with the version that was read. If the task changed in between, it has to be merged again.
-    for (let tries = 0; tries < UPDATE_TRIES_MAX; tries += 1) {
+    // Optimistic concurrency: the patch is merged into the version that was read, and merged again if the task changed
+    // in between.
+    for (let attempt = 0; attempt < UPDATE_ATTEMPTS_MAX; attempt += 1) {
       const task = await findTask(request, node);
       if ('failed' in task) return task;
       const { taskId, version } = task;
       const changes = draftChanges(json, task, defaults, rules);
       if (!changes.ok) return changes.error;
-      const unexpected = checkConditions(expected.value, task);
-      if (unexpected !== null) return refusalError(unexpected);
-      const traced = { ...changes.value, ...traceIn(request.headers) };
-      const outcome = await node.submit({ type: 'UpdateTask', taskId, version, changes: traced }, asked);
-      if (outcome.outcome === 'committed') return taskAnswer(node, outcome.task);
-      if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch') return failedSubmit(outcome);
+      const preconditionError = checkConditions(expected.value, task);
+      if (preconditionError !== null) return refusalError(preconditionError);
+      const traced = { ...changes.value, ...parseTraceparent(request.headers) };
+      const outcome = await node.submit({ type: 'UpdateTask', taskId, version, changes: traced }, requestContext);
+      if (outcome.outcome === 'committed') return taskResponse(node, outcome.task);
+      if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch') return submitError(outcome);
     }
-    return apiError('update_contended', `other changes interfered ${UPDATE_TRIES_MAX} times; try again`);
+    return apiError('update_contended', `other changes interfered ${UPDATE_ATTEMPTS_MAX} times; try again`);
   },
 };
 
-const readTask: Operation = {
+const readTask: ApiRoute = {
   id: 'readTask',
   method: 'GET',
   path: '/v1/tasks/{task_id}',
   summary: 'Read a task',
   query: consistencyQuery,
   headers: [IF_NONE_MATCH_HEADER],
-  success: { status: 200, description: 'The task.', schema: taskSchema, headers: ETAG_TEXT },
+  success: { status: 200, description: 'The task.', schema: taskSchema, headers: ETAG_HEADER },
   errors: ['task_not_found'],
   async handle(request, { node }) {
     const task = await findTask(request, node, consistencyOf(request.query));
     if ('failed' in task) return task;
-    // This node has read the task, so it also knows the task's runs.
-    const seen = await node.readTaskViews([task], 1, 'stale');
-    return answerOf((seen.ok ? seen.value[0] : undefined) ?? { task, runs: [] }, 200, {});
+    // The task was just read on this node, so a stale read of its runs is current enough.
+    const view = await node.readTaskViews([task], 1, 'stale');
+    return toTaskResponse((view.ok ? view.value[0] : undefined) ?? { task, runs: [] }, 200, {});
   },
 };
 
-const listTasks: Operation = {
+const listTasks: ApiRoute = {
   id: 'listTasks',
   method: 'GET',
   path: '/v1/tasks',
   summary: 'List tasks',
-  query: pageQuery(TASK_PAGE, {
-    state: Type.Optional(oneOf<TaskState>(['scheduled', 'paused', 'completed', 'cancelled'])),
+  query: pageQuerySchema(TASK_PAGE_LIMITS, {
+    state: Type.Optional(enumSchema<TaskState>(['scheduled', 'paused', 'completed', 'cancelled'])),
     tag: Type.Optional(Type.String({ minLength: 1, maxLength: TAG_CHARS_MAX, description: 'Tasks with this tag.' })),
     key: Type.Optional(
       Type.String({
@@ -309,18 +310,21 @@ const listTasks: Operation = {
       }),
     ),
     order: Type.Optional(
-      oneOf(
+      enumSchema(
         TASK_ORDERS,
         '`oldest` (the default) or `newest` first, or `next`: scheduled tasks by their next run. With `next` and another filter, a page can be shorter than `limit` although more follow.',
       ),
     ),
     failing: Type.Optional(
-      oneOf(
+      enumSchema(
         ['true'],
         '`true` lists tasks whose newest run has failed or is failing, the latest to begin first. It may be a second behind.',
       ),
     ),
-    runs: countText(RECENT_RUNS_MAX, 'how many `recent_runs` each task has at most; without it, there are none'),
+    runs: countParameterSchema(
+      RECENT_RUNS_MAX,
+      'how many `recent_runs` each task has at most; without it, there are none',
+    ),
   }),
   success: { status: 200, description: 'One page.', schema: taskPageSchema },
   errors: ['cursor_refused'],
@@ -333,243 +337,239 @@ const listTasks: Operation = {
       ...(query.search === undefined ? {} : { search: query.search }),
       newestFirst: query.order === 'newest',
     };
-    const shown = { runs: Number(query.runs ?? 0), consistency: consistencyOf(query) };
+    const display = { runs: Number(query.runs ?? 0), consistency: consistencyOf(query) };
     if (query.failing !== undefined) {
-      const page = readPage(query, TASK_PAGE, readFailingCursor);
+      const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeFailingCursor);
       if (!page.ok) return page.error;
-      return listFailing(context, { ...shown, limit: page.value.limit, filter }, page.value.after);
+      return listFailing(context, { ...display, limit: page.value.limit, filter }, page.value.after);
     }
     if (query.order === 'next') {
-      const page = readPage(query, TASK_PAGE, readNextCursor);
+      const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeDueCursor);
       if (!page.ok) return page.error;
-      return listByNextRun(context, { ...shown, limit: page.value.limit, filter }, page.value.after);
+      return listByNextRun(context, { ...display, limit: page.value.limit, filter }, page.value.after);
     }
-    const page = readPage(query, TASK_PAGE, readTaskCursor);
-    return page.ok ? listPage(context, filter, page.value, shown) : page.error;
+    const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeTaskCursor);
+    return page.ok ? listPage(context, filter, page.value, display) : page.error;
   },
 };
 
-/** Reads the tasks in slices, so that neither the page nor the memory for it grows with the size of the tasks (I10). */
+/**
+ * Builds a page of tasks in ID order. Tasks are read in batches, so that the page size and memory use stay bounded
+ * however large the tasks are (I10).
+ */
 async function listPage(
-  { node, heldAnswers }: ApiContext,
+  { node, responseBudget }: ApiContext,
   filter: TaskFilter,
   { limit, after: from }: { readonly limit: number; readonly after: TaskId | null },
   { runs, consistency }: { readonly runs: number; readonly consistency: Consistency },
-): Promise<Answer | ApiError> {
+): Promise<ApiResponse | ApiError> {
   const items: string[] = [];
   let chars = 0;
   let after = from;
   try {
     for (;;) {
-      // One task more than needed is read, to know whether another page follows.
-      const wanted = Math.min(limit - items.length + 1, PAGE_SLICE_ITEMS);
-      const read = await node.listTasks(filter, after, wanted, consistency);
+      // Read one extra task to detect whether another page follows.
+      const batchSize = Math.min(limit - items.length + 1, PAGE_BATCH_ITEMS);
+      const read = await node.listTasks(filter, after, batchSize, consistency);
       if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
-      // This node has just read the tasks, so it also knows their runs.
-      const seen = await node.readTaskViews(read.value, Math.max(1, runs), 'stale');
-      if (!seen.ok) return unavailableError(seen.reason, seen.retryAfterMs);
-      for (const one of seen.value) {
+      // The tasks were just read on this node, so a stale read of their runs is current enough.
+      const views = await node.readTaskViews(read.value, Math.max(1, runs), 'stale');
+      if (!views.ok) return unavailableError(views.reason, views.retryAfterMs);
+      for (const one of views.value) {
         if (items.length === limit || chars >= PAGE_CHARS_MAX) {
-          return { status: 200, body: pageJson(items, after === null ? null : taskCursor(after)) };
+          return { status: 200, body: pageJson(items, after === null ? null : encodeTaskCursor(after)) };
         }
         const text = listedTaskJson(one, runs);
         chars += text.length;
-        heldAnswers.add(text.length);
+        responseBudget.add(text.length);
         after = one.task.taskId;
         items.push(text);
       }
-      if (read.value.length < wanted) return { status: 200, body: pageJson(items, null) };
-      if (heldAnswers.isFull) return tooMuchHeld();
+      if (read.value.length < batchSize) return { status: 200, body: pageJson(items, null) };
+      if (responseBudget.isFull) return backpressureError();
     }
   } finally {
-    heldAnswers.add(-chars);
+    responseBudget.add(-chars);
   }
 }
 
 /**
- * Lists of tasks in another order than that of their ids. Their indexes know nothing of names and tags. So a page with a
- * filter ends after a limited number of tasks, even if it is not full, and its cursor leads on.
+ * Options for task lists that are not in ID order. Their indexes do not cover names or tags, so a filtered page ends at
+ * a scan limit even if it is not full, and its cursor continues the scan.
  */
-interface AskedList {
+interface ListOptions {
   readonly limit: number;
   readonly consistency: Consistency;
   readonly filter: TaskFilter;
-  /** How many of its newest runs are shown with each task. */
+  /** The number of recent runs to include with each task. */
   readonly runs: number;
 }
 
-interface Listed<Place> {
+interface ListRow<Position> {
   readonly task: Task;
-  readonly place: Place;
+  readonly position: Position;
   readonly failingSinceMs?: number;
 }
 
-type ReadPart<Place> = (
-  after: Place | null,
+type BatchReader<Position> = (
+  after: Position | null,
   limit: number,
-) => Promise<ReadOutcome<ProjectionPage<Listed<Place>, Place>>>;
+) => Promise<ReadOutcome<ProjectionPage<ListRow<Position>, Position>>>;
 
 async function listFailing(
   context: ApiContext,
-  asked: AskedList,
+  options: ListOptions,
   after: FailingTask | null,
-): Promise<Answer | ApiError> {
+): Promise<ApiResponse | ApiError> {
   const { overview } = context.node;
-  const read: ReadPart<FailingTask> = async (below, limit) => {
-    const found = await overview.failing(asked.filter, below, limit, asked.consistency);
+  const read: BatchReader<FailingTask> = async (below, limit) => {
+    const found = await overview.failing(options.filter, below, limit, options.consistency);
     if (!found.ok) return found;
     const rows = found.value.rows.map(({ task, taskId, sinceMs }) => ({
       task,
-      place: { taskId, sinceMs },
+      position: { taskId, sinceMs },
       failingSinceMs: sinceMs,
     }));
     return { ok: true, value: { rows, through: found.value.through } };
   };
-  const [page, counted] = await Promise.all([
-    listInParts(context, asked, after, read, failingCursor),
-    after === null ? overview.failing(asked.filter, null, FAILING_COUNTED_MAX, asked.consistency) : null,
+  const [page, totals] = await Promise.all([
+    listInBatches(context, options, after, read, encodeFailingCursor),
+    after === null ? overview.failing(options.filter, null, FAILING_TASKS_SCAN_MAX, options.consistency) : null,
   ]);
-  if ('failed' in page || counted?.ok !== true) return page;
-  // The cursor stays at the end (sealed-cursors.ts).
-  const { rows, through } = counted.value;
+  if ('failed' in page || totals?.ok !== true) return page;
+  // Prepend the totals, because the cursor must stay last (`sealed-cursors.ts`).
+  const { rows, through } = totals.value;
   return { ...page, body: `{"total":${rows.length},"more":${through !== null},${page.body.slice(1)}` };
 }
 
-function listByNextRun(context: ApiContext, asked: AskedList, after: DuePosition | null) {
+function listByNextRun(context: ApiContext, options: ListOptions, after: DuePosition | null) {
   const { overview } = context.node;
-  const read: ReadPart<DuePosition> = async (from, limit) => {
-    const found = await overview.soonest(asked.filter, from, limit, asked.consistency);
+  const read: BatchReader<DuePosition> = async (from, limit) => {
+    const found = await overview.soonest(options.filter, from, limit, options.consistency);
     if (!found.ok) return found;
     const rows = found.value.rows.map((task) => ({
       task,
-      place: { dueAtMs: nextPollAtMs(task) ?? 0, taskId: task.taskId, run: 0 },
+      position: { dueAtMs: nextPollAtMs(task) ?? 0, taskId: task.taskId, run: 0 },
     }));
     return { ok: true, value: { rows, through: found.value.through } };
   };
-  return listInParts(context, asked, after, read, nextCursor);
+  return listInBatches(context, options, after, read, encodeDueCursor);
 }
 
-async function listInParts<Place>(
-  { node, heldAnswers }: ApiContext,
-  { limit, runs }: AskedList,
-  after: Place | null,
-  read: ReadPart<Place>,
-  cursorOf: (place: Place) => string,
-): Promise<Answer | ApiError> {
+async function listInBatches<Position>(
+  { node, responseBudget }: ApiContext,
+  { limit, runs }: ListOptions,
+  after: Position | null,
+  read: BatchReader<Position>,
+  cursorOf: (position: Position) => string,
+): Promise<ApiResponse | ApiError> {
   const items: string[] = [];
-  let [chars, looked] = [0, 0];
-  let place = after;
+  let [chars, scanned] = [0, 0];
+  let position = after;
   try {
     for (;;) {
-      const wanted = Math.min(PAGE_SLICE_ITEMS, limit - items.length);
-      const part = await read(place, wanted);
-      if (!part.ok) return unavailableError(part.reason, part.retryAfterMs);
-      const { rows, through } = part.value;
+      const batchSize = Math.min(PAGE_BATCH_ITEMS, limit - items.length);
+      const batch = await read(position, batchSize);
+      if (!batch.ok) return unavailableError(batch.reason, batch.retryAfterMs);
+      const { rows, through } = batch.value;
       const tasks = rows.map(({ task }) => task);
-      // This node has just read the tasks, so it also knows their runs.
-      const seen = await node.readTaskViews(tasks, Math.max(1, runs), 'stale');
-      if (!seen.ok) return unavailableError(seen.reason, seen.retryAfterMs);
-      for (const [at, one] of seen.value.entries()) {
+      // The tasks were just read on this node, so a stale read of their runs is current enough.
+      const views = await node.readTaskViews(tasks, Math.max(1, runs), 'stale');
+      if (!views.ok) return unavailableError(views.reason, views.retryAfterMs);
+      for (const [at, one] of views.value.entries()) {
         const text = listedTaskJson(one, runs, rows[at]?.failingSinceMs);
         chars += text.length;
-        heldAnswers.add(text.length);
+        responseBudget.add(text.length);
         items.push(text);
       }
-      place = through;
-      looked += wanted;
-      const isOver = items.length >= limit || chars >= PAGE_CHARS_MAX || looked >= LIST_LOOKED_AT_MAX;
-      if (place === null || isOver)
-        return { status: 200, body: pageJson(items, place === null ? null : cursorOf(place)) };
-      if (heldAnswers.isFull) return tooMuchHeld();
+      position = through;
+      scanned += batchSize;
+      const isPageDone = items.length >= limit || chars >= PAGE_CHARS_MAX || scanned >= LIST_SCAN_MAX;
+      if (position === null || isPageDone)
+        return { status: 200, body: pageJson(items, position === null ? null : cursorOf(position)) };
+      if (responseBudget.isFull) return backpressureError();
     }
   } finally {
-    heldAnswers.add(-chars);
+    responseBudget.add(-chars);
   }
 }
 
-/** A task as a list shows it: with its newest runs, if they were asked for. */
+/** Serializes a task as a list item, with its recent runs if they were requested. */
 function listedTaskJson({ task, runs: newest }: TaskView, runs: number, failingSinceMs?: number): string {
   const more = {
     ...(runs === 0
       ? {}
       : { recent_runs: newest.map((execution) => ({ run: execution.run, ...runSummary(execution) })) }),
-    ...(failingSinceMs === undefined ? {} : { failing_since: instantJson(failingSinceMs) }),
+    ...(failingSinceMs === undefined ? {} : { failing_since: toTimestamp(failingSinceMs) }),
   };
   const text = taskJson(task, lastRun({ task, runs: newest }));
   return Object.keys(more).length === 0 ? text : `${text.slice(0, -1)},${JSON.stringify(more).slice(1)}`;
 }
 
-/** The newest run of a task. Undefined if it has none, or if it is not kept any more. */
+/** Returns the newest run of a task, or undefined if the task has never run or the run was purged. */
 export const lastRun = ({ task, runs: [newest] }: TaskView): Execution | undefined =>
   newest?.run === task.runCount ? newest : undefined;
 
-type OwnerCommand = PauseTask | ResumeTask | CancelTask;
+type TaskStateCommand = PauseTask | ResumeTask | CancelTask;
 
-async function command(
-  type: OwnerCommand['type'],
+async function submitStateCommand(
+  type: TaskStateCommand['type'],
   request: ApiRequest,
-  { node, asked }: ApiContext,
+  { node, requestContext }: ApiContext,
 ): Promise<Task | ApiError> {
-  const version = readConditions(request.headers);
+  const version = parsePreconditions(request.headers);
   if (!version.ok) return version.error;
   const taskId = await findTaskId(request, node);
   if (typeof taskId !== 'string') return taskId;
-  const outcome = await node.submit({ type, taskId, version: version.value }, asked);
-  return outcome.outcome === 'committed' ? outcome.task : failedSubmit(outcome);
+  const outcome = await node.submit({ type, taskId, version: version.value }, requestContext);
+  return outcome.outcome === 'committed' ? outcome.task : submitError(outcome);
 }
 
-function action(
+function createActionRoute(
   name: 'pause' | 'resume',
-  type: OwnerCommand['type'],
+  type: TaskStateCommand['type'],
   summary: string,
   errors: readonly ErrorCode[],
-): Operation {
+): ApiRoute {
   return {
     id: `${name}Task`,
     method: 'POST',
     path: `/v1/tasks/{task_id}/${name}`,
     summary,
-    body: noBody,
+    body: emptyBodySchema,
     bodyOptional: true,
     headers: [IF_MATCH_HEADER],
-    success: { status: 200, description: 'The task as it is now.', schema: taskSchema, headers: ETAG_TEXT },
+    success: { status: 200, description: 'The task as it is now.', schema: taskSchema, headers: ETAG_HEADER },
     errors: ['task_not_found', 'task_finished', 'version_mismatch', 'if_match_refused', 'outcome_unknown', ...errors],
     async handle(request, context) {
-      const done = await command(type, request, context);
-      return 'failed' in done ? done : taskAnswer(context.node, done);
+      const done = await submitStateCommand(type, request, context);
+      return 'failed' in done ? done : taskResponse(context.node, done);
     },
   };
 }
 
-const pauseTask = action('pause', 'PauseTask', 'Pause a task', ['task_paused']);
-const resumeTask = action(
+const pauseTask = createActionRoute('pause', 'PauseTask', 'Pause a task', ['task_paused']);
+const resumeTask = createActionRoute(
   'resume',
   'ResumeTask',
   'Resume a paused task; due times that passed in the meantime are skipped',
   ['task_not_paused', 'schedule_exhausted'],
 );
 
-const deleteTask: Operation = {
+const deleteTask: ApiRoute = {
   id: 'deleteTask',
   method: 'DELETE',
   path: '/v1/tasks/{task_id}',
   summary: 'Cancel a task: no more callbacks are sent; the task can still be read for seven days',
-  body: noBody,
+  body: emptyBodySchema,
   bodyOptional: true,
   headers: [IF_MATCH_HEADER],
-  success: { status: 200, description: 'The cancelled task.', schema: taskSchema, headers: ETAG_TEXT },
+  success: { status: 200, description: 'The cancelled task.', schema: taskSchema, headers: ETAG_HEADER },
   errors: ['task_not_found', 'task_finished', 'version_mismatch', 'if_match_refused', 'outcome_unknown'],
   async handle(request, context) {
-    const done = await command('CancelTask', request, context);
-    return 'failed' in done ? done : taskAnswer(context.node, done);
+    const done = await submitStateCommand('CancelTask', request, context);
+    return 'failed' in done ? done : taskResponse(context.node, done);
   },
 };
 
-export const taskOperations: readonly Operation[] = [
-  createTask,
-  listTasks,
-  readTask,
-  pauseTask,
-  resumeTask,
-  deleteTask,
-];
+export const taskRoutes: readonly ApiRoute[] = [createTask, listTasks, readTask, pauseTask, resumeTask, deleteTask];

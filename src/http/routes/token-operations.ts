@@ -3,28 +3,28 @@ import type { SchedulerNode } from '../../node/api.ts';
 import type { ClusterToken } from '../../node/token-checks.ts';
 import { ROLES, type Role } from '../../tasks/grant.ts';
 import { TOKEN_RECEIVERS_MAX, TOKEN_TAGS_MAX } from '../../tasks/tokens.ts';
-import { hashOfToken, newToken } from '../admission.ts';
-import { type ApiError, apiError, failedOperation, fieldError, unavailableError } from '../answers/api-error.ts';
-import { newCursorKey } from '../answers/sealed-cursors.ts';
+import { generateToken, hashToken } from '../admission.ts';
+import { type ApiError, adminOperationError, apiError, fieldError, unavailableError } from '../answers/api-error.ts';
+import { generateCursorKey } from '../answers/sealed-cursors.ts';
 import { RECEIVER_NAME_PATTERN } from '../connections/receiving.ts';
 import { TAG_CHARS_MAX } from '../limits.ts';
 import { NAMESPACE_PATTERN } from '../namespaces.ts';
-import type { Operation } from '../operation.ts';
-import { INSTANT_IN_WORDS, readInstant } from '../requests/task-draft.ts';
-import { instant, oneOf } from '../requests/task-schema.ts';
+import type { ApiRoute } from '../operation.ts';
+import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../requests/task-draft.ts';
+import { enumSchema, instantSchema } from '../requests/task-schema.ts';
 
-/** Tokens of the cluster: who may use its API, and what they may do. */
+/** /v1/tokens: management of cluster tokens, which control API access and permissions. */
 
-const closed = { additionalProperties: false } as const;
+const noExtraProperties = { additionalProperties: false } as const;
 const NAME_PATTERN = '^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$';
 const nullable = (type: 'string' | 'array', description: string, more: object = {}) =>
   Type.Unsafe<unknown>({ type: [type, 'null'], description, ...more });
 
-const role = oneOf<Role>(
+const role = enumSchema<Role>(
   ROLES,
   '`receiver` only gets callbacks. `viewer` reads. `editor` also changes tasks. `operator` also changes the cluster. `admin` also manages tokens.',
 );
-const granted = {
+const grantFields = {
   role,
   tags: nullable('array', 'The token only reaches tasks with one of these tags. Null if it reaches all.', {
     items: { type: 'string' },
@@ -39,12 +39,12 @@ const name = Type.String({ description: 'The name of the token.' });
 const tokenSchema = Type.Object(
   {
     name,
-    ...granted,
+    ...grantFields,
     expired: Type.Boolean({ description: 'Whether nodes refuse it because of its age.' }),
     created_at: Type.String({ format: 'date-time', description: 'When it was created.' }),
     created_by: Type.String({ description: 'Who created it, as in the audit.' }),
   },
-  closed,
+  noExtraProperties,
 );
 
 const onlyFor = (...roles: readonly Role[]) => ({ properties: { role: { enum: roles } } });
@@ -79,10 +79,10 @@ const createBody = Type.Object(
           'The names under which a program may get callbacks, as in `xcron://NAME/…`. The role `receiver` needs at least one, and no other role has them.',
       }),
     ),
-    expires_at: Type.Optional(instant('An instant as in RFC 3339, in the future; by default it never expires.')),
+    expires_at: Type.Optional(instantSchema('An instant as in RFC 3339, in the future; by default it never expires.')),
   },
   {
-    ...closed,
+    ...noExtraProperties,
     dependentSchemas: {
       tags: onlyFor('viewer', 'editor'),
       namespace: onlyFor('receiver', 'viewer', 'editor'),
@@ -94,7 +94,8 @@ const createBody = Type.Object(
   },
 );
 
-const instantOf = (ms: number | null | undefined): string | null => (ms == null ? null : new Date(ms).toISOString());
+const formatTimestamp = (ms: number | null | undefined): string | null =>
+  ms == null ? null : new Date(ms).toISOString();
 
 const tokenJson = (token: ClusterToken, nowMs: number) => ({
   name: token.name,
@@ -102,19 +103,21 @@ const tokenJson = (token: ClusterToken, nowMs: number) => ({
   tags: token.tags ?? null,
   namespace: token.namespace ?? null,
   receivers: token.receivers ?? null,
-  expires_at: instantOf(token.expiresAtMs),
+  expires_at: formatTimestamp(token.expiresAtMs),
   expired: (token.expiresAtMs ?? Number.POSITIVE_INFINITY) <= nowMs,
-  created_at: instantOf(token.createdAtMs),
+  created_at: formatTimestamp(token.createdAtMs),
   created_by: token.createdBy,
 });
 
-/** A list shows what was acknowledged before, also on a node that is a little behind. */
-async function refuseStale(node: SchedulerNode): Promise<ApiError | null> {
+/**
+ * A read barrier, so that a lagging node also lists every acknowledged change. Returns an error if the barrier fails.
+ */
+async function awaitReadBarrier(node: SchedulerNode): Promise<ApiError | null> {
   const read = await node.readTask({ key: 'none' });
   return read.ok ? null : unavailableError(read.reason, read.retryAfterMs);
 }
 
-const createToken: Operation = {
+const createToken: ApiRoute = {
   id: 'createToken',
   method: 'POST',
   path: '/v1/tokens',
@@ -125,17 +128,17 @@ const createToken: Operation = {
     status: 201,
     description: 'The token works on every node. Only its hash is kept, so nobody can show it again.',
     schema: Type.Object(
-      { token: Type.String({ description: 'The token itself. No later answer has it.' }), name, ...granted },
-      closed,
+      { token: Type.String({ description: 'The token itself. No later answer has it.' }), name, ...grantFields },
+      noExtraProperties,
     ),
     headers: { 'Cache-Control': 'Always `no-store`.' },
   },
   errors: ['token_exists', 'operation_refused', 'feature_level_too_low', 'outcome_unknown'],
-  async handle({ json }, { node, asked, clock }) {
+  async handle({ json }, { node, requestContext, clock }) {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
     const { name, role, tags, namespace, receivers, expires_at: expiresAt } = json.value as Static<typeof createBody>;
-    const expiresAtMs = expiresAt === undefined ? undefined : readInstant(expiresAt);
-    if (expiresAtMs === null) return fieldError('validation_failed', '/expires_at', INSTANT_IN_WORDS);
+    const expiresAtMs = expiresAt === undefined ? undefined : parseRfc3339(expiresAt);
+    if (expiresAtMs === null) return fieldError('validation_failed', '/expires_at', INVALID_INSTANT_MESSAGE);
     if (expiresAtMs !== undefined && expiresAtMs <= clock.nowMs())
       return fieldError('validation_failed', '/expires_at', 'must be in the future');
     if ((role === 'receiver') !== (receivers !== undefined))
@@ -146,24 +149,24 @@ const createToken: Operation = {
       const field = tags === undefined ? '/namespace' : '/tags';
       return fieldError('validation_failed', field, `is not for this role: an ${role} acts on all tasks`);
     }
-    const token = newToken();
+    const token = generateToken();
     const grant = {
       role,
       ...(tags === undefined ? {} : { tags: [...new Set(tags)] }),
-      ...(namespace === undefined ? {} : { namespace, cursorKey: newCursorKey() }),
+      ...(namespace === undefined ? {} : { namespace, cursorKey: generateCursorKey() }),
       ...(receivers === undefined ? {} : { receivers: [...new Set(receivers)] }),
       ...(expiresAtMs === undefined ? {} : { expiresAtMs }),
     };
-    const hash = hashOfToken(token);
-    const outcome = await node.operate({ type: 'create-token', name, hash, ...grant }, asked, null);
-    if (outcome.outcome !== 'done') return failedOperation(outcome);
-    const only = { tags: grant.tags ?? null, namespace: namespace ?? null, receivers: grant.receivers ?? null };
-    const told = { token, name, role, ...only, expires_at: instantOf(expiresAtMs) };
-    return { status: 201, body: JSON.stringify(told), headers: { 'cache-control': 'no-store' } };
+    const hash = hashToken(token);
+    const outcome = await node.operate({ type: 'create-token', name, hash, ...grant }, requestContext, null);
+    if (outcome.outcome !== 'done') return adminOperationError(outcome);
+    const scope = { tags: grant.tags ?? null, namespace: namespace ?? null, receivers: grant.receivers ?? null };
+    const response = { token, name, role, ...scope, expires_at: formatTimestamp(expiresAtMs) };
+    return { status: 201, body: JSON.stringify(response), headers: { 'cache-control': 'no-store' } };
   },
 };
 
-const listTokens: Operation = {
+const listTokens: ApiRoute = {
   id: 'listTokens',
   method: 'GET',
   path: '/v1/tokens',
@@ -172,16 +175,16 @@ const listTokens: Operation = {
   success: {
     status: 200,
     description: 'All tokens, by name. Expired ones are removed when the next token is created.',
-    schema: Type.Object({ items: Type.Array(tokenSchema) }, closed),
+    schema: Type.Object({ items: Type.Array(tokenSchema) }, noExtraProperties),
   },
   errors: [],
   async handle(_request, { node, clock }) {
     const items = () => node.tokens.list().map((token) => tokenJson(token, clock.nowMs()));
-    return (await refuseStale(node)) ?? { status: 200, body: JSON.stringify({ items: items() }) };
+    return (await awaitReadBarrier(node)) ?? { status: 200, body: JSON.stringify({ items: items() }) };
   },
 };
 
-const revokeToken: Operation = {
+const revokeToken: ApiRoute = {
   id: 'revokeToken',
   method: 'DELETE',
   path: '/v1/tokens/{name}',
@@ -192,20 +195,20 @@ const revokeToken: Operation = {
     status: 200,
     description:
       'The token is revoked, and event streams that were opened with it end. If a node cannot be reached, the answer takes a few seconds.',
-    schema: Type.Object({ name, revoked: Type.Boolean({ description: 'Always true.' }) }, closed),
+    schema: Type.Object({ name, revoked: Type.Boolean({ description: 'Always true.' }) }, noExtraProperties),
   },
   errors: ['token_not_found', 'operation_refused', 'feature_level_too_low', 'outcome_unknown'],
-  async handle({ params }, { node, asked }) {
+  async handle({ params }, { node, requestContext }) {
     const { name = '' } = params;
     const missing = apiError('token_not_found', `there is no token ${JSON.stringify(name)}`);
     if (!new RegExp(NAME_PATTERN).test(name)) return missing;
-    const outcome = await node.operate({ type: 'revoke-token', name }, asked, null);
-    if (outcome.outcome !== 'done') return failedOperation(outcome);
+    const outcome = await node.operate({ type: 'revoke-token', name }, requestContext, null);
+    if (outcome.outcome !== 'done') return adminOperationError(outcome);
     return outcome.changed ? { status: 200, body: JSON.stringify({ name, revoked: true }) } : missing;
   },
 };
 
-const whoAmI: Operation = {
+const whoAmI: ApiRoute = {
   id: 'whoAmI',
   method: 'GET',
   path: '/v1/whoami',
@@ -215,17 +218,17 @@ const whoAmI: Operation = {
     status: 200,
     description: 'The caller, as the audit names it.',
     schema: Type.Object(
-      { name: Type.String({ description: '`anonymous` if the node needs no token.' }), ...granted },
-      closed,
+      { name: Type.String({ description: '`anonymous` if the node needs no token.' }), ...grantFields },
+      noExtraProperties,
     ),
   },
   errors: [],
   handle(_request, { caller: { by: name, role, tags, namespace, receivers, expiresAtMs } }) {
     return {
       status: 200,
-      body: JSON.stringify({ name, role, tags, namespace, receivers, expires_at: instantOf(expiresAtMs) }),
+      body: JSON.stringify({ name, role, tags, namespace, receivers, expires_at: formatTimestamp(expiresAtMs) }),
     };
   },
 };
 
-export const tokenOperations: readonly Operation[] = [createToken, listTokens, revokeToken, whoAmI];
+export const tokenRoutes: readonly ApiRoute[] = [createToken, listTokens, revokeToken, whoAmI];

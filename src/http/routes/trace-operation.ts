@@ -3,24 +3,24 @@ import { traceHeader } from '../../control/reading-verbs.ts';
 import type { TraceCursor, TraceSpan } from '../../node/log/tracing.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { merged } from '../../trace/merging.ts';
-import { isFromAnotherSite } from '../admission.ts';
+import { isCrossSiteRequest } from '../admission.ts';
 import { type ApiError, apiError, fieldError } from '../answers/api-error.ts';
-import type { Operation } from '../operation.ts';
-import { INSTANT_IN_WORDS, readInstant } from '../requests/task-draft.ts';
-import { instant } from '../requests/task-schema.ts';
+import type { ApiRoute } from '../operation.ts';
+import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../requests/task-draft.ts';
+import { instantSchema } from '../requests/task-schema.ts';
 
 /**
- * The consensus trace of all members. A client polls it at its own pace and sends back the cursor of its last request.
- * So a slow page, or one in the background, gets fewer lines but does not fall behind. The traces stay on as long as
- * somebody polls (TRACE_WATCH_MS_MAX).
+ * The consensus trace of all members. A client polls at its own pace with the cursor from its last response, so a slow
+ * or background tab gets fewer records but never falls behind. Tracing stays enabled while any client polls
+ * (`TRACE_WATCH_MS_MAX`).
  */
 const NODES_MAX = 64;
 
-export const readTraceOfAll: Operation = {
+export const clusterTraceRoute: ApiRoute = {
   id: 'readTrace',
   method: 'GET',
   path: '/v1/debug/trace',
-  ofAllTasks: true,
+  coversAllTasks: true,
   summary:
     'Read the consensus trace of every member since the last request, which keeps tracing on for 10 s. With `from` and `to`, read what is kept ' +
     'anyway of that time: elections of the last day, and all else of the last minutes',
@@ -29,8 +29,8 @@ export const readTraceOfAll: Operation = {
       after: Type.Optional(
         Type.String({ description: 'The cursor of the previous answer; by default, all recorded lines are returned.' }),
       ),
-      from: Type.Optional(instant('The beginning of a time in the past.')),
-      to: Type.Optional(instant('The end of that time; by default, now.')),
+      from: Type.Optional(instantSchema('The beginning of a time in the past.')),
+      to: Type.Optional(instantSchema('The end of that time; by default, now.')),
     },
     { additionalProperties: false },
   ),
@@ -56,40 +56,40 @@ export const readTraceOfAll: Operation = {
   },
   errors: ['cursor_refused'],
   async handle({ query, headers }, { node }) {
-    // This request turns tracing on, so even a link on another site must not cause it.
-    if (isFromAnotherSite(headers))
+    // This request enables tracing, so even a link on another site must not trigger it.
+    if (isCrossSiteRequest(headers))
       return apiError('origin_refused', 'this request was made by a page of another site');
-    const span = readSpan(query);
+    const span = parseSpan(query);
     if (span !== undefined && !span.ok) return span.error;
-    const places = readCursor(query.after);
-    if (places === null) return apiError('cursor_refused', 'the cursor does not come from this operation');
+    const positions = parseCursor(query.after);
+    if (positions === null) return apiError('cursor_refused', 'the cursor does not come from this operation');
     const status = node.status();
     const nodeIds = [...new Set([status.nodeId, ...status.members.map(({ nodeId }) => nodeId)])].slice(0, NODES_MAX);
     const pages = await Promise.all(
-      nodeIds.map((nodeId) => node.readTrace(nodeId, places.get(nodeId) ?? null, span?.value)),
+      nodeIds.map((nodeId) => node.readTrace(nodeId, positions.get(nodeId) ?? null, span?.value)),
     );
     const nodes = nodeIds.map((nodeId, at) => {
       const page = pages[at] ?? null;
-      // Lines of the past have numbers of their own.
+      // Historical records are numbered separately, so they do not advance the cursor.
       if (span !== undefined)
         return { node_id: nodeId, answered: page !== null, skipped: page?.skipped ?? 0, restarted: false };
-      const before = places.get(nodeId);
+      const before = positions.get(nodeId);
       const restarted = page !== null && before !== undefined && before.epoch !== page.epoch;
       if (page !== null) {
         const line = page.lines.at(-1)?.line ?? (restarted ? 0 : (before?.line ?? 0) + page.skipped);
-        places.set(nodeId, { epoch: page.epoch, line });
+        positions.set(nodeId, { epoch: page.epoch, line });
       }
-      // In the first answer, it does not matter that older lines were left out.
+      // In the first response, omitted older records are not reported as skipped.
       const skipped = before === undefined ? 0 : (page?.skipped ?? 0);
       return { node_id: nodeId, answered: page !== null, skipped, restarted };
     });
     const items = merged(pages.map((page) => page?.lines ?? []));
     const header = traceHeader(node, nodeIds);
-    return { status: 200, body: JSON.stringify({ header, cursor: printCursor(places), nodes, items }) };
+    return { status: 200, body: JSON.stringify({ header, cursor: formatCursor(positions), nodes, items }) };
   },
 };
 
-function readSpan({
+function parseSpan({
   from,
   to,
 }: {
@@ -98,25 +98,25 @@ function readSpan({
 }): Result<TraceSpan, ApiError> | undefined {
   if (from === undefined && to === undefined) return undefined;
   const [fromMs, untilMs] = [
-    from === undefined ? 0 : readInstant(from),
-    to === undefined ? Number.MAX_SAFE_INTEGER : readInstant(to),
+    from === undefined ? 0 : parseRfc3339(from),
+    to === undefined ? Number.MAX_SAFE_INTEGER : parseRfc3339(to),
   ];
-  if (fromMs === null) return refused(fieldError('validation_failed', '/from', INSTANT_IN_WORDS));
-  if (untilMs === null) return refused(fieldError('validation_failed', '/to', INSTANT_IN_WORDS));
+  if (fromMs === null) return refused(fieldError('validation_failed', '/from', INVALID_INSTANT_MESSAGE));
+  if (untilMs === null) return refused(fieldError('validation_failed', '/to', INVALID_INSTANT_MESSAGE));
   return ok({ fromMs: Math.max(0, fromMs), untilMs: Math.max(0, untilMs) });
 }
 
 const CURSOR = /^[a-z0-9-]{1,32}:\d{1,15}:\d{1,15}(?:,[a-z0-9-]{1,32}:\d{1,15}:\d{1,15})*$/;
 
-function readCursor(text: string | undefined): Map<string, TraceCursor> | null {
+function parseCursor(text: string | undefined): Map<string, TraceCursor> | null {
   if (text === undefined || text === '') return new Map();
   if (!CURSOR.test(text)) return null;
-  const places = text.split(',').map((place): readonly [string, TraceCursor] => {
-    const [nodeId = '', epoch, line] = place.split(':');
+  const positions = text.split(',').map((entry): readonly [string, TraceCursor] => {
+    const [nodeId = '', epoch, line] = entry.split(':');
     return [nodeId, { epoch: Number(epoch), line: Number(line) }];
   });
-  return new Map(places.slice(0, NODES_MAX));
+  return new Map(positions.slice(0, NODES_MAX));
 }
 
-const printCursor = (places: ReadonlyMap<string, TraceCursor>): string =>
-  [...places].map(([nodeId, { epoch, line }]) => `${nodeId}:${epoch}:${line}`).join(',');
+const formatCursor = (positions: ReadonlyMap<string, TraceCursor>): string =>
+  [...positions].map(([nodeId, { epoch, line }]) => `${nodeId}:${epoch}:${line}`).join(',');

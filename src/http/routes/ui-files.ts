@@ -5,25 +5,25 @@ import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import type { FastifyInstance } from 'fastify';
 import { invariant } from '../../invariant.ts';
-import { cutWhenStuck } from '../connections/held-answers.ts';
+import { closeOnStall } from '../connections/held-answers.ts';
 import { UI_BYTES_MAX, UI_FILES_MAX } from '../limits.ts';
 
 /**
- * The web pages that `npm run ui` built. They are read into memory at the start, so a new build does not change what a
- * running node serves, and a path can only lead to one of these files.
+ * The dashboard's static files, built by `npm run ui`. They are loaded into memory at startup, so a new build does not
+ * affect a running node, and path traversal is impossible.
  */
 export interface UiFiles {
   /** Paths below the base path, such as `/`, `/debug` and `/assets/…`. */
   readonly paths: readonly string[];
-  answer(path: string, asked: AskedFile): Promise<FileAnswer>;
+  respond(path: string, fileRequest: FileRequest): Promise<FileResponse>;
 }
 
-interface AskedFile {
+interface FileRequest {
   readonly acceptEncoding: string | undefined;
   readonly ifNoneMatch: string | undefined;
 }
 
-interface FileAnswer {
+interface FileResponse {
   readonly status: 200 | 304 | 404;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Buffer | string;
@@ -34,7 +34,7 @@ interface UiFile {
   readonly contentType: string;
   readonly etag: string;
   readonly cacheControl: string;
-  /** Compressed when it is first requested. */
+  /** The gzipped content, computed on first request. */
   compressed: Promise<Buffer> | null;
 }
 
@@ -45,13 +45,13 @@ const CONTENT_TYPES: Readonly<Record<string, string>> = {
   '.svg': 'image/svg+xml',
   '.png': 'image/png',
 };
-const PACKED_ALREADY = 'image/png';
+const PRECOMPRESSED_TYPE = 'image/png';
 
 /**
- * Allows no inline scripts and nothing from other hosts. So the answer of a callback that is shown on a page stays
- * text.
+ * The Content Security Policy forbids inline scripts and other hosts, so a callback response shown in the dashboard
+ * cannot run as code (XSS).
  */
-const CONTENT_POLICY = [
+const CONTENT_SECURITY_POLICY = [
   "default-src 'none'",
   "script-src 'self'",
   "style-src 'self'",
@@ -63,8 +63,8 @@ const CONTENT_POLICY = [
   "frame-ancestors 'none'",
 ].join('; ');
 
-const GUARDS = {
-  'content-security-policy': CONTENT_POLICY,
+const SECURITY_HEADERS = {
+  'content-security-policy': CONTENT_SECURITY_POLICY,
   'x-content-type-options': 'nosniff',
   'referrer-policy': 'no-referrer',
   'cross-origin-resource-policy': 'same-origin',
@@ -76,7 +76,7 @@ const PAGES: Readonly<Record<string, string>> = {
   'sandbox.html': '/sandbox',
 };
 
-/** The build puts a hash of the content into these file names, so the files never change. */
+/** The build puts a content hash into the names of assets, so they never change. */
 const isImmutable = (path: string): boolean => path.startsWith('/assets/');
 
 const compress = promisify(gzip);
@@ -85,9 +85,9 @@ export function readUiFiles(directory: string | null): UiFiles {
   if (directory === null) return notBuilt;
   const files = new Map<string, UiFile>();
   let bytes = 0;
-  for (const name of namesUnder(directory)) {
+  for (const name of listFiles(directory)) {
     const contentType = CONTENT_TYPES[extname(name)];
-    // The pages for use without a node are single files with inline scripts, which the policy above forbids.
+    // The standalone pages are single files with inline scripts, which the Content Security Policy forbids.
     if (contentType === undefined || name.startsWith('alone/')) continue;
     const content = readFileSync(join(directory, name));
     bytes += content.length;
@@ -100,30 +100,30 @@ export function readUiFiles(directory: string | null): UiFiles {
       compressed: null,
     });
   }
-  // A larger directory is not one of our builds.
+  // A directory that exceeds the limits is not an xcron build.
   if (!files.has('/') || files.size > UI_FILES_MAX || bytes > UI_BYTES_MAX) return notBuilt;
   return {
     paths: [...files.keys()],
-    async answer(path, { acceptEncoding, ifNoneMatch }) {
+    async respond(path, { acceptEncoding, ifNoneMatch }) {
       const file = files.get(path);
       invariant(file !== undefined, 'I10', `${path} was not read`);
       const headers = {
-        ...GUARDS,
+        ...SECURITY_HEADERS,
         'content-type': file.contentType,
         'cache-control': file.cacheControl,
         etag: file.etag,
         vary: 'accept-encoding',
       };
       if (ifNoneMatch?.includes(file.etag) === true) return { status: 304, headers, body: '' };
-      const plain = file.contentType === PACKED_ALREADY || !/\bgzip\b/.test(acceptEncoding ?? '');
-      if (plain) return { status: 200, headers, body: file.content };
+      const skipCompression = file.contentType === PRECOMPRESSED_TYPE || !/\bgzip\b/.test(acceptEncoding ?? '');
+      if (skipCompression) return { status: 200, headers, body: file.content };
       file.compressed ??= compress(file.content);
       return { status: 200, headers: { ...headers, 'content-encoding': 'gzip' }, body: await file.compressed };
     },
   };
 }
 
-function namesUnder(directory: string): readonly string[] {
+function listFiles(directory: string): readonly string[] {
   try {
     return readdirSync(directory, { recursive: true, withFileTypes: true })
       .filter((entry) => entry.isFile())
@@ -139,48 +139,47 @@ In a clone, "npm run ui" builds them, and "npm start" does so automatically. The
 The API is described in openapi.json.
 `;
 
-/** The API works without the pages, so a visitor gets an explanation. */
+/** The fallback when the dashboard is not built. The API works without it, so visitors get build instructions. */
 const notBuilt: UiFiles = {
   paths: Object.values(PAGES),
-  answer: async () => ({
+  respond: async () => ({
     status: 404,
-    headers: { ...GUARDS, 'content-type': 'text/plain; charset=utf-8', 'cache-control': 'no-cache' },
+    headers: { ...SECURITY_HEADERS, 'content-type': 'text/plain; charset=utf-8', 'cache-control': 'no-cache' },
     body: HOW_TO_BUILD,
   }),
 };
 
 /**
- * One route for each file of the web pages. They are open to everyone who reaches the port, because they contain no
- * data. The API checks the requests that the pages make.
+ * Registers one route per dashboard file. The files contain no data and need no authentication; the API authenticates
+ * the dashboard's requests.
  */
 export function serveUi(
   scope: FastifyInstance,
   ui: UiFiles,
   basePath: string,
-  { isClosing, stuckMs }: { readonly isClosing: () => boolean; readonly stuckMs: number },
+  { isClosing, stallTimeoutMs }: { readonly isClosing: () => boolean; readonly stallTimeoutMs: number },
 ): void {
   for (const path of ui.paths) {
     scope.get(basePath + path, (request, reply) => {
       const { 'accept-encoding': acceptEncoding, 'if-none-match': ifNoneMatch } = request.headers;
-      const asked = { acceptEncoding: String(acceptEncoding ?? ''), ifNoneMatch };
-      void ui.answer(path, asked).then(({ status, headers, body }) => {
+      const fileRequest = { acceptEncoding: String(acceptEncoding ?? ''), ifNoneMatch };
+      void ui.respond(path, fileRequest).then(({ status, headers, body }) => {
         const connection = isClosing() ? { connection: 'close' } : {};
         const length = status === 304 ? {} : { 'content-length': Buffer.byteLength(body) };
         reply.hijack();
         reply.raw.writeHead(status, { ...headers, ...length, ...connection }).end(body);
-        cutWhenStuck(reply.raw, request.raw.socket, stuckMs);
+        closeOnStall(reply.raw, request.raw.socket, stallTimeoutMs);
       });
     });
   }
-  // People may type the address with a slash at the end. The relative links of the page would not work from there, so
-  // they are redirected.
+  // Redirect a page address with a trailing slash, under which the page's relative links would break.
   for (const page of ui.paths.filter((path) => path !== '/' && !path.includes('.'))) {
     scope.get(`${basePath}${page}/`, (_request, reply) => {
       reply.hijack();
       reply.raw.writeHead(308, { location: `..${page}`, 'content-length': 0 }).end();
     });
   }
-  // The links of the pages are relative, so they only work if the address of the start page ends with a slash.
+  // The dashboard's links are relative, so they work only if the address of the start page ends with a slash.
   const last = basePath.split('/').at(-1);
   if (last === undefined || last === '') return;
   scope.get(basePath, (_request, reply) => {

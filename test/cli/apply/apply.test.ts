@@ -119,7 +119,7 @@ test('what it takes from another set or from an application is named, and --keep
   const { run, file, api } = await applying(t);
   const [first = ''] = MAIL.split('  - key: often');
   await run(['apply', file], first);
-  await api.ask('PUT', '/v1/tasks/key:often', {
+  await api.inject('PUT', '/v1/tasks/key:often', {
     json: { schedule: '@daily', callback: { url: 'http://127.0.0.1:9000/' } },
   });
   const before = [...api.node.tasks.values()];

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { FILE_FORMATS } from '../../../src/cli/apply/export.ts';
-import { cutAt, itemsAt } from '../../../src/http/requests/json-body.ts';
+import { rawJsonAt, rawJsonItemsAt } from '../../../src/http/requests/json-body.ts';
 import { TASK_FIELD_ENTRIES } from '../../../src/tasks/fields/task-fields.ts';
 import { anyCharacter } from '../../any-character.ts';
 import { isThorough } from '../../thorough.ts';
@@ -112,10 +112,10 @@ type Api = Awaited<ReturnType<typeof nodeHere>>['api'];
 
 /** What each task is, with its body as the node keeps it. */
 async function definitions(api: Api) {
-  const { text } = await api.ask('GET', '/v1/tasks?limit=1000');
-  const all = itemsAt(text, ['items']).map((item) => {
+  const { text } = await api.inject('GET', '/v1/tasks?limit=1000');
+  const all = rawJsonItemsAt(text, ['items']).map((item) => {
     const { id: _, created_at: __, updated_at: ___, next_at: ____, version: _____, ...fields } = JSON.parse(item);
-    return { ...fields, written: cutAt(item, ['callback', 'body']) };
+    return { ...fields, written: rawJsonAt(item, ['callback', 'body']) };
   });
   return all.toSorted((one, other) => (one.key < other.key ? -1 : 1));
 }
@@ -129,10 +129,10 @@ test('applied again, what was exported is unchanged, and on another node it make
   t.diagnostic(`SEED=${seed}`);
   const tasks = fc.sample(task, { seed, numRuns: isThorough ? 900 : 90 });
   const { api, url } = await nodeHere(t);
-  for (const name of ['no', '1.0']) await api.ask('POST', '/v1/cluster/set-limit', { json: { name, rate: '10/s' } });
+  for (const name of ['no', '1.0']) await api.inject('POST', '/v1/cluster/set-limit', { json: { name, rate: '10/s' } });
   const keys = [...new Set(ODD_TEXTS.map((text) => text.replace(/\p{Cc}|^\s|\s$/gu, '·')))];
   for (const [at, write] of tasks.entries()) {
-    const { status, text } = await api.ask('POST', '/v1/tasks', { text: write(keys[at] ?? `key ${at}`) });
+    const { status, text } = await api.inject('POST', '/v1/tasks', { text: write(keys[at] ?? `key ${at}`) });
     assert.equal(status, 201, text);
   }
   for (const format of FILE_FORMATS) {
@@ -142,7 +142,7 @@ test('applied again, what was exported is unchanged, and on another node it make
     assert.equal(again.out, `0 created · 0 changed · ${tasks.length} unchanged · 0 cancelled`, again.err);
     const other = await nodeHere(t);
     for (const name of ['no', '1.0'])
-      await other.api.ask('POST', '/v1/cluster/set-limit', { json: { name, rate: '10/s' } });
+      await other.api.inject('POST', '/v1/cluster/set-limit', { json: { name, rate: '10/s' } });
     const { code, err } = await runHere(['apply', file, '--server', other.url]);
     assert.equal(code, 0, err);
     assert.deepEqual(await definitions(other.api), await definitions(api));

@@ -2,14 +2,14 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { fieldsOf, type Serving, serving } from '../../http/serving.ts';
+import { createTestServer, jsonBodyOf, type TestServer } from '../../http/serving.ts';
 import { runHere, temporaryDirectory } from '../running.ts';
 
 /** Imports into the real API, with a node in memory behind it. */
 const TARGET = 'http://127.0.0.1:9000/run';
 
 async function importing(t: TestContext) {
-  const at = serving();
+  const at = createTestServer();
   const { port } = await at.http.listen('127.0.0.1', 0);
   t.after(() => at.http.close());
   const file = join(temporaryDirectory(t), 'crontab');
@@ -28,11 +28,11 @@ async function importing(t: TestContext) {
 const inShort = ({ code, first, err }: Record<'code' | 'first' | 'err', unknown>) => [code, first, err];
 
 /** Creates the task of a line as xcron 0.1.0 did. */
-const asReleased = async ({ ask }: Serving, schedule: string, command: string): Promise<string> => {
+const asReleased = async ({ inject }: TestServer, schedule: string, command: string): Promise<string> => {
   const json = { name: command, schedule, callback: { url: TARGET, body: { command } } };
-  const told = await ask('POST', '/v1/tasks', { json });
+  const told = await inject('POST', '/v1/tasks', { json });
   assert.equal(told.status, 201, told.text);
-  return String(fieldsOf(told).id);
+  return String(jsonBodyOf(told).id);
 };
 
 test('a crontab that is imported again creates nothing twice, however its zone is written', async (t) => {
@@ -57,7 +57,7 @@ test('what somebody cancelled is said, and not created again', async (t) => {
   const { at, run } = await importing(t);
   await run('@daily a\n@daily b\n', '--timezone', 'UTC');
   const [id] = [...at.node.tasks.keys()];
-  await at.ask('DELETE', `/v1/tasks/${id}`);
+  await at.inject('DELETE', `/v1/tasks/${id}`);
   const { code, first, err } = await run('@daily a\n@daily b\n', '--timezone', 'UTC');
   assert.deepEqual(
     [code, first],
@@ -72,11 +72,11 @@ for (const lines of [1, 30])
     const others = Array.from({ length: lines - 1 }, (_, number) => `@daily other ${number}`);
     for (const other of others) await asReleased(at, '@daily', other.slice('@daily '.length));
     const cancelled = await asReleased(at, '0 1 * * *', 'backup');
-    await at.ask('DELETE', `/v1/tasks/${cancelled}`);
+    await at.inject('DELETE', `/v1/tasks/${cancelled}`);
     const backup = await asReleased(at, '0 1 * * *', 'backup');
     const dated = await asReleased(at, '0 2 * * *', 'root dump \\%F');
     const gone = await asReleased(at, '0 3 * * *', 'root gone');
-    await at.ask('DELETE', `/v1/tasks/${gone}`);
+    await at.inject('DELETE', `/v1/tasks/${gone}`);
     const before = at.node.tasks.size;
     const crontab = ['0 1 * * * backup', ...others].join('\n');
     const there = await run(crontab, '--timezone', 'UTC');
@@ -88,14 +88,14 @@ for (const lines of [1, 30])
     );
     assert.equal(at.node.tasks.size, before);
     for (const id of [backup, dated])
-      assert.match(String(fieldsOf(await at.ask('GET', `/v1/tasks/${id}`)).key), /^crontab-[0-9a-f]{32}$/);
+      assert.match(String(jsonBodyOf(await at.inject('GET', `/v1/tasks/${id}`)).key), /^crontab-[0-9a-f]{32}$/);
   });
 
 const BEFORE = '0 9 * * 1-5 /srv/bin/report\n15 1 * * * /srv/bin/clean\n0 0 * * * /srv/bin/old\n';
 const AFTER = '0 10 * * 1-5 /srv/bin/report\n15 01 * * * /srv/bin/clean\n';
 
 /** The lines whose tasks go on. */
-const going = ({ node }: Serving): readonly string[] =>
+const going = ({ node }: TestServer): readonly string[] =>
   [...node.tasks.values()]
     .filter(({ state }) => state === 'scheduled')
     .map(({ definition: { schedule, callback } }) => `${schedule.format} ${JSON.parse(callback.body ?? '').command}`)
@@ -173,7 +173,7 @@ test('CronJobs and timers are created, paused, found again and ended like lines 
   assert.match(first.err, /^line 14: on 20\d\d-10-\d\d, when 02:00 to 03:00 comes twice, it ran both times there/m);
   assert.match(first.out, /^CronJobs without a timeZone fire in UTC, as nearly all clusters have it/m);
   const states = async () =>
-    (fieldsOf(await at.ask('GET', '/v1/tasks')).items as readonly Record<string, unknown>[])
+    (jsonBodyOf(await at.inject('GET', '/v1/tasks')).items as readonly Record<string, unknown>[])
       .map(({ name, state }) => `${name} ${state}`)
       .sort();
   assert.deepEqual(await states(), ['prices scheduled', 'stock paused']);

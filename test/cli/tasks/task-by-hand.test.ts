@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { fieldsOf, serving } from '../../http/serving.ts';
+import { createTestServer, jsonBodyOf } from '../../http/serving.ts';
 import { fakeNode, problem, runHere } from '../running.ts';
 
 /**
@@ -8,16 +8,16 @@ import { fakeNode, problem, runHere } from '../running.ts';
  * request on.
  */
 async function running(t: TestContext, refuses = /^$/) {
-  const api = serving();
+  const api = createTestServer();
   const asked: string[] = [];
   const node = await fakeNode(t, async ({ method, url, body }) => {
     if (refuses.test(url) && asked.includes(url)) return problem(409, 'task_busy', 'too much is under way');
     asked.push(url);
-    const told = await api.ask(method as 'GET', url, body === '' ? {} : { text: body });
+    const told = await api.inject(method as 'GET', url, body === '' ? {} : { text: body });
     return { status: told.status, body: told.text, headers: told.headers as Record<string, string> };
   });
   const json = { schedule: '@hourly', key: 'report', callback: { url: 'https://example.com/' } };
-  assert.equal((await api.ask('POST', '/v1/tasks', { json })).status, 201);
+  assert.equal((await api.inject('POST', '/v1/tasks', { json })).status, 201);
   const run = (...args: readonly string[]) => runHere(['task', ...args, '--server', node.url]);
   return { api, run };
 }
@@ -35,7 +35,7 @@ test('the next run is skipped, and the one that was meant alone', async (t) => {
 test('a task is run with another body', async (t) => {
   const { api, run } = await running(t);
   assert.equal((await run('run', 'key:report', '--body', '{"day": 1.0}')).code, 0);
-  const execution = await api.ask('GET', '/v1/tasks/key:report/executions/1');
+  const execution = await api.inject('GET', '/v1/tasks/key:report/executions/1');
   assert.ok(execution.text.endsWith('"body":{"day": 1.0}}'), execution.text);
   assert.equal((await run('run', '--all', '--body', 'x')).err, 'xcron: --body needs the ids of tasks');
 });
@@ -48,9 +48,9 @@ test('a range is run in as many requests as it takes, counted first, and stopped
   assert.equal((await backfill(...range)).out, '1464 runs requested');
   const again = '0 runs requested; 1464 had run already (--again runs them, too)';
   assert.equal((await backfill(...range)).out, again);
-  assert.equal((fieldsOf(await api.ask('GET', '/v1/tasks/key:report')).backfills as unknown[]).length, 2);
+  assert.equal((jsonBodyOf(await api.inject('GET', '/v1/tasks/key:report')).backfills as unknown[]).length, 2);
   assert.equal((await backfill('--stop')).out, 'stopped; runs that have begun go on');
-  assert.deepEqual(fieldsOf(await api.ask('GET', '/v1/tasks/key:report')).backfills, []);
+  assert.deepEqual(jsonBodyOf(await api.inject('GET', '/v1/tasks/key:report')).backfills, []);
   assert.equal((await backfill()).err, 'xcron: give either --from or --stop');
 });
 

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { CATALOGUE, ERROR_CODES } from '../../../src/http/answers/error-catalogue.ts';
+import { ERROR_CATALOGUE, ERROR_CODES } from '../../../src/http/answers/error-catalogue.ts';
 
-test('each error has words, a status that fits, and a number in the range of the original API', () => {
+test('every catalogue entry has well-formed texts, an error status and a number from 1000 to 1099', () => {
   for (const code of ERROR_CODES) {
-    const { number, status, title, meaning, remedy } = CATALOGUE[code];
+    const { number, status, title, meaning, remedy } = ERROR_CATALOGUE[code];
     assert.match(code, /^[a-z]+(?:_[a-z0-9]+)*$/);
     assert.ok(number >= 1000 && number <= 1099, code);
     assert.ok(status >= 400 && status < 600, code);
@@ -13,8 +13,8 @@ test('each error has words, a status that fits, and a number in the range of the
   }
 });
 
-test('the numbers that older clients know stay what they were', () => {
-  const numberOf = (code: keyof typeof CATALOGUE): number => CATALOGUE[code].number;
+test('the error numbers of the original API are unchanged', () => {
+  const numberOf = (code: keyof typeof ERROR_CATALOGUE): number => ERROR_CATALOGUE[code].number;
   assert.deepEqual(
     [
       numberOf('json_malformed'),

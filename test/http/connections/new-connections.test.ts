@@ -3,19 +3,19 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { describe, test } from 'node:test';
 import { systemClock } from '../../../src/clock.ts';
-import { createNewConnections } from '../../../src/http/connections/new-connections.ts';
-import { GATHERED_MS_MAX } from '../../../src/http/limits.ts';
+import { createWriteBatcher } from '../../../src/http/connections/new-connections.ts';
+import { WRITE_BATCH_MS_MAX } from '../../../src/http/limits.ts';
 
-/** The test decides when turns and time pass for this object. */
-function newConnections() {
+/** Creates a write batcher whose time and event loop iterations the test controls. */
+function createFixture() {
   let nowMs = 0;
   let later: (() => void)[] = [];
-  const own = createNewConnections({ monotonicMs: () => nowMs, nextTurn: (run) => later.push(run) });
-  const carriedOut: string[] = [];
+  const batcher = createWriteBatcher({ monotonicMs: () => nowMs, nextTurn: (run) => later.push(run) });
+  const executed: string[] = [];
   return {
-    carriedOut,
-    connects: () => own.note(),
-    asks: (what: string) => own.whenGathered(() => carriedOut.push(what)),
+    executed,
+    acceptConnection: () => batcher.onConnection(),
+    enqueue: (label: string) => batcher.enqueue(() => executed.push(label)),
     turn(tookMs = 0) {
       nowMs += tookMs;
       const now = later;
@@ -26,68 +26,68 @@ function newConnections() {
   };
 }
 
-describe('what is asked while connections come in', () => {
-  test('with no connection coming in, it is carried out at once', () => {
-    const { asks, carriedOut, checkIdle } = newConnections();
-    asks('a');
-    assert.deepEqual(carriedOut, ['a']);
+describe('batching writes while connections arrive', () => {
+  test('a write runs immediately when no connection is arriving', () => {
+    const { enqueue, executed, checkIdle } = createFixture();
+    enqueue('a');
+    assert.deepEqual(executed, ['a']);
     assert.ok(checkIdle());
   });
 
-  test('while they come in, turn after turn, it waits, and is carried out together and in order', () => {
-    const { asks, connects, turn, carriedOut, checkIdle } = newConnections();
-    connects();
+  test('writes wait while connections keep arriving, then run together in order', () => {
+    const { enqueue, acceptConnection, turn, executed, checkIdle } = createFixture();
+    acceptConnection();
     turn();
-    asks('a');
-    connects();
+    enqueue('a');
+    acceptConnection();
     turn();
-    asks('b');
-    assert.deepEqual(carriedOut, []);
+    enqueue('b');
+    assert.deepEqual(executed, []);
     turn();
-    assert.deepEqual(carriedOut, ['a', 'b']);
-    asks('c');
-    assert.deepEqual(carriedOut, ['a', 'b', 'c']);
+    assert.deepEqual(executed, ['a', 'b']);
+    enqueue('c');
+    assert.deepEqual(executed, ['a', 'b', 'c']);
     assert.ok(checkIdle());
   });
 
-  test('those that go on coming in hold nothing up for longer than is allowed, after a first turn that may be long', () => {
-    const { asks, connects, turn, carriedOut } = newConnections();
-    connects();
-    asks('a');
-    turn(4 * GATHERED_MS_MAX);
-    connects();
-    turn(GATHERED_MS_MAX - 1);
-    assert.deepEqual(carriedOut, []);
-    connects();
+  test('a batch runs at its time limit, which starts after the first event loop iteration', () => {
+    const { enqueue, acceptConnection, turn, executed } = createFixture();
+    acceptConnection();
+    enqueue('a');
+    turn(4 * WRITE_BATCH_MS_MAX);
+    acceptConnection();
+    turn(WRITE_BATCH_MS_MAX - 1);
+    assert.deepEqual(executed, []);
+    acceptConnection();
     turn(1);
-    assert.deepEqual(carriedOut, ['a']);
+    assert.deepEqual(executed, ['a']);
   });
 });
 
-test('of clients that connect at once, the requests are carried out in one turn of the loop', async () => {
-  // This clock stands still, so the time limit cannot be what ends the wait.
-  const own = createNewConnections({ monotonicMs: () => 0, nextTurn: systemClock.nextTurn });
+test('the writes of clients that connect simultaneously run in few event loop iterations', async () => {
+  // This clock never advances, so the time limit cannot end the batch.
+  const batcher = createWriteBatcher({ monotonicMs: () => 0, nextTurn: systemClock.nextTurn });
   const turns = new Set<number>();
-  let answered = 0;
+  let responses = 0;
   let turn = 0;
   const server = createServer((socket) => {
-    own.note();
+    batcher.onConnection();
     socket.once('data', () =>
-      own.whenGathered(() => {
+      batcher.enqueue(() => {
         turns.add(turn);
         setImmediate(() => (turn += 1));
-        answered += 1;
+        responses += 1;
         socket.end();
       }),
     );
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;
-  // The kernel has connected all of them, and they have sent data, before the event loop gets to the server.
+  // The kernel connects all clients and buffers their data before the event loop reaches the server.
   const clients = Array.from({ length: 30 }, () => connect(port, '127.0.0.1'));
   for (const client of clients) client.write('x');
   await Promise.all(clients.map((client) => once(client.resume(), 'close')));
   server.close();
-  assert.equal(answered, 30);
+  assert.equal(responses, 30);
   assert.ok(turns.size < 5, `${turns.size} turns`);
 });

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { jsonFaultIn, malformedDetail } from '../../../src/http/requests/json-body.ts';
+import { describeJsonError, findJsonSyntaxError } from '../../../src/http/requests/json-body.ts';
 
-/** Mistakes that people make, the position that the message names, and what it says. */
+/** Common mistakes, with the expected error position and message. */
 const CASES: readonly (readonly [text: string, at: number, what: RegExp])[] = [
   ['{"a":1,}', 6, /a trailing comma: remove it/],
   ['{"a":[],"b":[1,2,\n]}', 16, /a trailing comma/],
@@ -25,39 +25,39 @@ const CASES: readonly (readonly [text: string, at: number, what: RegExp])[] = [
   ['{}{}', 2, /unexpected text after the end/],
 ];
 
-describe('a text that is no JSON is told with the place and the cause', () => {
-  for (const [text, at, what] of CASES) {
+describe('JSON syntax errors report their position and cause', () => {
+  for (const [text, at, message] of CASES) {
     test(JSON.stringify(text), () => {
-      const fault = jsonFaultIn(text);
-      assert.equal(fault.at, at, fault.what);
-      assert.match(fault.what, what);
+      const error = findJsonSyntaxError(text);
+      assert.equal(error.at, at, error.message);
+      assert.match(error.message, message);
     });
   }
 
-  test('by line and column too', () => {
+  test('a JSON syntax error message includes the line and column', () => {
     assert.equal(
-      malformedDetail('{\n  "a": 1,\n}'),
+      describeJsonError('{\n  "a": 1,\n}'),
       'not JSON at position 10 (line 2, column 9): a trailing comma: remove it',
     );
   });
 
-  test('whatever JSON.parse takes ends without a fault; what it refuses has one inside', () => {
+  test('the error locator scans valid JSON to the end, and stays within the text for invalid JSON', () => {
     const texts = fc
       .array(fc.constantFrom(...'{}[]",:01-.e \\untrfasl\n'), { maxLength: 10 })
       .map((all) => all.join(''));
     fc.assert(
       fc.property(fc.oneof(texts, fc.json()), (text) => {
-        const { at, what } = jsonFaultIn(text);
-        const isEnd = at === text.length && what.startsWith('the JSON ends too early');
-        if (isJson(text)) assert.ok(isEnd, `${at}: ${what}`);
-        else assert.ok(at <= text.length, what);
+        const { at, message } = findJsonSyntaxError(text);
+        const isEnd = at === text.length && message.startsWith('the JSON ends too early');
+        if (isJson(text)) assert.ok(isEnd, `${at}: ${message}`);
+        else assert.ok(at <= text.length, message);
       }),
     );
   });
 
-  test('also in a long text, in one pass', () => {
+  test('the error locator handles a long text in a single pass', () => {
     const items = '{"a":{},"b":["x\\n"]},'.repeat(50_000);
-    assert.equal(jsonFaultIn(`[${items}]`).at, items.length);
+    assert.equal(findJsonSyntaxError(`[${items}]`).at, items.length);
   });
 });
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { draftKept } from '../../../src/http/requests/task-draft.ts';
+import { draftLegacyTask } from '../../../src/http/requests/task-draft.ts';
 import type { CallbackRules } from '../../../src/node/sending/callback-guard.ts';
 
 const RULES: CallbackRules = {
@@ -8,27 +8,29 @@ const RULES: CallbackRules = {
   validateHeaders: () => [],
   validateSignature: () => null,
 };
-const drafted = (callback: string) =>
-  draftKept(`{"task_id":"1","callback":${callback}}`, '4102444800', { timezone: 'UTC' }, RULES);
+const draftWithCallback = (callback: string) =>
+  draftLegacyTask(`{"task_id":"1","callback":${callback}}`, '4102444800', { timezone: 'UTC' }, RULES);
 
-test('a task of the original keeps its body as it was written, and null if it had none', () => {
-  const [kept, without] = ['{"url":"http://a/","data":{"n":1.0}}', '{"url":"http://a/"}'].map(drafted);
+test('a migrated legacy task keeps its body verbatim, or gets null if it had none', () => {
+  const [withBody, withoutBody] = ['{"url":"http://a/","data":{"n":1.0}}', '{"url":"http://a/"}'].map(
+    draftWithCallback,
+  );
   assert.deepEqual(
-    [kept?.ok && kept.value.callback.body, without?.ok && without.value.callback.body],
+    [withBody?.ok && withBody.value.callback.body, withoutBody?.ok && withoutBody.value.callback.body],
     ['{"n":1.0}', 'null'],
   );
 });
 
-test('a task without a usable URL is refused in words, and keeps no other task back', () => {
+test('a legacy task without a usable URL yields an error message instead of throwing', () => {
   for (const callback of ['{"url":null}', '{"url":["http://a/"]}', '{}', 'null']) {
-    const draft = drafted(callback);
+    const draft = draftWithCallback(callback);
     assert.match(draft.ok ? 'accepted' : draft.error, /not a URL/, callback);
   }
 });
 
-test('a URL of the original is called as it was, whatever stands in it', () => {
+test('the URL of a migrated legacy task is kept unchanged, even with unusual characters', () => {
   for (const url of ['http://a/re\u200bport', 'http://a/x”', 'http://a/a–b']) {
-    const draft = drafted(JSON.stringify({ url }));
+    const draft = draftWithCallback(JSON.stringify({ url }));
     assert.equal(draft.ok && draft.value.callback.url, url);
   }
 });

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import compilerOf from '@fastify/ajv-compiler';
-import { serving } from '../serving.ts';
+import { createTestServer } from '../serving.ts';
 
-test('every schema of a body or query is one: a node itself looks at none of them', () => {
-  // This compiler first checks the schemas against the meta-schema. `schemaChecks` skips that.
+test('every body and query schema is valid against the meta-schema, which nodes do not check', () => {
+  // This compiler validates schemas against the meta-schema, which `lazyValidatorCompiler` skips.
   const compile = compilerOf()({}, { customOptions: { strict: false } });
-  const { operations } = serving().http;
-  const schemas = operations.flatMap(({ path, body, query }) => [body, query].map((schema) => ({ path, schema })));
+  const { routes } = createTestServer().http;
+  const schemas = routes.flatMap(({ path, body, query }) => [body, query].map((schema) => ({ path, schema })));
   let compiled = 0;
   for (const { path, schema } of schemas) {
     if (schema === undefined) continue;

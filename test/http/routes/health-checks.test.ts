@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createCallbackGuard } from '../../../src/node/sending/callback-guard.ts';
 import { HEALTH_CHECK_URL_CHARS_MAX, HEALTH_CHECKS_MAX } from '../../../src/tasks/health-checks.ts';
-import { assertProblem, fieldsOf, serving } from '../serving.ts';
+import { assertProblem, createTestServer, jsonBodyOf } from '../serving.ts';
 
 const API = 'https://api.example';
 const UP = `${API}/up`;
@@ -10,15 +10,15 @@ const SECRET = '$' + '{secret:hunter2}';
 
 function createApi() {
   const { rules } = createCallbackGuard({ allowLoopback: false, allow: [], deny: [], ownAddresses: () => [] });
-  const { ask, node } = serving({ callbackRules: rules });
+  const { inject, node } = createTestServer({ callbackRules: rules });
   return {
     node,
-    set: (url: string, settings: object) => ask('PUT', '/v1/targets', { json: { url, ...settings } }),
-    get: async (path: string) => fieldsOf(await ask('GET', path)),
+    set: (url: string, settings: object) => inject('PUT', '/v1/targets', { json: { url, ...settings } }),
+    get: async (path: string) => jsonBodyOf(await inject('GET', path)),
   };
 }
 
-test('concurrency and health check are set and removed independently', async () => {
+test('a target’s concurrency and health check are set and removed independently', async () => {
   const { set, get } = createApi();
   const readSettings = async () => {
     const { items, health_checks } = await get('/v1/targets');
@@ -41,14 +41,14 @@ test('concurrency and health check are set and removed independently', async () 
   assertProblem(await set(API, {}), 'validation_failed');
 });
 
-test('a path limits the health check, and causes a warning only together with a concurrency', async () => {
+test('a URL path scopes the health check, and causes a warning only together with a concurrency', async () => {
   const { set } = createApi();
   assert.deepEqual((await set(`${API}/billing`, { health_check: UP })).json, { changed: true });
-  const { warning } = fieldsOf(await set(`${API}/billing`, { health_check: UP, concurrency: 5 }));
+  const { warning } = jsonBodyOf(await set(`${API}/billing`, { health_check: UP, concurrency: 5 }));
   assert.match(String(warning), /^the concurrency holds for all of https:\/\/api\.example,/);
 });
 
-test('prefixes and health check URLs are normalized', async () => {
+test('health check prefixes and URLs are normalized', async () => {
   for (const [prefix, url, expected] of [
     ['HTTPS://API.example:443/', 'HTTPS://API.example:443/up#top', { [API]: UP }],
     [`${API}/billing// `, `“${UP}”\n`, { [`${API}/billing`]: UP }],
@@ -61,7 +61,7 @@ test('prefixes and health check URLs are normalized', async () => {
   }
 });
 
-test('an invalid prefix or URL is refused with the cause, and nothing is changed', async () => {
+test('an invalid health check prefix or URL is rejected with the cause, and nothing changes', async () => {
   const { set, node } = createApi();
   const long = `/${'ü'.repeat(HEALTH_CHECK_URL_CHARS_MAX / 4)}`;
   for (const [prefix, url, cause] of [
@@ -85,7 +85,7 @@ test('an invalid prefix or URL is refused with the cause, and nothing is changed
   ] as const) {
     const response = await set(prefix, { health_check: url, concurrency: 5 });
     assertProblem(response, url === UP ? 'validation_failed' : 'callback_url_refused');
-    assert.match(String(fieldsOf(response).detail), cause);
+    assert.match(String(jsonBodyOf(response).detail), cause);
     assert.doesNotMatch(response.text, /hunter2/);
   }
   assert.deepEqual(node.operations(), []);
@@ -101,7 +101,7 @@ test('at the maximum number of health checks, existing ones can still be changed
   assert.deepEqual((await set(API, { health_check: UP })).json, { changed: true });
 });
 
-test('the audit and the history show a health check under the operation set-target', async () => {
+test('the audit log and cluster history record a health check change as set-target', async () => {
   const { set, get } = createApi();
   await set(`${API}/billing`, { health_check: UP });
   const [record] = (await get('/v1/cluster/audit')).items as readonly Readonly<Record<string, unknown>>[];

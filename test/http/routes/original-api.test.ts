@@ -1,107 +1,107 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { assertEnvelope, fieldsOf, serving } from '../serving.ts';
+import { assertEnvelope, createTestServer, jsonBodyOf } from '../serving.ts';
 
 const TASK = { type: 1, format: '*/5 * * * *', callback: { url: 'https://example.com/hook' } };
 const BODY = String.raw`{ "2":1, "1":2, "k":3, "k":4, "id":289057701458138645, "s":"\u00e9", "a":1.0 }`;
 
-test('createTask answers with the id of a task that is there', async () => {
-  const { ask, node } = serving();
-  const told = await ask('POST', '/xcron/createTask', { json: TASK });
-  assertEnvelope(told, 0);
-  const { task_id: taskId } = fieldsOf(told).data as { task_id: string };
+test('createTask returns the ID of the created task', async () => {
+  const { inject, node } = createTestServer();
+  const response = await inject('POST', '/xcron/createTask', { json: TASK });
+  assertEnvelope(response, 0);
+  const { task_id: taskId } = jsonBodyOf(response).data as { task_id: string };
   assert.match(taskId, /^[1-9][0-9]{15,18}$/);
   assert.deepEqual([...node.tasks.keys()], [taskId]);
-  const again = await ask('POST', '/xcron/createTask', { json: TASK });
-  assert.notEqual(fieldsOf(again).uuid, fieldsOf(told).uuid);
+  const again = await inject('POST', '/xcron/createTask', { json: TASK });
+  assert.notEqual(jsonBodyOf(again).uuid, jsonBodyOf(response).uuid);
 });
 
-test('the callback body is kept byte for byte', async () => {
-  const { ask, node } = serving();
+test('createTask stores the callback body byte for byte', async () => {
+  const { inject, node } = createTestServer();
   const text = `{"type":1,"format":"* * * * *","callback":{"body":"no","url":"https://example.com/",\n "body" : ${BODY} } }`;
-  assertEnvelope(await ask('POST', '/xcron/createTask', { text }), 0);
+  assertEnvelope(await inject('POST', '/xcron/createTask', { text }), 0);
   const [task] = [...node.tasks.values()];
   assert.equal(task?.definition.callback.body, BODY);
-  const told = await ask('GET', `/xcron/queryTask?task_id=${task?.taskId}`);
-  assert.ok(told.text.includes(`"body":${BODY}`), told.text);
+  const response = await inject('GET', `/xcron/queryTask?task_id=${task?.taskId}`);
+  assert.ok(response.text.includes(`"body":${BODY}`), response.text);
 });
 
-test('an escaped key is the same key', async () => {
-  const { ask, node } = serving();
+test('createTask recognizes field names that contain JSON escapes', async () => {
+  const { inject, node } = createTestServer();
   const text = String.raw`{"type":1,"format":"* * * * *","c\u0061llback":{"url":"https://example.com/","b\u006fdy":[1.0]}}`;
-  assertEnvelope(await ask('POST', '/xcron/createTask', { text }), 0);
+  assertEnvelope(await inject('POST', '/xcron/createTask', { text }), 0);
   assert.equal([...node.tasks.values()][0]?.definition.callback.body, '[1.0]');
 });
 
-test('a body is read as JSON whatever its type, unless a browser sends it', async () => {
-  const { ask, node } = serving();
+test('createTask parses any content type as JSON, except in browser requests', async () => {
+  const { inject, node } = createTestServer();
   const text = JSON.stringify(TASK);
   const form = { 'content-type': 'application/x-www-form-urlencoded' };
-  assertEnvelope(await ask('POST', '/xcron/createTask', { text, headers: form }), 0);
-  assertEnvelope(await ask('POST', '/xcron/createTask', { text, headers: { 'content-type': 'text/plain' } }), 0);
-  assertEnvelope(await ask('POST', '/xcron/createTask', { text: 'type=1', headers: form }), 1000);
+  assertEnvelope(await inject('POST', '/xcron/createTask', { text, headers: form }), 0);
+  assertEnvelope(await inject('POST', '/xcron/createTask', { text, headers: { 'content-type': 'text/plain' } }), 0);
+  assertEnvelope(await inject('POST', '/xcron/createTask', { text: 'type=1', headers: form }), 1000);
   const host = '127.0.0.1:8000';
   for (const browser of [
     { origin: `http://${host}` },
     { 'sec-fetch-site': 'cross-site', 'sec-fetch-mode': 'navigate' },
   ]) {
     const headers = { ...form, host, ...browser };
-    assertEnvelope(await ask('POST', '/xcron/createTask', { text, headers }), 1031);
+    assertEnvelope(await inject('POST', '/xcron/createTask', { text, headers }), 1031);
   }
   assert.equal(node.tasks.size, 2);
 });
 
-test('format decides, whichever way round the client has the numbers', async () => {
-  const { ask, node } = serving();
+test('createTask derives the schedule kind from format and ignores type', async () => {
+  const { inject, node } = createTestServer();
   for (const type of [1, 2]) {
-    assertEnvelope(await ask('POST', '/xcron/createTask', { json: { ...TASK, type, format: '1893456000' } }), 0);
-    assertEnvelope(await ask('POST', '/xcron/createTask', { json: { ...TASK, type } }), 0);
+    assertEnvelope(await inject('POST', '/xcron/createTask', { json: { ...TASK, type, format: '1893456000' } }), 0);
+    assertEnvelope(await inject('POST', '/xcron/createTask', { json: { ...TASK, type } }), 0);
   }
   const kinds = [...node.tasks.values()].map((task) => task.definition.schedule.kind);
   assert.deepEqual(kinds, ['once', 'cron', 'once', 'cron']);
 });
 
-test('requests are read as the first server read them', async () => {
-  const { ask, node } = serving();
+test('the original API ignores letter case, unknown fields and trailing text', async () => {
+  const { inject, node } = createTestServer();
   for (const text of [
     `{"Type":1,"FORMAT":"*/5 * * * *","callBack":{"URL":"https://example.com/hook","Body":${BODY},"method":"GET"},"name":"a"}`,
     `{"type":1,"format":"*/5 * * * *","callback":{"url":"https://example.com/hook","body":${BODY}}}\n\n{"type":2} and so on`,
     `{"format":"*/5 * * * *","Format":"no","type":1,"callback":{"url":" https://example.com/hook ","body":${BODY}}}`,
   ]) {
-    assertEnvelope(await ask('POST', '/xcron/createTask', { text }), 0);
+    assertEnvelope(await inject('POST', '/xcron/createTask', { text }), 0);
     const { callback, schedule } = [...node.tasks.values()].at(-1)?.definition ?? assert.fail();
     assert.deepEqual([callback.url, callback.body, schedule.format], ['https://example.com/hook', BODY, '*/5 * * * *']);
   }
   const spaced = { ...TASK, callback: { url: 'https://example.com/a b?c=d e' } };
-  assertEnvelope(await ask('POST', '/xcron/createTask', { json: spaced }), 0);
+  assertEnvelope(await inject('POST', '/xcron/createTask', { json: spaced }), 0);
   const [taskId, task] = [...node.tasks].at(-1) ?? assert.fail();
   assert.equal(task.definition.callback.url, 'https://example.com/a%20b?c=d%20e');
-  assertEnvelope(await ask('POST', '/xcron/deleteTask', { text: `{"Task_ID":${taskId},"why":"x"}` }), 0);
+  assertEnvelope(await inject('POST', '/xcron/deleteTask', { text: `{"Task_ID":${taskId},"why":"x"}` }), 0);
   for (const text of ['{"type":1', '[1] x', 'x {"type":1}', '{"type":1}}'])
-    assert.notEqual(fieldsOf(await ask('POST', '/xcron/createTask', { text })).code, 0, text);
+    assert.notEqual(jsonBodyOf(await inject('POST', '/xcron/createTask', { text })).code, 0, text);
 });
 
-test('other requests are not read like that, also below a path of the same name', async () => {
-  const { ask, node } = serving({ basePath: '/xcron' });
+test('lenient parsing does not apply to /v1 when the base path is /xcron', async () => {
+  const { inject, node } = createTestServer({ basePath: '/xcron' });
   const task = { schedule: '@daily', name: 'a', callback: { url: 'https://example.com/', method: 'PUT' } };
-  const told = await ask('POST', '/xcron/v1/tasks', { json: task });
-  assert.equal(told.status, 201, told.text);
-  assertEnvelope(await ask('POST', '/xcron/xcron/createTask', { json: { ...TASK, more: 1 } }), 0);
+  const response = await inject('POST', '/xcron/v1/tasks', { json: task });
+  assert.equal(response.status, 201, response.text);
+  assertEnvelope(await inject('POST', '/xcron/xcron/createTask', { json: { ...TASK, more: 1 } }), 0);
   assert.deepEqual(
     [...node.tasks.values()].map(({ definition }) => definition.callback.method),
     ['PUT', 'POST'],
   );
 });
 
-test('queryTask tells the task in the original words', async () => {
-  const { ask } = serving();
-  const created = await ask('POST', '/xcron/createTask', {
+test('queryTask returns the task with the field names of the original API', async () => {
+  const { inject } = createTestServer();
+  const created = await inject('POST', '/xcron/createTask', {
     json: { type: 1, format: '1893456000', callback: { url: 'https://example.com/hook' } },
   });
-  const { task_id: taskId } = fieldsOf(created).data as { task_id: string };
-  const told = await ask('GET', `/xcron/queryTask?task_id=${taskId}`);
-  assertEnvelope(told, 0);
-  assert.deepEqual(fieldsOf(told).data, {
+  const { task_id: taskId } = jsonBodyOf(created).data as { task_id: string };
+  const response = await inject('GET', `/xcron/queryTask?task_id=${taskId}`);
+  assertEnvelope(response, 0);
+  assert.deepEqual(jsonBodyOf(response).data, {
     task_id: taskId,
     create_time: Date.parse('2027-01-01T00:00:00Z') / 1_000,
     type: 2,
@@ -111,120 +111,135 @@ test('queryTask tells the task in the original words', async () => {
   });
 });
 
-test('queryTask tells a task that is completed, and none that was deleted', async () => {
-  const { ask, node, clock } = serving();
+test('queryTask returns a completed task but not a deleted one', async () => {
+  const { inject, node, clock } = createTestServer();
   const now = String(clock.nowMs() / 1_000);
-  for (const format of [now, TASK.format]) await ask('POST', '/xcron/createTask', { json: { ...TASK, format } });
+  for (const format of [now, TASK.format]) await inject('POST', '/xcron/createTask', { json: { ...TASK, format } });
   const [completed, deleted] = [...node.tasks.keys()];
   assert.ok(completed !== undefined && deleted !== undefined);
   const times = { startedAtMs: clock.nowMs(), endedAtMs: clock.nowMs() };
   node.fire(completed, { kind: 'response', status: 200, retryAfterMs: null, excerpt: null, ...times });
   assert.equal(node.tasks.get(completed)?.state, 'completed');
-  assertEnvelope(await ask('POST', '/xcron/deleteTask', { json: { task_id: deleted } }), 0);
-  assertEnvelope(await ask('GET', `/xcron/queryTask?task_id=${completed}`), 0);
-  assertEnvelope(await ask('GET', `/xcron/queryTask?task_id=${deleted}`), 1006, /deleted/);
+  assertEnvelope(await inject('POST', '/xcron/deleteTask', { json: { task_id: deleted } }), 0);
+  assertEnvelope(await inject('GET', `/xcron/queryTask?task_id=${completed}`), 0);
+  assertEnvelope(await inject('GET', `/xcron/queryTask?task_id=${deleted}`), 1006, /deleted/);
 });
 
-test('deleteTask takes the id as a string, and as a number that JavaScript cannot hold', async () => {
-  const { ask, node } = serving();
+test('deleteTask accepts the ID as a string and as a number above 2^53', async () => {
+  const { inject, node } = createTestServer();
   // The next id ends in 1, and a double would round it.
-  await ask('POST', '/xcron/createTask', { json: TASK });
+  await inject('POST', '/xcron/createTask', { json: TASK });
   for (const quote of ['"', '']) {
-    const created = await ask('POST', '/xcron/createTask', { json: TASK });
-    const { task_id: taskId } = fieldsOf(created).data as { task_id: string };
+    const created = await inject('POST', '/xcron/createTask', { json: TASK });
+    const { task_id: taskId } = jsonBodyOf(created).data as { task_id: string };
     if (quote === '') assert.ok(!Number.isSafeInteger(Number(taskId)));
-    const told = await ask('POST', '/xcron/deleteTask', { text: `{ "task_id" : ${quote}${taskId}${quote} }` });
-    assertEnvelope(told, 0);
-    assert.deepEqual(fieldsOf(told).data, { task_id: taskId });
+    const response = await inject('POST', '/xcron/deleteTask', { text: `{ "task_id" : ${quote}${taskId}${quote} }` });
+    assertEnvelope(response, 0);
+    assert.deepEqual(jsonBodyOf(response).data, { task_id: taskId });
     assert.deepEqual([...node.tasks.values()].at(-1)?.state, 'cancelled');
-    assertEnvelope(await ask('POST', '/xcron/deleteTask', { json: { task_id: taskId } }), 1007);
+    assertEnvelope(await inject('POST', '/xcron/deleteTask', { json: { task_id: taskId } }), 1007);
   }
 });
 
-test('an Idempotency-Key makes createTask safe to repeat', async () => {
-  const { ask, node } = serving();
+test('an Idempotency-Key makes createTask safe to retry', async () => {
+  const { inject, node } = createTestServer();
   const headers = { 'idempotency-key': 'k-1' };
-  const first = await ask('POST', '/xcron/createTask', { json: TASK, headers });
-  const second = await ask('POST', '/xcron/createTask', { json: TASK, headers });
-  assert.deepEqual(fieldsOf(second).data, fieldsOf(first).data);
-  const other = await ask('POST', '/xcron/createTask', { json: { ...TASK, format: '@daily' }, headers });
+  const first = await inject('POST', '/xcron/createTask', { json: TASK, headers });
+  const second = await inject('POST', '/xcron/createTask', { json: TASK, headers });
+  assert.deepEqual(jsonBodyOf(second).data, jsonBodyOf(first).data);
+  const other = await inject('POST', '/xcron/createTask', { json: { ...TASK, format: '@daily' }, headers });
   assertEnvelope(other, 1033);
   assert.equal(node.tasks.size, 1);
 });
 
 const refusals: readonly (readonly [name: string, text: string, number: number, message: RegExp])[] = [
-  ['no JSON', '{"type":1,', 1000, /ends too early/],
-  ['a list', '[]', 1000, /must be an object/],
+  ['malformed JSON', '{"type":1,', 1000, /ends too early/],
+  ['an array body', '[]', 1000, /must be an object/],
   ['type as text', JSON.stringify({ ...TASK, type: '1' }), 1020, /\/type must be one of 1, 2|must be a number/],
   ['type 3', JSON.stringify({ ...TASK, type: 3 }), 1020, /must be one of 1, 2/],
   ['no type', JSON.stringify({ ...TASK, type: undefined }), 1020, /\/type is required/],
   ['format as a number', JSON.stringify({ ...TASK, format: 12 }), 1001, /\/format must be a string/],
   ['an empty format', JSON.stringify({ ...TASK, format: '' }), 1001, /empty/],
-  ['a bad field', JSON.stringify({ ...TASK, format: '* 25 * * *' }), 1001, /"25" is not an hour/],
-  ['a line that never fires', JSON.stringify({ ...TASK, format: '0 0 30 2 *' }), 1001, /never|no/],
+  ['an invalid cron field', JSON.stringify({ ...TASK, format: '* 25 * * *' }), 1001, /"25" is not an hour/],
+  ['a cron expression that never fires', JSON.stringify({ ...TASK, format: '0 0 30 2 *' }), 1001, /never|no/],
   [
-    "a time of Python's",
+    'a fractional Unix timestamp',
     JSON.stringify({ ...TASK, type: 2, format: '1798761600.123' }),
     1001,
     /no fraction. Write "1798761600"/,
   ],
   ['a past instant', JSON.stringify({ ...TASK, type: 2, format: '1700000000' }), 1002, /is in the past/],
   ['no callback', JSON.stringify({ ...TASK, callback: undefined }), 1003, /expected form: \/callback is required/],
-  ['several faults', '{}', 1020, /expected form: \/type is required; \/format is required; \/callback is required/],
+  [
+    'several missing fields',
+    '{}',
+    1020,
+    /expected form: \/type is required; \/format is required; \/callback is required/,
+  ],
   ['no URL', JSON.stringify({ ...TASK, callback: {} }), 1003, /\/callback\/url is required/],
   ['a relative URL', JSON.stringify({ ...TASK, callback: { url: '/hook' } }), 1003, /not an absolute URL/],
-  ['a guarded URL', JSON.stringify({ ...TASK, callback: { url: 'http://169.254.169.254/' } }), 1003, /metadata/],
-  ['our own port', JSON.stringify({ ...TASK, callback: { url: 'http://localhost:8000/' } }), 1003, /own HTTP ports/],
+  [
+    'a URL blocked by the SSRF guard',
+    JSON.stringify({ ...TASK, callback: { url: 'http://169.254.169.254/' } }),
+    1003,
+    /metadata/,
+  ],
+  [
+    'a URL on the port of the node itself',
+    JSON.stringify({ ...TASK, callback: { url: 'http://localhost:8000/' } }),
+    1003,
+    /own HTTP ports/,
+  ],
 ];
 for (const [name, text, number, message] of refusals) {
-  test(`createTask refuses ${name} with ${number}, and creates nothing`, async () => {
-    const { ask, node } = serving();
-    assertEnvelope(await ask('POST', '/xcron/createTask', { text }), number, message);
+  test(`createTask rejects ${name} with code ${number} and creates no task`, async () => {
+    const { inject, node } = createTestServer();
+    assertEnvelope(await inject('POST', '/xcron/createTask', { text }), number, message);
     assert.equal(node.tasks.size, 0);
   });
 }
 
-test('what a node cannot do now is told as 1004, what it may have done as 1005', async () => {
-  const { ask, node } = serving();
-  node.answerWith({ outcome: 'unavailable', reason: 'no_leader', retryAfterMs: 300 });
-  const refused = await ask('POST', '/xcron/createTask', { json: TASK });
+test('createTask returns 1004 when the node is unavailable and 1005 for an unknown outcome', async () => {
+  const { inject, node } = createTestServer();
+  node.stubOutcome({ outcome: 'unavailable', reason: 'no_leader', retryAfterMs: 300 });
+  const refused = await inject('POST', '/xcron/createTask', { json: TASK });
   assertEnvelope(refused, 1004, /no leader/);
   assert.equal(refused.headers['retry-after'], '1');
-  node.answerWith({ outcome: 'unknown', taskId: '77' as never });
-  const unknown = await ask('POST', '/xcron/createTask', { json: TASK });
+  node.stubOutcome({ outcome: 'unknown', taskId: '77' as never });
+  const unknown = await inject('POST', '/xcron/createTask', { json: TASK });
   assertEnvelope(unknown, 1005);
-  assert.deepEqual(fieldsOf(unknown).data, { task_id: '77' });
+  assert.deepEqual(jsonBodyOf(unknown).data, { task_id: '77' });
 });
 
-test('an unknown task is 1006, and so is what no id can be', async () => {
-  const { ask } = serving();
+test('queryTask and deleteTask return 1006 for unknown and malformed IDs', async () => {
+  const { inject } = createTestServer();
   for (const id of ['1', '0', '-1', 'abc', '9223372036854775808', '']) {
-    assertEnvelope(await ask('GET', `/xcron/queryTask?task_id=${encodeURIComponent(id)}`), 1006);
-    assertEnvelope(await ask('POST', '/xcron/deleteTask', { json: { task_id: id } }), 1006);
+    assertEnvelope(await inject('GET', `/xcron/queryTask?task_id=${encodeURIComponent(id)}`), 1006);
+    assertEnvelope(await inject('POST', '/xcron/deleteTask', { json: { task_id: id } }), 1006);
   }
-  assertEnvelope(await ask('GET', '/xcron/queryTask'), 1000, /task_id is required/);
-  assertEnvelope(await ask('POST', '/xcron/deleteTask', { json: { task_id: 1.5 } }), 1000);
+  assertEnvelope(await inject('GET', '/xcron/queryTask'), 1000, /task_id is required/);
+  assertEnvelope(await inject('POST', '/xcron/deleteTask', { json: { task_id: 1.5 } }), 1000);
 });
 
-test('a task that was taken over is deleted by its old id, and is not said to be unknown while nobody can tell', async () => {
-  const { ask, node } = serving();
+test('deleteTask finds a migrated task by its old ID, and returns 1004, not 1006, if that lookup fails', async () => {
+  const { inject, node } = createTestServer();
   const task = { key: '651485250592964609', schedule: '@daily', callback: { url: 'https://example.com/' } };
-  assert.equal((await ask('POST', '/v1/tasks', { json: task })).status, 201);
-  const deleted = () => ask('POST', '/xcron/deleteTask', { json: { task_id: task.key } });
-  node.become({ state: 'serving', ready: true, reason: null }, 'refused');
-  assertEnvelope(await deleted(), 1004);
-  node.become({ state: 'serving', ready: true, reason: null });
-  assertEnvelope(await deleted(), 0);
+  assert.equal((await inject('POST', '/v1/tasks', { json: task })).status, 201);
+  const deleteByOldId = () => inject('POST', '/xcron/deleteTask', { json: { task_id: task.key } });
+  node.setHealth({ state: 'serving', ready: true, reason: null }, 'refused');
+  assertEnvelope(await deleteByOldId(), 1004);
+  node.setHealth({ state: 'serving', ready: true, reason: null });
+  assertEnvelope(await deleteByOldId(), 0);
   assert.deepEqual(
     [...node.tasks.values()].map(({ state }) => state),
     ['cancelled'],
   );
 });
 
-test('an unknown route of the original API answers in its envelope', async () => {
-  const { ask } = serving();
-  assertEnvelope(await ask('POST', '/xcron/nothing', { json: {} }), 1034);
-  const told = await ask('GET', '/xcron/createTask');
-  assertEnvelope(told, 1034, /POST is allowed/);
-  assert.equal(told.headers.allow, 'POST');
+test('an unknown route or method of the original API gets an error envelope', async () => {
+  const { inject } = createTestServer();
+  assertEnvelope(await inject('POST', '/xcron/nothing', { json: {} }), 1034);
+  const response = await inject('GET', '/xcron/createTask');
+  assertEnvelope(response, 1034, /POST is allowed/);
+  assert.equal(response.headers.allow, 'POST');
 });

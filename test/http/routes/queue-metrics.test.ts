@@ -2,23 +2,23 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { LARGEST_QUEUES_MAX } from '../../../src/node/watching/queue-metrics.ts';
 import { createQueueStats } from '../../node/due/queue-fixture.ts';
-import { type Serving, serving } from '../serving.ts';
+import { createTestServer, type TestServer } from '../serving.ts';
 
-const scrape = async ({ ask }: Serving, prefix: string): Promise<readonly string[]> =>
-  (await ask('GET', '/metrics')).text.split('\n').filter((line) => line.startsWith(prefix));
+const scrape = async ({ inject }: TestServer, prefix: string): Promise<readonly string[]> =>
+  (await inject('GET', '/metrics')).text.split('\n').filter((line) => line.startsWith(prefix));
 
 test('a scrape reads the queues once and exports depth and age with escaped labels', async (t) => {
-  const served = serving();
-  const { node, clock } = served;
+  const server = createTestServer();
+  const { node, clock } = server;
   const queueMetrics = t.mock.method(node, 'queueMetrics');
-  assert.deepEqual(await scrape(served, 'xcron_queue_'), []);
+  assert.deepEqual(await scrape(server, 'xcron_queue_'), []);
   node.queues.push(
     createQueueStats({ namespace: 'shop', limit: 'a"b\\c\nd', depth: 7, oldestDueAtMs: clock.nowMs() - 1_500 }),
     createQueueStats({ target: null, isSlowPath: true, blockedBy: null, oldestDueAtMs: clock.nowMs() + 1 }),
   );
   const shop = String.raw`target="https://api.example",task_namespace="shop",limit="a\"b\\c\nd",kind="first_attempt",slow_path="false"`;
   const overflow = 'target="(overflow)",task_namespace="",limit="",kind="first_attempt",slow_path="true"';
-  assert.deepEqual(await scrape(served, 'xcron_queue_'), [
+  assert.deepEqual(await scrape(server, 'xcron_queue_'), [
     `xcron_queue_depth{${shop}} 7`,
     `xcron_queue_depth{${overflow}} 1`,
     `xcron_queue_oldest_age_seconds{${shop},blocked_by="target_concurrency"} 1.5`,
@@ -28,8 +28,8 @@ test('a scrape reads the queues once and exports depth and age with escaped labe
 });
 
 test('a scrape exports the largest queues and the oldest queue for each wait reason', async () => {
-  const served = serving();
-  const { queues } = served.node;
+  const server = createTestServer();
+  const { queues } = server.node;
   for (let depth = 2; depth <= 1_000; depth += 1)
     queues.push(createQueueStats({ target: `https://t${depth}`, depth, blockedBy: 'rate_limit', oldestDueAtMs: 5 }));
   queues.push(
@@ -37,7 +37,7 @@ test('a scrape exports the largest queues and the oldest queue for each wait rea
     createQueueStats({ target: 'https://recent', blockedBy: 'node_concurrency', oldestDueAtMs: 20 }),
     createQueueStats({ target: 'https://starved', blockedBy: 'node_concurrency', oldestDueAtMs: 10 }),
   );
-  const targets = (await scrape(served, 'xcron_queue_depth')).map((line) => line.split('"')[1]);
+  const targets = (await scrape(server, 'xcron_queue_depth')).map((line) => line.split('"')[1]);
   const largest = Array.from({ length: LARGEST_QUEUES_MAX }, (_, at) => `https://t${1_000 - at}`);
   assert.deepEqual(targets, [...largest, 'https://oldest', 'https://starved']);
 });

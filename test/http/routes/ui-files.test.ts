@@ -7,11 +7,11 @@ import { gunzipSync } from 'node:zlib';
 import { removeOwn } from '../../../ops/scripts/remove-own.mjs';
 import { UI_BYTES_MAX } from '../../../src/http/limits.ts';
 import { readUiFiles } from '../../../src/http/routes/ui-files.ts';
-import { serving } from '../serving.ts';
+import { createTestServer } from '../serving.ts';
 
 const SCRIPT = 'console.log("a");'.repeat(20);
 
-function built(t: TestContext): string {
+function createBuildDirectory(t: TestContext): string {
   const outside = mkdtempSync(join(tmpdir(), 'xcron-ui-files-'));
   t.after(() => removeOwn(outside));
   writeFileSync(join(outside, 'secret.js'), 'secret');
@@ -25,27 +25,27 @@ function built(t: TestContext): string {
   return directory;
 }
 
-describe('the pages for the browser', () => {
-  test('open without a token, while the API behind them asks for it', async (t) => {
-    const { ask } = serving({ uiDirectory: built(t), token: 'secret-token' });
-    const page = await ask('GET', '/');
+describe('serving the dashboard', () => {
+  test('the dashboard loads without a token, while the API requires one', async (t) => {
+    const { inject } = createTestServer({ uiDirectory: createBuildDirectory(t), token: 'secret-token' });
+    const page = await inject('GET', '/');
     assert.deepEqual([page.status, page.text], [200, '<title>tasks</title>']);
-    assert.equal((await ask('GET', '/debug')).text, '<title>debugger</title>');
-    assert.equal((await ask('HEAD', '/')).status, 200);
-    assert.equal((await ask('GET', '/v1/tasks')).status, 401);
+    assert.equal((await inject('GET', '/debug')).text, '<title>debugger</title>');
+    assert.equal((await inject('HEAD', '/')).status, 200);
+    assert.equal((await inject('GET', '/v1/tasks')).status, 401);
   });
 
-  test('a slash behind a page leads to it, under any base path', async (t) => {
-    const { ask } = serving({ uiDirectory: built(t) });
-    const { status, headers } = await ask('GET', '/debug/');
+  test('a dashboard page with a trailing slash gets a relative redirect to the page', async (t) => {
+    const { inject } = createTestServer({ uiDirectory: createBuildDirectory(t) });
+    const { status, headers } = await inject('GET', '/debug/');
     assert.deepEqual([status, headers.location], [308, '../debug']);
-    assert.equal((await ask('GET', '/assets/')).status, 404);
+    assert.equal((await inject('GET', '/assets/')).status, 404);
   });
 
-  test('allow nothing inline, no frame round them and no other host', async (t) => {
-    const { ask } = serving({ uiDirectory: built(t) });
+  test('the dashboard’s Content Security Policy forbids inline code, framing and other hosts', async (t) => {
+    const { inject } = createTestServer({ uiDirectory: createBuildDirectory(t) });
     for (const path of ['/', '/debug', '/theme.js', '/assets/index-abc123.js']) {
-      const { headers } = await ask('GET', path);
+      const { headers } = await inject('GET', path);
       const policy = String(headers['content-security-policy']);
       assert.match(policy, /^default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self';/);
       assert.match(policy, /base-uri 'none'; form-action 'none'; frame-ancestors 'none'$/);
@@ -55,28 +55,28 @@ describe('the pages for the browser', () => {
     }
   });
 
-  test('only what has a hash in its name is kept for ever; the rest is asked for again, and told by its ETag', async (t) => {
-    const { ask } = serving({ uiDirectory: built(t) });
-    const asset = await ask('GET', '/assets/index-abc123.js');
+  test('hashed assets are cached as immutable, and other files are revalidated by ETag', async (t) => {
+    const { inject } = createTestServer({ uiDirectory: createBuildDirectory(t) });
+    const asset = await inject('GET', '/assets/index-abc123.js');
     assert.match(String(asset.headers['cache-control']), /immutable/);
     for (const path of ['/', '/debug', '/theme.js']) {
-      const { headers } = await ask('GET', path);
+      const { headers } = await inject('GET', path);
       assert.equal(headers['cache-control'], 'no-cache');
-      const again = await ask('GET', path, { headers: { 'if-none-match': String(headers.etag) } });
+      const again = await inject('GET', path, { headers: { 'if-none-match': String(headers.etag) } });
       assert.deepEqual([again.status, again.text], [304, '']);
     }
   });
 
-  test('are packed for whoever takes that', async (t) => {
-    const files = readUiFiles(built(t));
-    const asked = { acceptEncoding: 'br, gzip', ifNoneMatch: undefined };
-    const { headers, body } = await files.answer('/assets/index-abc123.js', asked);
+  test('dashboard files are gzipped for clients that accept gzip', async (t) => {
+    const files = readUiFiles(createBuildDirectory(t));
+    const request = { acceptEncoding: 'br, gzip', ifNoneMatch: undefined };
+    const { headers, body } = await files.respond('/assets/index-abc123.js', request);
     assert.equal(headers['content-encoding'], 'gzip');
     assert.equal(gunzipSync(Buffer.from(body)).toString(), SCRIPT);
   });
 
-  test('no path leads out of them', async (t) => {
-    const { ask } = serving({ uiDirectory: built(t) });
+  test('path traversal cannot reach files outside the dashboard build', async (t) => {
+    const { inject } = createTestServer({ uiDirectory: createBuildDirectory(t) });
     const out = [
       '/../secret.js',
       '/assets/../../secret.js',
@@ -85,31 +85,31 @@ describe('the pages for the browser', () => {
       '/built-from.json',
     ];
     for (const path of [...out, '/assets/', '/assets', '/index.html', '/assets/none.js']) {
-      assert.equal((await ask('GET', path)).status, 404, path);
+      assert.equal((await inject('GET', path)).status, 404, path);
     }
-    assert.equal((await ask('POST', '/')).status, 405);
+    assert.equal((await inject('POST', '/')).status, 405);
   });
 
-  test('stand under the base path, which leads to its slash', async (t) => {
-    const { ask } = serving({ uiDirectory: built(t), basePath: '/tools/scheduler' });
-    assert.equal((await ask('GET', '/tools/scheduler/')).status, 200);
-    assert.equal((await ask('GET', '/tools/scheduler/debug')).status, 200);
-    const { status, headers } = await ask('GET', '/tools/scheduler');
+  test('the dashboard is served under the base path, which redirects to its trailing slash', async (t) => {
+    const { inject } = createTestServer({ uiDirectory: createBuildDirectory(t), basePath: '/tools/scheduler' });
+    assert.equal((await inject('GET', '/tools/scheduler/')).status, 200);
+    assert.equal((await inject('GET', '/tools/scheduler/debug')).status, 200);
+    const { status, headers } = await inject('GET', '/tools/scheduler');
     assert.deepEqual([status, headers.location], [308, 'scheduler/']);
-    assert.equal((await ask('GET', '/')).status, 404);
+    assert.equal((await inject('GET', '/')).status, 404);
   });
 
-  test('where they are not built, or are more than any build makes, it is said how to get them', async (t) => {
-    const tooLarge = built(t);
+  test('a missing or oversized dashboard build yields a 404 with build instructions', async (t) => {
+    const tooLarge = createBuildDirectory(t);
     writeFileSync(join(tooLarge, 'assets', 'huge.js'), Buffer.alloc(UI_BYTES_MAX));
     for (const uiDirectory of [join(tmpdir(), 'xcron-no-such-folder'), tooLarge]) {
-      const { ask } = serving({ uiDirectory });
+      const { inject } = createTestServer({ uiDirectory });
       for (const path of ['/', '/debug']) {
-        const { status, text } = await ask('GET', path);
+        const { status, text } = await inject('GET', path);
         assert.equal(status, 404);
         assert.match(text, /"npm run ui" builds them/);
       }
-      assert.equal((await ask('GET', '/v1/tasks')).status, 200);
+      assert.equal((await inject('GET', '/v1/tasks')).status, 200);
     }
   });
 });
