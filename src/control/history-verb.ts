@@ -3,9 +3,9 @@ import { unreachable } from '../invariant.ts';
 import type { SchedulerNode } from '../node/api.ts';
 import { type ClusterRecord, LEADERSHIP_CAUSES, type MemberChange } from '../tasks/cluster-history.ts';
 import type { ClusterOperation, OperationRecord } from '../tasks/operation.ts';
-import { done, type Verb } from './verb.ts';
+import { type AdminOperation, adminSuccess } from './verb.ts';
 
-/** The changes of members, with the names that the API has for them. */
+/** Maps membership changes to their kinds in the API. */
 const KIND_OF_CHANGE = {
   known: 'member_known',
   joined: 'member_joined',
@@ -19,8 +19,8 @@ const KIND_OF_CHANGE = {
 
 const KINDS = ['leader_elected', 'node_started', ...Object.values(KIND_OF_CHANGE), 'operation'] as const;
 
-const closed = { additionalProperties: false } as const;
-const text = (description: string) => Type.Unsafe<string | null>({ type: ['string', 'null'], description });
+const strict = { additionalProperties: false } as const;
+const nullableString = (description: string) => Type.Unsafe<string | null>({ type: ['string', 'null'], description });
 
 const itemSchema = Type.Object(
   {
@@ -29,34 +29,34 @@ const itemSchema = Type.Object(
     first_at: Type.String({ format: 'date-time', description: 'When it happened for the first of these times.' }),
     kind: Type.Unsafe<(typeof KINDS)[number]>({ type: 'string', enum: [...KINDS] }),
     what: Type.String({ description: 'What happened, in words.' }),
-    why: text('Why it happened, in words; for an operation, what came of it.'),
-    node_id: text('The node that it is about, if it is about one.'),
-    by: text('Who asked for it, as in the audit. Null if nobody did.'),
+    why: nullableString('Why it happened, in words; for an operation, what came of it.'),
+    node_id: nullableString('The node that it is about, if it is about one.'),
+    by: nullableString('Who asked for it, as in the audit. Null if nobody did.'),
     term: Type.Unsafe<number | null>({
       type: ['integer', 'null'],
       description: 'The term that a new leader began.',
     }),
-    before: text('The leader before, as far as the new one knew it.'),
+    before: nullableString('The leader before, as far as the new one knew it.'),
     cause: Type.Unsafe<(typeof LEADERSHIP_CAUSES)[number] | null>({
       type: ['string', 'null'],
       enum: [...LEADERSHIP_CAUSES, null],
       description:
         'Why there is a new leader. The one before handed over (`handed_over`), was `drained`, `stopped` or `removed`, its process had ended (`process_ended`), or it was `silent` for too long. `none_known`: the new leader had heard of none since its start.',
     }),
-    request_id: text('The id under which the audit has this operation.'),
+    request_id: nullableString('The id under which the audit has this operation.'),
   },
-  closed,
+  strict,
 );
-type Item = Static<typeof itemSchema>;
-type Once = Omit<Item, 'times' | 'first_at'>;
+type HistoryItem = Static<typeof itemSchema>;
+type HistoryEvent = Omit<HistoryItem, 'times' | 'first_at'>;
 
-const NOTHING = { node_id: null, by: null, term: null, before: null, cause: null, request_id: null } as const;
+const NULL_FIELDS = { node_id: null, by: null, term: null, before: null, cause: null, request_id: null } as const;
 
-function itemOfRecord(record: ClusterRecord): Once {
+function fromClusterRecord(record: ClusterRecord): HistoryEvent {
   const shared = {
-    ...NOTHING,
+    ...NULL_FIELDS,
     at: new Date(record.atMs).toISOString(),
-    ...recordInWords(record),
+    ...describeClusterRecord(record),
     node_id: record.nodeId,
   };
   switch (record.type) {
@@ -71,89 +71,95 @@ function itemOfRecord(record: ClusterRecord): Once {
   }
 }
 
-const itemOfOperation = (record: OperationRecord): Once => ({
-  ...NOTHING,
+const fromOperationRecord = (record: OperationRecord): HistoryEvent => ({
+  ...NULL_FIELDS,
   at: new Date(record.atMs).toISOString(),
   kind: 'operation',
-  ...operationInWords(record),
+  ...describeOperationRecord(record),
   node_id: 'nodeId' in record.operation ? record.operation.nodeId : null,
   by: record.by,
   request_id: record.requestId,
 });
 
 /**
- * Operations are kept in the audit. Where times are equal, they come before what they caused. A node that was restarted
- * all night is one item, so that it does not hide everything else.
+ * Merges the audit log with the cluster history, newest first. At equal timestamps, an operation precedes its effects.
+ * Consecutive identical events collapse into one item, so that a node that restarted all night does not hide everything
+ * else.
  */
-function itemsOf(node: SchedulerNode): readonly Item[] {
-  const all = [...node.operations().map(itemOfOperation), ...node.history().map(itemOfRecord)];
-  const items: Item[] = [];
+function buildHistory(node: SchedulerNode): readonly HistoryItem[] {
+  const all = [...node.operations().map(fromOperationRecord), ...node.history().map(fromClusterRecord)];
+  const items: HistoryItem[] = [];
   for (const item of all.sort((a, b) => Date.parse(a.at) - Date.parse(b.at))) {
     const last = items.at(-1);
-    const isAgain = item.kind !== 'operation' && item.what === last?.what && item.why === last.why;
-    if (isAgain) items.pop();
-    items.push({ ...item, times: isAgain ? last.times + 1 : 1, first_at: isAgain ? last.first_at : item.at });
+    const isRepeat = item.kind !== 'operation' && item.what === last?.what && item.why === last.why;
+    if (isRepeat) items.pop();
+    items.push({ ...item, times: isRepeat ? last.times + 1 : 1, first_at: isRepeat ? last.first_at : item.at });
   }
   return items.reverse();
 }
 
-export const historyVerb: Verb = {
+export const historyOperation: AdminOperation = {
   name: 'history',
   access: 'read',
-  about: 'cluster',
+  scope: 'cluster',
   summary:
     'List what happened to the cluster and why, newest first: leaders, starts of nodes, changes of members, and what operators asked for; it survives restarts',
-  input: Type.Object({}, closed),
-  output: Type.Object({ items: Type.Array(itemSchema) }, closed),
+  input: Type.Object({}, strict),
+  output: Type.Object({ items: Type.Array(itemSchema) }, strict),
   errors: [],
-  run: async (_input, { node }) => done({ items: itemsOf(node) }),
+  run: async (_input, { node }) => adminSuccess({ items: buildHistory(node) }),
 };
 
-/** An event of the cluster in words: what happened, and its cause or result. */
-interface Told {
+/** A human-readable description of a cluster event: what happened, and its cause or result. */
+interface HistoryDescription {
   readonly what: string;
   readonly why: string | null;
 }
 
-/** `by` as in the audit. Without tokens, nobody knows who it was. */
-function whoOf(by: string): string {
+/** Formats the `by` field of the audit log. Without named tokens, the actor cannot be identified. */
+function describeActor(by: string): string {
   if (by === 'anonymous') return 'somebody';
   if (by === 'nats') return 'somebody over NATS';
   return by === 'token' ? 'somebody with the token of the nodes' : by.replace(/^token:/, '');
 }
 
-export function recordInWords(record: ClusterRecord): Told {
+export function describeClusterRecord(record: ClusterRecord): HistoryDescription {
   switch (record.type) {
     case 'leader':
       return {
         what: `${record.nodeId} became the leader${record.before === record.nodeId ? ' again' : ''}`,
-        why: `${causeInWords(record)}${record.silentMs >= 1_000 ? `. Nobody led for ${roughly(record.silentMs)}` : ''}`,
+        why: `${describeLeadershipCause(record)}${record.silentMs >= 1_000 ? `. Nobody led for ${formatRoughDuration(record.silentMs)}` : ''}`,
       };
     case 'start':
       return { what: `${record.nodeId} was started`, why: null };
     case 'member':
-      return changeInWords(record);
+      return describeMemberChange(record);
     default:
       return unreachable(record);
   }
 }
 
-function roughly(ms: number): string {
+function formatRoughDuration(ms: number): string {
   const [unitMs, unit] = ms < 120_000 ? [1_000, 's'] : ms < 7_200_000 ? [60_000, 'min'] : [3_600_000, 'h'];
   return `${Math.round(ms / unitMs)} ${unit}`;
 }
 
-function causeInWords({ nodeId, before, cause, by }: Extract<ClusterRecord, { readonly type: 'leader' }>): string {
+function describeLeadershipCause({
+  nodeId,
+  before,
+  cause,
+  by,
+}: Extract<ClusterRecord, { readonly type: 'leader' }>): string {
   if (before === nodeId) return 'it had lost contact with most voters for a while';
   switch (cause) {
     case 'handed_over':
-      return by == null ? `${before} handed over` : `${before} handed over, because ${whoOf(by)} asked for it`;
+      return by == null ? `${before} handed over` : `${before} handed over, because ${describeActor(by)} asked for it`;
     case 'drained':
-      return `${before} handed over, because ${whoOf(by ?? 'anonymous')} drained it`;
+      return `${before} handed over, because ${describeActor(by ?? 'anonymous')} drained it`;
     case 'stopped':
       return `${before} handed over, because it was being stopped`;
     case 'removed':
-      return `${before} was removed from the cluster${by == null ? '' : ` by ${whoOf(by)}`}`;
+      return `${before} was removed from the cluster${by == null ? '' : ` by ${describeActor(by)}`}`;
     case 'process_ended':
       return `the process of ${before} had ended: it crashed, or was killed`;
     case 'silent':
@@ -165,21 +171,21 @@ function causeInWords({ nodeId, before, cause, by }: Extract<ClusterRecord, { re
   }
 }
 
-function changeInWords({ nodeId, kind, change, by }: MemberChange): Told {
-  const asked = by === null ? null : `${whoOf(by)} asked for it`;
+function describeMemberChange({ nodeId, kind, change, by }: MemberChange): HistoryDescription {
+  const requestedBy = by === null ? null : `${describeActor(by)} asked for it`;
   switch (change) {
     case 'known':
       return { what: `${nodeId} was a ${kind} when this history began`, why: null };
     case 'joined':
-      return { what: `${nodeId} joined as a ${kind}`, why: asked ?? 'it was started to join' };
+      return { what: `${nodeId} joined as a ${kind}`, why: requestedBy ?? 'it was started to join' };
     case 'returned':
-      return { what: `${nodeId} came back as a ${kind}`, why: asked ?? 'its data directory was empty' };
+      return { what: `${nodeId} came back as a ${kind}`, why: requestedBy ?? 'its data directory was empty' };
     case 'promoted':
-      return { what: `${nodeId} became a ${kind}`, why: asked ?? 'it had caught up with the others' };
+      return { what: `${nodeId} became a ${kind}`, why: requestedBy ?? 'it had caught up with the others' };
     case 'removed':
       return {
         what: kind === 'voter' ? `${nodeId} was removed, and voted no more` : `${nodeId} was removed`,
-        why: asked ?? 'the cluster was begun anew without it',
+        why: requestedBy ?? 'the cluster was begun anew without it',
       };
     case 'stopped':
       return { what: `${nodeId} was stopped`, why: null };
@@ -192,8 +198,8 @@ function changeInWords({ nodeId, kind, change, by }: MemberChange): Told {
   }
 }
 
-function operationInWords({ operation, by, ended }: OperationRecord): Told {
-  const what = `${whoOf(by).replace(/^somebody/, 'Somebody')} asked to ${wishOf(operation)}`;
+function describeOperationRecord({ operation, by, ended }: OperationRecord): HistoryDescription {
+  const what = `${describeActor(by).replace(/^somebody/, 'Somebody')} asked to ${describeOperation(operation)}`;
   switch (ended?.end.kind) {
     case 'done':
       return { what, why: 'done' };
@@ -215,7 +221,7 @@ function describeTargetChange({
   return changes.join(' and ');
 }
 
-function wishOf(operation: ClusterOperation): string {
+function describeOperation(operation: ClusterOperation): string {
   switch (operation.type) {
     case 'add-member':
       return `add ${operation.nodeId} as a ${operation.kind}`;

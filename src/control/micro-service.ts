@@ -3,39 +3,43 @@ import type { Msg, NatsConnection } from 'nats';
 import type { SubscriptionSpec } from '../node/members/nats-connecting.ts';
 
 /**
- * Implements the protocol of NATS micro services (NATS ADR-32), so that `nats micro ls`, `info` and `stats` find the
- * nodes. Each node answers `$SRV.PING`, `$SRV.INFO` and `$SRV.STATS`, for all services, for a service name, and for one
- * instance. The official package only supports an older NATS client.
+ * A service in the NATS micro protocol (NATS ADR-32), which lets `nats micro ls`, `info` and `stats` discover the
+ * nodes. Each node responds to `$SRV.PING`, `$SRV.INFO` and `$SRV.STATS`, addressed to all services, to a service name,
+ * or to one instance. xcron implements the protocol itself, because the official package only supports an older NATS
+ * client.
  */
 export interface MicroService {
   readonly name: string;
   readonly version: string;
   readonly description: string;
   readonly metadata: Readonly<Record<string, string>>;
-  readonly endpoints: readonly Endpoint[];
-  /** Data that changes while the service runs. */
+  readonly endpoints: readonly MicroEndpoint[];
+  /** Returns the custom statistics, which change while the service runs. */
   readonly data: () => unknown;
 }
 
-export interface Endpoint {
+export interface MicroEndpoint {
   readonly name: string;
   readonly subject: string;
   readonly queue: string;
   readonly metadata?: Readonly<Record<string, string>>;
-  /** Answers a message. Resolves with the error code that was sent, or null. */
-  readonly answer: (message: Msg) => Promise<string | null>;
+  /** Handles a request and sends the response. Resolves to the error code that was sent, or null. */
+  readonly respond: (message: Msg) => Promise<string | null>;
 }
 
 const PREFIX = '$SRV';
 const HEADER_BYTES_MAX = 256;
 const NS_PER_MS = 1_000_000;
 
-/** The longest body that fits into one message with a header. The NATS client throws for a longer one. */
-export const bodyBytesMax = ({ info }: NatsConnection): number =>
+/**
+ * Returns the size of the largest body that fits into one message with headers. The NATS client throws for a larger
+ * one.
+ */
+export const maxMessageBodyBytes = ({ info }: NatsConnection): number =>
   (info?.max_payload ?? Number.POSITIVE_INFINITY) - HEADER_BYTES_MAX;
 
-/** The subjects that a node must subscribe to for this service. */
-export function subjectsOf(
+/** Returns the subscriptions that a node needs to serve this service: the discovery subjects and the endpoints. */
+export function createServiceSubscriptions(
   { endpoints, data, ...service }: MicroService,
   clock: { nowMs(): number; monotonicMs(): number },
 ): readonly SubscriptionSpec[] {
@@ -43,9 +47,15 @@ export function subjectsOf(
   const started = new Date(clock.nowMs()).toISOString();
   const id = randomUUID();
   const identity = { name, id, version, metadata };
-  const counted = endpoints.map((endpoint) => ({ endpoint, requests: 0, errors: 0, lastError: '', tookMs: 0 }));
+  const endpointStats = endpoints.map((endpoint) => ({
+    endpoint,
+    requests: 0,
+    errors: 0,
+    lastError: '',
+    processingMs: 0,
+  }));
 
-  const told = {
+  const discoveryResponses = {
     PING: () => identity,
     INFO: () => ({
       ...identity,
@@ -60,41 +70,45 @@ export function subjectsOf(
     STATS: () => ({
       ...identity,
       started,
-      endpoints: counted.map(({ endpoint: { name, subject, queue }, requests, errors, lastError, tookMs }) => ({
-        name,
-        subject,
-        queue_group: queue,
-        num_requests: requests,
-        num_errors: errors,
-        last_error: lastError,
-        processing_time: Math.round(tookMs * NS_PER_MS),
-        average_processing_time: requests === 0 ? 0 : Math.round((tookMs * NS_PER_MS) / requests),
-        data: data(),
-      })),
+      endpoints: endpointStats.map(
+        ({ endpoint: { name, subject, queue }, requests, errors, lastError, processingMs }) => ({
+          name,
+          subject,
+          queue_group: queue,
+          num_requests: requests,
+          num_errors: errors,
+          last_error: lastError,
+          processing_time: Math.round(processingMs * NS_PER_MS),
+          average_processing_time: requests === 0 ? 0 : Math.round((processingMs * NS_PER_MS) / requests),
+          data: data(),
+        }),
+      ),
     }),
   };
 
-  const asked = Object.entries(told).flatMap(([verb, tell]) => {
-    const type = `io.nats.micro.v1.${verb.toLowerCase()}_response`;
-    const take = (message: Msg): void => void message.respond(JSON.stringify({ type, ...tell() }));
-    return [`${PREFIX}.${verb}`, `${PREFIX}.${verb}.${name}`, `${PREFIX}.${verb}.${name}.${id}`].map((subject) => ({
-      subject,
-      onMessage: take,
-    }));
+  const discoverySubscriptions = Object.entries(discoveryResponses).flatMap(([command, buildResponse]) => {
+    const type = `io.nats.micro.v1.${command.toLowerCase()}_response`;
+    const onMessage = (message: Msg): void => void message.respond(JSON.stringify({ type, ...buildResponse() }));
+    return [`${PREFIX}.${command}`, `${PREFIX}.${command}.${name}`, `${PREFIX}.${command}.${name}.${id}`].map(
+      (subject) => ({
+        subject,
+        onMessage,
+      }),
+    );
   });
-  const offered = counted.map((counts) => ({
-    subject: counts.endpoint.subject,
-    queue: counts.endpoint.queue,
+  const endpointSubscriptions = endpointStats.map((stats) => ({
+    subject: stats.endpoint.subject,
+    queue: stats.endpoint.queue,
     onMessage(message: Msg): void {
-      const beganMs = clock.monotonicMs();
-      void counts.endpoint.answer(message).then((error) => {
-        counts.requests += 1;
-        counts.tookMs += clock.monotonicMs() - beganMs;
+      const startedAtMs = clock.monotonicMs();
+      void stats.endpoint.respond(message).then((error) => {
+        stats.requests += 1;
+        stats.processingMs += clock.monotonicMs() - startedAtMs;
         if (error === null) return;
-        counts.errors += 1;
-        counts.lastError = error;
+        stats.errors += 1;
+        stats.lastError = error;
       });
     },
   }));
-  return [...asked, ...offered];
+  return [...discoverySubscriptions, ...endpointSubscriptions];
 }

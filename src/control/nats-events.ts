@@ -4,16 +4,17 @@ import type { SchedulerNode } from '../node/api.ts';
 import type { EventSubscriber, EventSubscription } from '../node/events/event-reader.ts';
 import type { FeedEvent } from '../node/events/feed-event.ts';
 import { type NatsAccess, ReconnectingConnection } from '../node/members/nats-connecting.ts';
-import { OFFER_AGAIN_MS, PUBLISHED_BYTES_UNREAD_MAX } from './limits.ts';
-import { bodyBytesMax } from './micro-service.ts';
-import { subjectOfEvent } from './subjects.ts';
+import { NATS_RETRY_MS, UNFLUSHED_EVENT_BYTES_MAX } from './limits.ts';
+import { maxMessageBodyBytes } from './micro-service.ts';
+import { eventSubject } from './subjects.ts';
 
 /**
- * Publishes events over NATS. Only the leader of a term publishes the events of that term, so each event is published
- * at most once. If the NATS servers are away and another node becomes leader meanwhile, the events of that time are
- * not published. Clients that must not miss any event read `/v1/events` instead. This uses its own connection, and
- * waits when the servers read slowly.
+ * Publishes events to NATS with at-most-once delivery: only the leader of a term publishes the events of that term. If
+ * the NATS servers are unreachable and the leadership changes meanwhile, the events of that period are never published,
+ * so clients that need every event must read `/v1/events` instead. The publisher has its own connection, and applies
+ * backpressure when the servers read slowly.
  */
+
 export interface NatsEventsOptions {
   readonly access: NatsAccess;
   readonly cluster: string;
@@ -22,76 +23,76 @@ export interface NatsEventsOptions {
   readonly clock: Clock;
   readonly events: {
     connected(): void;
-    /** Events cannot be published at the moment. It keeps trying. */
-    withdrawn(why: string): void;
-    /** An event is longer than these servers allow for a message. It is only available in `/v1/events`. */
-    leftOut(kind: string, bytes: number, bytesMax: number): void;
+    /** Events cannot be published at the moment. The publisher keeps retrying. */
+    unavailable(why: string): void;
+    /** An event exceeds the maximum message size of the servers. It is only available from `/v1/events`. */
+    oversized(kind: string, bytes: number, bytesMax: number): void;
   };
 }
 
-export interface EventPublication {
+export interface NatsEventPublisher {
   close(): Promise<void>;
 }
 
-export function publishEvents(options: NatsEventsOptions): EventPublication {
+export function startEventPublisher(options: NatsEventsOptions): NatsEventPublisher {
   const { access, cluster, nodeId, node, clock, events } = options;
   let connection: NatsConnection | null = null;
   let subscription: EventSubscription | null = null;
-  let again: Timer | null = null;
-  let unreadBytes = 0;
+  let retryTimer: Timer | null = null;
+  let unflushedBytes = 0;
 
   const subscriber: EventSubscriber = {
     wants: () => true,
-    events(told) {
+    events(batch) {
       const { role, term } = node.status();
-      if (role === 'leader') for (const event of told) if (event.term === term) publish(event);
-      if (unreadBytes > PUBLISHED_BYTES_UNREAD_MAX) untilRead();
+      if (role === 'leader') for (const event of batch) if (event.term === term) publish(event);
+      if (unflushedBytes > UNFLUSHED_EVENT_BYTES_MAX) pauseUntilFlushed();
     },
-    // A leader publishes events as it applies them, so it is behind only after an outage of the NATS servers.
+    // A leader publishes events as it applies them, so it only falls behind after a NATS outage.
     gap: () => {},
     ended: () => {
       subscription = null;
-      again = clock.setTimer(OFFER_AGAIN_MS, begin);
+      retryTimer = clock.setTimer(NATS_RETRY_MS, subscribeToFeed);
     },
   };
 
   function publish(event: FeedEvent): void {
     if (connection === null || connection.isClosed()) return;
     const data = new TextEncoder().encode(event.text);
-    const bytesMax = bodyBytesMax(connection);
+    const bytesMax = maxMessageBodyBytes(connection);
     if (data.length > bytesMax) {
-      events.leftOut(event.kind, data.length, bytesMax);
+      events.oversized(event.kind, data.length, bytesMax);
       return;
     }
-    const about = headers();
-    // A JetStream stream uses this id to recognise duplicates.
-    about.set('Nats-Msg-Id', event.id);
-    connection.publish(subjectOfEvent(cluster, event.kind), data, { headers: about });
-    unreadBytes += data.length;
+    const messageHeaders = headers();
+    // A JetStream stream uses this id for deduplication.
+    messageHeaders.set('Nats-Msg-Id', event.id);
+    connection.publish(eventSubject(cluster, event.kind), data, { headers: messageHeaders });
+    unflushedBytes += data.length;
   }
 
-  function untilRead(): void {
-    const asked = connection;
-    if (asked === null) return;
+  function pauseUntilFlushed(): void {
+    const flushing = connection;
+    if (flushing === null) return;
     subscription?.pause();
-    void asked.flush().then(
+    void flushing.flush().then(
       () => {
-        // If the connection has broken, nothing is published until there is a new one.
-        if (asked === connection) goOn();
+        // If the connection was lost, publishing resumes only after the reconnect.
+        if (flushing === connection) resume();
       },
       () => {},
     );
   }
 
-  function goOn(): void {
-    unreadBytes = 0;
+  function resume(): void {
+    unflushedBytes = 0;
     subscription?.resume();
   }
 
-  function begin(): void {
-    again?.cancel();
+  function subscribeToFeed(): void {
+    retryTimer?.cancel();
     if (connection === null) return;
-    // A node that does not lead has no events to catch up on.
+    // A node that is not the leader has no events to catch up on.
     if (subscription !== null && node.status().role !== 'leader') {
       subscription.close('done');
       subscription = null;
@@ -99,40 +100,41 @@ export function publishEvents(options: NatsEventsOptions): EventPublication {
     if (subscription === null) {
       const subscribed = node.feed.subscribe('now', subscriber);
       if (!subscribed.ok) {
-        // The node has not found its cluster yet, or is stopping.
-        again = clock.setTimer(OFFER_AGAIN_MS, begin);
+        // The node has not joined a cluster yet, or is shutting down.
+        retryTimer = clock.setTimer(NATS_RETRY_MS, subscribeToFeed);
         return;
       }
       subscription = subscribed.value;
     }
-    goOn();
+    resume();
   }
 
-  const kept = new ReconnectingConnection({
+  const reconnecting = new ReconnectingConnection({
     access,
     name: `xcron ${cluster} ${nodeId} events`,
     clock,
     subscriptions: [],
-    connected(now) {
-      connection = now;
+    connected(newConnection) {
+      connection = newConnection;
       events.connected();
-      begin();
+      subscribeToFeed();
     },
     disconnected(why) {
-      // The position in the log is kept. Events that this node still leads are published later.
+      // The subscription keeps its log position. Events of a term that this node still leads are published after the
+      // reconnect.
       subscription?.pause();
       connection = null;
-      events.withdrawn(why);
+      events.unavailable(why);
     },
-    refused: (what) => events.withdrawn(`the NATS server does not permit ${what}`),
+    refused: (what) => events.unavailable(`the NATS server does not permit ${what}`),
     permitted: () => {},
   });
   return {
     async close() {
-      again?.cancel();
+      retryTimer?.cancel();
       connection = null;
       subscription?.close('done');
-      await kept.close();
+      await reconnecting.close();
     },
   };
 }

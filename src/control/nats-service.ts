@@ -2,25 +2,31 @@ import { headers, type Msg, type NatsConnection } from 'nats';
 import type { Clock, Timer } from '../clock.ts';
 import type { SchedulerNode } from '../node/api.ts';
 import { type NatsAccess, ReconnectingConnection } from '../node/members/nats-connecting.ts';
-import { BELONGS_LOOK_MS, BELONGS_YET_LOOK_MS, OPERATIONS_IN_FLIGHT_MAX, OVERLOADED_RETRY_MS } from './limits.ts';
-import { bodyBytesMax, type Endpoint, subjectsOf } from './micro-service.ts';
-import { answerJson, readRequest } from './request.ts';
-import { subjectOf, subjectOfAll, subjectOfNode } from './subjects.ts';
 import {
-  type ControlContext,
-  type ControlErrorCode,
-  failed,
+  MEMBERSHIP_POLL_INTERVAL_MS,
+  NON_MEMBER_POLL_INTERVAL_MS,
+  OPERATIONS_IN_FLIGHT_MAX,
+  OVERLOADED_RETRY_MS,
+} from './limits.ts';
+import { createServiceSubscriptions, type MicroEndpoint, maxMessageBodyBytes } from './micro-service.ts';
+import { parseAdminRequest, serializeAdminResponse } from './request.ts';
+import { anyNodeSubject, broadcastSubject, singleNodeSubject } from './subjects.ts';
+import {
+  type AdminContext,
+  type AdminErrorCode,
+  type AdminOperation,
+  type AdminOutcome,
+  adminFailure,
   type HostControls,
-  type Verb,
-  type VerbOutcome,
 } from './verb.ts';
-import { VERBS } from './verbs.ts';
+import { ADMIN_OPERATIONS } from './verbs.ts';
 
 /**
- * Offers the operations of the cluster as a NATS micro service. Every node is an instance of it, so `nats micro ls`
- * shows the cluster. It uses its own connection, so that operations and consensus do not delay each other. If there is
- * no server, the node tries again and again. Operations on a single node also work without NATS.
+ * Exposes the admin operations as a NATS micro service. Every node is an instance of the service, so `nats micro ls`
+ * shows the cluster. The service has its own connection, so that admin requests and Raft traffic do not delay each
+ * other, and it reconnects indefinitely. In single-node mode, the operations also work without NATS.
  */
+
 export interface NatsServiceOptions {
   readonly access: NatsAccess;
   readonly cluster: string;
@@ -28,23 +34,21 @@ export interface NatsServiceOptions {
   readonly version: string;
   readonly node: SchedulerNode;
   readonly host: HostControls;
-  readonly rules: ControlContext['rules'];
+  readonly rules: AdminContext['rules'];
   readonly clock: Clock;
-  /**
-   * False if everybody who reaches the NATS servers could send requests. Then only the reading operations are offered.
-   */
-  readonly offersAdmin: boolean;
-  /** The HTTP status for an error code. It is sent in the header of an error message. */
-  readonly statusOf: (code: ControlErrorCode) => number;
+  /** False if any client of the NATS servers could send requests. Only the read operations are then exposed. */
+  readonly allowsWrites: boolean;
+  /** Maps an error code to its HTTP status, which is sent in a header of the error response. */
+  readonly statusOf: (code: AdminErrorCode) => number;
   readonly events: NatsServiceEvents;
 }
 
 export interface NatsServiceEvents {
-  offered(): void;
-  /** The operations are not available at the moment. It keeps trying. */
-  withdrawn(why: string): void;
-  /** An operation has ended. Called only for operations that change something. */
-  operated(verb: string, outcome: VerbOutcome): void;
+  available(): void;
+  /** The operations are unavailable at the moment. The service keeps retrying. */
+  unavailable(why: string): void;
+  /** An operation has finished. Only called for write operations. */
+  operationFinished(operation: string, outcome: AdminOutcome): void;
 }
 
 export interface NatsService {
@@ -53,157 +57,164 @@ export interface NatsService {
 
 const SERVICE_NAME = 'xcron';
 
-export function offerOperations(options: NatsServiceOptions): NatsService {
-  const { access, cluster, nodeId, version, node, host, rules, clock, offersAdmin, statusOf, events } = options;
-  const verbs = VERBS.filter((verb) => verb.access === 'read' || offersAdmin);
-  let offered: ReconnectingConnection | null = null;
+export function startAdminService(options: NatsServiceOptions): NatsService {
+  const { access, cluster, nodeId, version, node, host, rules, clock, allowsWrites, statusOf, events } = options;
+  const operations = ADMIN_OPERATIONS.filter((operation) => operation.access === 'read' || allowsWrites);
+  let serviceConnection: ReconnectingConnection | null = null;
   let connection: NatsConnection | null = null;
-  let look: Timer;
-  /** Operations that are being handled. */
-  const atWork = new Set<Promise<VerbOutcome>>();
+  let pollTimer: Timer;
+  /** The operations that are in flight. */
+  const inFlight = new Set<Promise<AdminOutcome>>();
 
-  async function run(verb: Verb, data: Uint8Array): Promise<VerbOutcome> {
-    const request = readRequest(verb, data);
+  async function execute(operation: AdminOperation, data: Uint8Array): Promise<AdminOutcome> {
+    const request = parseAdminRequest(operation, data);
     if (!request.ok) return { ok: false, error: request.error };
-    const outcome = await verb.run(request.value.input, {
+    const outcome = await operation.run(request.value.input, {
       node,
-      asked: { by: 'nats' },
+      requestContext: { by: 'nats' },
       requestId: request.value.requestId,
       host,
       rules,
     });
-    if (verb.access === 'admin') events.operated(verb.name, outcome);
+    if (operation.access === 'admin') events.operationFinished(operation.name, outcome);
     return outcome;
   }
 
-  async function outcomeOf(verb: Verb | undefined, data: Uint8Array): Promise<VerbOutcome> {
-    if (verb === undefined) {
-      return failed('validation_failed', `no such verb; available are ${verbs.map(({ name }) => name).join(', ')}`);
+  async function executeWithLimit(operation: AdminOperation | undefined, data: Uint8Array): Promise<AdminOutcome> {
+    if (operation === undefined) {
+      return adminFailure(
+        'validation_failed',
+        `no such verb; available are ${operations.map(({ name }) => name).join(', ')}`,
+      );
     }
-    if (atWork.size >= OPERATIONS_IN_FLIGHT_MAX) {
-      const detail = `${atWork.size} operations are in progress on this node`;
+    if (inFlight.size >= OPERATIONS_IN_FLIGHT_MAX) {
+      const detail = `${inFlight.size} operations are in progress on this node`;
       return { ok: false, error: { code: 'overloaded', detail, retryAfterMs: OVERLOADED_RETRY_MS } };
     }
-    const running = run(verb, data).catch((error: unknown) =>
-      failed('outcome_unknown', `it ended with an error: ${error instanceof Error ? error.message : 'unknown'}`),
+    const running = execute(operation, data).catch((error: unknown) =>
+      adminFailure('outcome_unknown', `it ended with an error: ${error instanceof Error ? error.message : 'unknown'}`),
     );
-    atWork.add(running);
-    return running.finally(() => atWork.delete(running));
+    inFlight.add(running);
+    return running.finally(() => inFlight.delete(running));
   }
 
-  /** Returns the error code that was sent, or null. */
-  async function answer(verb: Verb | undefined, message: Msg): Promise<string | null> {
-    let outcome = await outcomeOf(verb, message.data);
-    // Nobody waits for an answer, or the connection was lost in the meantime.
+  /** Executes a request and sends the response. Returns the error code that was sent, or null. */
+  async function respond(operation: AdminOperation | undefined, message: Msg): Promise<string | null> {
+    let outcome = await executeWithLimit(operation, message.data);
+    // The request has no reply subject, or the connection was lost in the meantime.
     if (!message.reply || connection === null || connection.isClosed()) return null;
-    let told = new TextEncoder().encode(answerJson(nodeId, outcome));
-    const bytesMax = bodyBytesMax(connection);
-    if (told.length > bytesMax) {
-      const detail = `the answer has ${told.length} bytes, but these NATS servers allow only ${bytesMax} in a message: ask for less, or use HTTP`;
-      outcome = failed('validation_failed', detail);
-      told = new TextEncoder().encode(answerJson(nodeId, outcome));
+    let body = new TextEncoder().encode(serializeAdminResponse(nodeId, outcome));
+    const bytesMax = maxMessageBodyBytes(connection);
+    if (body.length > bytesMax) {
+      const detail = `the answer has ${body.length} bytes, but these NATS servers allow only ${bytesMax} in a message: ask for less, or use HTTP`;
+      outcome = adminFailure('validation_failed', detail);
+      body = new TextEncoder().encode(serializeAdminResponse(nodeId, outcome));
     }
-    if (outcome.ok) message.respond(told);
+    if (outcome.ok) message.respond(body);
     else {
-      const about = headers();
-      about.set('Nats-Service-Error-Code', String(statusOf(outcome.error.code)));
-      about.set('Nats-Service-Error', outcome.error.code);
-      message.respond(told, { headers: about });
+      const responseHeaders = headers();
+      responseHeaders.set('Nats-Service-Error-Code', String(statusOf(outcome.error.code)));
+      responseHeaders.set('Nats-Service-Error', outcome.error.code);
+      message.respond(body, { headers: responseHeaders });
     }
     return outcome.ok ? null : outcome.error.code;
   }
 
   /**
-   * A node that is looking for a cluster, or was removed from it, must not offer operations. Otherwise a request
-   * for any node could end up there.
+   * Whether this node is a cluster member. A node that has not joined yet, or was removed, must not serve operations,
+   * because requests addressed to any node could be routed to it.
    */
-  function belongs(): boolean {
+  function isMember(): boolean {
     const { nodeId: self, role, members } = node.status();
     return role !== 'removed' && members.some((member) => member.nodeId === self);
   }
 
-  function lookAgain(): void {
-    if (belongs()) offered ??= offer();
-    else if (offered !== null) {
-      void offered.close();
-      offered = null;
-      events.withdrawn('this node belongs to no cluster');
+  function pollMembership(): void {
+    if (isMember()) serviceConnection ??= connectService();
+    else if (serviceConnection !== null) {
+      void serviceConnection.close();
+      serviceConnection = null;
+      events.unavailable('this node belongs to no cluster');
     }
-    look = clock.setTimer(offered === null ? BELONGS_YET_LOOK_MS : BELONGS_LOOK_MS, lookAgain);
+    pollTimer = clock.setTimer(
+      serviceConnection === null ? NON_MEMBER_POLL_INTERVAL_MS : MEMBERSHIP_POLL_INTERVAL_MS,
+      pollMembership,
+    );
   }
 
-  function offer(): ReconnectingConnection {
+  function connectService(): ReconnectingConnection {
     const service = {
       name: SERVICE_NAME,
       version,
       description: `cluster ${cluster}: a scheduler of HTTP callbacks`,
       metadata: { cluster, node_id: nodeId },
       endpoints: endpoints(),
-      // The metadata of a service cannot change after it is registered, so changing values are part of the statistics.
-      data: () => statisticsOf(node),
+      // The metadata of a service is fixed at registration, so values that change are reported as statistics.
+      data: () => nodeStatistics(node),
     };
     return new ReconnectingConnection({
       access,
       name: `xcron ${cluster} ${nodeId} operations`,
       clock,
-      subscriptions: subjectsOf(service, clock),
-      connected(now) {
-        connection = now;
-        events.offered();
+      subscriptions: createServiceSubscriptions(service, clock),
+      connected(newConnection) {
+        connection = newConnection;
+        events.available();
       },
-      disconnected: events.withdrawn,
-      refused: (what) => events.withdrawn(`the NATS server does not permit ${what}`),
-      permitted: () => events.offered(),
+      disconnected: events.unavailable,
+      refused: (what) => events.unavailable(`the NATS server does not permit ${what}`),
+      permitted: () => events.available(),
     });
   }
 
-  function endpoints(): readonly Endpoint[] {
-    const named = (message: Msg, from: readonly Verb[]): Verb | undefined =>
+  function endpoints(): readonly MicroEndpoint[] {
+    const findBySubject = (message: Msg, from: readonly AdminOperation[]): AdminOperation | undefined =>
       from.find(({ name }) => name === message.subject.slice(message.subject.lastIndexOf('.') + 1));
-    const ofAny = verbs.map((verb) => ({
-      name: verb.name,
-      subject: subjectOf(cluster, verb),
+    const anyNodeEndpoints = operations.map((operation) => ({
+      name: operation.name,
+      subject: anyNodeSubject(cluster, operation),
       queue: 'q',
-      metadata: { about: verb.about, access: verb.access, summary: verb.summary },
-      answer: (message: Msg) => answer(verb, message),
+      metadata: { about: operation.scope, access: operation.access, summary: operation.summary },
+      respond: (message: Msg) => respond(operation, message),
     }));
-    const kinds = offersAdmin ? (['read', 'admin'] as const) : (['read'] as const);
-    const ofNodes = kinds.flatMap((kind) => {
-      const ofKind = verbs.filter((verb) => verb.access === kind);
-      // Operations that change the whole cluster are not sent to every node at once.
-      const ofEach = kind === 'read' ? ofKind : ofKind.filter(({ about }) => about === 'node');
-      // Each node has its own queue. With a common queue, only one node would answer.
+    const kinds = allowsWrites ? (['read', 'admin'] as const) : (['read'] as const);
+    const perNodeEndpoints = kinds.flatMap((kind) => {
+      const operationsOfKind = operations.filter((operation) => operation.access === kind);
+      // Operations that change the entire cluster cannot be broadcast to all nodes.
+      const broadcastable =
+        kind === 'read' ? operationsOfKind : operationsOfKind.filter(({ scope }) => scope === 'node');
+      // Each node has its own queue group. With a shared group, only one node would respond.
       return [
         {
           name: `${kind}-node`,
-          subject: subjectOfNode(cluster, kind, nodeId),
+          subject: singleNodeSubject(cluster, kind, nodeId),
           queue: nodeId,
-          answer: (message: Msg) => answer(named(message, ofKind), message),
+          respond: (message: Msg) => respond(findBySubject(message, operationsOfKind), message),
         },
         {
           name: `${kind}-all`,
-          subject: subjectOfAll(cluster, kind),
+          subject: broadcastSubject(cluster, kind),
           queue: nodeId,
-          answer: (message: Msg) => answer(named(message, ofEach), message),
+          respond: (message: Msg) => respond(findBySubject(message, broadcastable), message),
         },
       ];
     });
-    return [...ofAny, ...ofNodes];
+    return [...anyNodeEndpoints, ...perNodeEndpoints];
   }
 
-  lookAgain();
+  pollMembership();
   return {
     async close() {
-      look.cancel();
-      await offered?.stopListening();
-      // Operations in progress still get their answer. Each has its own deadline.
-      await Promise.all(atWork);
-      await offered?.close();
+      pollTimer.cancel();
+      await serviceConnection?.stopListening();
+      // In-flight operations still get their response. Each has its own deadline.
+      await Promise.all(inFlight);
+      await serviceConnection?.close();
     },
   };
 }
 
-function statisticsOf(node: SchedulerNode): Readonly<Record<string, unknown>> {
+function nodeStatistics(node: SchedulerNode): Readonly<Record<string, unknown>> {
   const { nodeId, role, term, leaderId, commitIndex, appliedIndex, schedulingPaused } = node.status();
   const { ready, state } = node.health();
   return {

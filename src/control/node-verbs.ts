@@ -2,27 +2,27 @@ import { type TObject, type TProperties, type TSchema, Type } from 'typebox';
 import type { SchedulerNode } from '../node/api.ts';
 import type { CommandId } from '../tasks/command.ts';
 import type { AdminOperationOutcome, ClusterOperation } from '../tasks/operation.ts';
-import { NODE_REQUESTS_KEPT } from './limits.ts';
+import { NODE_REQUEST_CACHE_SIZE } from './limits.ts';
 import {
-  type ControlContext,
-  type ControlErrorCode,
-  done,
-  failed,
+  type AdminContext,
+  type AdminErrorCode,
+  type AdminInput,
+  type AdminOperation,
+  type AdminOutcome,
+  adminFailure,
+  adminSuccess,
   LOG_LEVELS,
   type LogLevel,
-  type Verb,
-  type VerbInput,
-  type VerbOutcome,
 } from './verb.ts';
 
 /**
- * Operations on a single node. They are recorded in the audit log if there is a leader. Without a leader
- * they are carried out all the same, because that is when somebody wants to change the log level. The answer
- * tells whether it was recorded.
+ * Admin operations that apply to a single node. They are recorded in the audit log if there is a leader. They also run
+ * without a leader, because that is exactly when an operator needs to change the log level. The response says whether
+ * the operation was audited.
  */
 
-const closed = { additionalProperties: false } as const;
-const target = {
+const strict = { additionalProperties: false } as const;
+const nodeIdField = {
   node_id: Type.Optional(
     Type.String({
       pattern: '^[a-z0-9-]{1,32}$',
@@ -30,88 +30,96 @@ const target = {
     }),
   ),
 };
-const audited = {
+const auditFields = {
   node_id: Type.String({ description: 'The node that has carried it out.' }),
   audited: Type.Boolean({ description: 'Whether the audit has recorded it.' }),
 };
 
-interface NodeVerb {
+interface NodeOperationSpec {
   readonly name: string;
   readonly summary: string;
   readonly input?: TProperties;
   readonly output?: Readonly<Record<string, TSchema>>;
-  readonly errors?: readonly ControlErrorCode[];
-  readonly operation: (nodeId: string, input: VerbInput) => ClusterOperation;
-  readonly carryOut: (input: VerbInput, context: ControlContext) => Promise<VerbOutcome>;
+  readonly errors?: readonly AdminErrorCode[];
+  readonly operation: (nodeId: string, input: AdminInput) => ClusterOperation;
+  readonly execute: (input: AdminInput, context: AdminContext) => Promise<AdminOutcome>;
 }
 
-function nodeVerb({ name, summary, input = {}, output = {}, errors = [], operation, carryOut }: NodeVerb): Verb {
-  const inputSchema: TObject = Type.Object({ ...target, ...input }, closed);
+function defineNodeOperation({
+  name,
+  summary,
+  input = {},
+  output = {},
+  errors = [],
+  operation,
+  execute,
+}: NodeOperationSpec): AdminOperation {
+  const inputSchema: TObject = Type.Object({ ...nodeIdField, ...input }, strict);
   return {
     name,
     access: 'admin',
-    about: 'node',
+    scope: 'node',
     summary,
     input: inputSchema,
-    output: Type.Object({ ...audited, ...output }, closed),
+    output: Type.Object({ ...auditFields, ...output }, strict),
     errors: ['other_node', ...errors],
-    async run(asked, context) {
+    async run(params, context) {
       const { nodeId, members } = context.node.status();
-      if (asked.node_id !== undefined && asked.node_id !== nodeId) {
-        const url = members.find((member) => member.nodeId === asked.node_id)?.httpUrl;
-        return failed(
+      if (params.node_id !== undefined && params.node_id !== nodeId) {
+        const url = members.find((member) => member.nodeId === params.node_id)?.httpUrl;
+        return adminFailure(
           'other_node',
-          `this is ${nodeId}: ask ${String(asked.node_id)}${url == null ? '' : ` at ${url}`}`,
+          `this is ${nodeId}: ask ${String(params.node_id)}${url == null ? '' : ` at ${url}`}`,
         );
       }
-      return once(context, async () => {
-        const { node, asked: by, requestId } = context;
-        const { audited, result } = await node.operateLocally(operation(nodeId, asked), by, requestId, async () => {
-          const result = await carryOut(asked, context);
-          return { result, end: endOf(result) };
+      return runIdempotently(context, async () => {
+        const { node, requestContext: by, requestId } = context;
+        const { audited, result } = await node.operateLocally(operation(nodeId, params), by, requestId, async () => {
+          const result = await execute(params, context);
+          return { result, end: toOperationEnd(result) };
         });
-        return result.ok ? done({ node_id: nodeId, audited, ...result.result }) : result;
+        return result.ok ? adminSuccess({ node_id: nodeId, audited, ...result.result }) : result;
       });
     },
   };
 }
 
-const endOf = (outcome: VerbOutcome): AdminOperationOutcome =>
+const toOperationEnd = (outcome: AdminOutcome): AdminOperationOutcome =>
   outcome.ok ? { kind: 'done' } : { kind: 'refused', reason: outcome.error.detail };
 
 /**
- * The recent requests of each node and their outcomes, by request id. The cluster's audit log cannot be used for this,
- * because one request may be sent to all nodes, and each has to carry it out.
+ * The outcomes of each node's recent requests, by request id. The cluster's audit log cannot serve as this idempotency
+ * cache, because one request may be broadcast to all nodes, and each must execute it.
  */
-const askedOf = new WeakMap<SchedulerNode, Map<CommandId, Promise<VerbOutcome>>>();
+const outcomeCaches = new WeakMap<SchedulerNode, Map<CommandId, Promise<AdminOutcome>>>();
 
-function once({ node, requestId }: ControlContext, work: () => Promise<VerbOutcome>): Promise<VerbOutcome> {
+function runIdempotently({ node, requestId }: AdminContext, work: () => Promise<AdminOutcome>): Promise<AdminOutcome> {
   if (requestId === null) return work();
-  const asked = askedOf.get(node) ?? new Map<CommandId, Promise<VerbOutcome>>();
-  askedOf.set(node, asked);
-  const before = asked.get(requestId);
-  if (before !== undefined) return before;
+  const cache = outcomeCaches.get(node) ?? new Map<CommandId, Promise<AdminOutcome>>();
+  outcomeCaches.set(node, cache);
+  const cached = cache.get(requestId);
+  if (cached !== undefined) return cached;
   const outcome = work();
-  asked.set(requestId, outcome);
-  for (const oldest of asked.keys()) {
-    if (asked.size <= NODE_REQUESTS_KEPT) break;
-    asked.delete(oldest);
+  cache.set(requestId, outcome);
+  for (const oldest of cache.keys()) {
+    if (cache.size <= NODE_REQUEST_CACHE_SIZE) break;
+    cache.delete(oldest);
   }
   return outcome;
 }
 
-export const nodeVerbs: readonly Verb[] = [
-  nodeVerb({
+export const nodeOperations: readonly AdminOperation[] = [
+  defineNodeOperation({
     name: 'snapshot',
     summary: 'Save a copy of the state now, and remove the log entries that no member needs any more',
     errors: ['compaction_refused'],
     operation: (nodeId) => ({ type: 'compact-log', nodeId }),
-    async carryOut(_input, { node }) {
+    async execute(_input, { node }) {
       const problem = await node.compactLog();
-      return problem === null ? done({}) : failed('compaction_refused', problem);
+      return problem === null ? adminSuccess({}) : adminFailure('compaction_refused', problem);
     },
   }),
-  nodeVerb({
+  defineNodeOperation({
     name: 'backup',
     summary: 'Write a backup of the whole state into the data directory of this node, while it runs',
     output: {
@@ -123,14 +131,14 @@ export const nodeVerbs: readonly Verb[] = [
     },
     errors: ['backup_refused'],
     operation: (nodeId) => ({ type: 'back-up', nodeId }),
-    async carryOut(_input, { node }) {
-      const made = await node.backUp();
-      if (!made.ok) return failed('backup_refused', made.error);
-      const { file, bytes, index, stateHash, madeAtMs } = made.value;
-      return done({ file, bytes, index, state_hash: stateHash, made_at: new Date(madeAtMs).toISOString() });
+    async execute(_input, { node }) {
+      const backup = await node.backUp();
+      if (!backup.ok) return adminFailure('backup_refused', backup.error);
+      const { file, bytes, index, stateHash, madeAtMs } = backup.value;
+      return adminSuccess({ file, bytes, index, state_hash: stateHash, made_at: new Date(madeAtMs).toISOString() });
     },
   }),
-  nodeVerb({
+  defineNodeOperation({
     name: 'log-level',
     summary: 'Change the log level of this node until it is restarted',
     input: { level: Type.Unsafe<LogLevel>({ type: 'string', enum: [...LOG_LEVELS] }) },
@@ -139,21 +147,21 @@ export const nodeVerbs: readonly Verb[] = [
       before: Type.String({ description: 'The level until now.' }),
     },
     operation: (nodeId, { level }) => ({ type: 'set-log-level', nodeId, level: String(level) }),
-    async carryOut({ level }, { host }) {
+    async execute({ level }, { host }) {
       const before = host.logLevel();
       host.setLogLevel(level as LogLevel);
-      return done({ level, before });
+      return adminSuccess({ level, before });
     },
   }),
-  nodeVerb({
+  defineNodeOperation({
     name: 'trace',
     summary: 'Start or stop recording a trace of consensus on this node',
     input: { on: Type.Boolean({ description: 'True starts the recording, and false stops it.' }) },
     output: { on: Type.Boolean({ description: 'Whether the node records from now on.' }) },
     operation: (nodeId, { on }) => ({ type: 'set-trace', nodeId, on: on === true }),
-    async carryOut({ on }, { node }) {
+    async execute({ on }, { node }) {
       node.tracer.setEnabled(on === true);
-      return done({ on });
+      return adminSuccess({ on });
     },
   }),
 ];

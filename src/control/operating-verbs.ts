@@ -7,21 +7,24 @@ import { parseRate, TARGET_CONCURRENCY_MAX } from '../tasks/named-limits.ts';
 import type { ClusterOperation, HealthCheckChange, NamedLimit } from '../tasks/operation.ts';
 import { describeTaskName, parseTaskName } from '../tasks/task-name.ts';
 import {
-  type ControlContext,
-  type ControlError,
-  type ControlErrorCode,
-  done,
-  failed,
-  unavailable,
-  type Verb,
-  type VerbInput,
-  type VerbOutcome,
+  type AdminContext,
+  type AdminError,
+  type AdminErrorCode,
+  type AdminInput,
+  type AdminOperation,
+  type AdminOutcome,
+  adminFailure,
+  adminSuccess,
+  adminUnavailable,
 } from './verb.ts';
 
-/** Operations that change the cluster. Any node accepts them, the leader decides, and the log records them. */
+/**
+ * Admin operations that change the cluster. Any node accepts them, the leader validates and executes them, and the log
+ * records them.
+ */
 
-const closed = { additionalProperties: false } as const;
-const fields = <P extends TProperties>(properties: P): TObject => Type.Object(properties, closed);
+const strict = { additionalProperties: false } as const;
+const strictObject = <P extends TProperties>(properties: P): TObject => Type.Object(properties, strict);
 
 const NODE_ID_PATTERN = '^[a-z0-9-]{1,32}$';
 const nodeId = Type.String({ pattern: NODE_ID_PATTERN, description: 'a node id: 1 to 32 of a-z, 0-9 and -' });
@@ -29,7 +32,7 @@ const limitName = Type.String({
   pattern: LIMIT_NAME_PATTERN,
   description: 'a name of 1 to 64 letters, digits, dots, hyphens and underscores',
 });
-const accept = (danger: string) => Type.Optional(Type.Boolean({ description: danger }));
+const confirmationFlag = (danger: string) => Type.Optional(Type.Boolean({ description: danger }));
 
 const changedSchema = Type.Object(
   {
@@ -40,58 +43,66 @@ const changedSchema = Type.Object(
       }),
     ),
   },
-  closed,
+  strict,
 );
 
-interface OperatingVerb {
+interface WriteOperationSpec {
   readonly name: string;
   readonly summary: string;
   readonly input?: TObject;
-  readonly errors?: readonly ControlErrorCode[];
-  readonly operation: (input: VerbInput) => ClusterOperation;
+  readonly errors?: readonly AdminErrorCode[];
+  readonly operation: (input: AdminInput) => ClusterOperation;
 }
 
-/** Every operation that changes the cluster can end with these errors. */
-const OPERATION_ERRORS: readonly ControlErrorCode[] = ['operation_refused', 'feature_level_too_low', 'outcome_unknown'];
+/** The errors that any write operation can return. */
+const OPERATION_ERRORS: readonly AdminErrorCode[] = ['operation_refused', 'feature_level_too_low', 'outcome_unknown'];
 
-const operatingVerb = ({ name, summary, input = fields({}), errors = [], operation }: OperatingVerb): Verb => ({
+const defineWriteOperation = ({
+  name,
+  summary,
+  input = strictObject({}),
+  errors = [],
+  operation,
+}: WriteOperationSpec): AdminOperation => ({
   name,
   access: 'admin',
-  about: 'cluster',
+  scope: 'cluster',
   summary,
   input,
   output: changedSchema,
   errors: [...OPERATION_ERRORS, ...errors],
-  run: async (asked, context) => outcomeOf(await operate(operation(asked), context)),
+  run: async (params, context) => toAdminOutcome(await submitOperation(operation(params), context)),
 });
 
-const operate = (operation: ClusterOperation, { node, asked, requestId }: ControlContext): Promise<OperationOutcome> =>
-  node.operate(operation, asked, requestId);
+const submitOperation = (
+  operation: ClusterOperation,
+  { node, requestContext, requestId }: AdminContext,
+): Promise<OperationOutcome> => node.operate(operation, requestContext, requestId);
 
-function outcomeOf(outcome: OperationOutcome): VerbOutcome {
+function toAdminOutcome(outcome: OperationOutcome): AdminOutcome {
   switch (outcome.outcome) {
     case 'done': {
       const { changed, warning } = outcome;
-      return done(warning === undefined ? { changed } : { changed, warning });
+      return adminSuccess(warning === undefined ? { changed } : { changed, warning });
     }
     case 'refused':
-      return failed(outcome.code, outcome.message);
+      return adminFailure(outcome.code, outcome.message);
     case 'unavailable':
-      return unavailable(outcome);
+      return adminUnavailable(outcome);
     case 'unknown':
-      return failed('outcome_unknown', 'it may have been done: check the status before you try again');
+      return adminFailure('outcome_unknown', 'it may have been done: check the status before you try again');
   }
 }
 
 const text = (value: unknown): string => String(value);
 
-const runTask: Verb = {
+const runTaskOperation: AdminOperation = {
   name: 'run-task',
   access: 'admin',
   role: 'editor',
-  about: 'cluster',
+  scope: 'cluster',
   summary: 'Run a task now, in addition to its schedule',
-  input: fields({
+  input: strictObject({
     task_id: Type.String({
       pattern: '^([0-9]{1,19}|key:.+)$',
       description: 'a task id, or key: and the key of a task',
@@ -102,35 +113,35 @@ const runTask: Verb = {
       task_id: Type.String({ description: 'The id of the task.' }),
       run_count: Type.Integer({ description: 'Number of runs that were started, with this one.' }),
     },
-    closed,
+    strict,
   ),
   errors: ['task_not_found', 'task_finished', 'key_taken', 'task_paused', 'task_busy', 'outcome_unknown'],
-  async run(input, { node, asked, requestId }) {
+  async run(input, { node, requestContext, requestId }) {
     const name = parseTaskName(text(input.task_id));
     const read = name === null || typeof name === 'string' ? null : await node.readTask(name);
-    if (read?.ok === false) return unavailable(read);
+    if (read?.ok === false) return adminUnavailable(read);
     const taskId = typeof name === 'string' ? name : read?.value?.taskId;
-    if (taskId === undefined) return failed('task_not_found', `no task has ${describeTaskName(name)}`);
-    const outcome = await node.submit({ type: 'RunTask', taskId, version: null }, { ...asked, requestId });
+    if (taskId === undefined) return adminFailure('task_not_found', `no task has ${describeTaskName(name)}`);
+    const outcome = await node.submit({ type: 'RunTask', taskId, version: null }, { ...requestContext, requestId });
     switch (outcome.outcome) {
       case 'committed':
-        return done({ task_id: outcome.task.taskId, run_count: outcome.task.runCount });
+        return adminSuccess({ task_id: outcome.task.taskId, run_count: outcome.task.runCount });
       case 'refused':
-        return failed(outcome.refusal.code, outcome.refusal.message);
+        return adminFailure(outcome.refusal.code, outcome.refusal.message);
       case 'unavailable':
-        return unavailable(outcome);
+        return adminUnavailable(outcome);
       case 'unknown':
         return { ok: false, error: { code: 'outcome_unknown', detail: 'it may run', taskId: outcome.taskId } };
     }
   },
 };
 
-export const setTarget: Verb = {
+export const setTargetOperation: AdminOperation = {
   name: 'set-target',
   access: 'admin',
-  about: 'cluster',
+  scope: 'cluster',
   summary: 'Set the concurrency of a target (scheme, host and port), the health check of a URL prefix, or both',
-  input: fields({
+  input: strictObject({
     url: Type.String({
       pattern: '^[Hh][Tt][Tt][Pp][Ss]?://',
       maxLength: 2_048,
@@ -161,12 +172,12 @@ export const setTarget: Verb = {
   errors: [...OPERATION_ERRORS, 'callback_url_refused'],
   async run({ url, concurrency, health_check: checkUrl }, context) {
     if (concurrency === undefined && checkUrl === undefined)
-      return failed('validation_failed', 'there is nothing to set: give concurrency, health_check, or both');
+      return adminFailure('validation_failed', 'there is nothing to set: give concurrency, health_check, or both');
     const healthCheck = checkUrl === undefined ? undefined : parseHealthCheck(text(url), checkUrl, context);
     if (healthCheck?.ok === false) return healthCheck;
     const parsed = URL.parse(healthCheck?.value.prefix ?? text(url));
     if (parsed === null)
-      return failed('validation_failed', 'the URL is malformed: use one such as https://api.example');
+      return adminFailure('validation_failed', 'the URL is malformed: use one such as https://api.example');
     const { origin: target, pathname, search } = parsed;
     const operation = {
       type: 'set-target',
@@ -174,19 +185,19 @@ export const setTarget: Verb = {
       ...(concurrency === undefined ? {} : { concurrency: concurrency === null ? null : Number(concurrency) }),
       ...(healthCheck === undefined ? {} : { healthCheck: healthCheck.value }),
     } as const;
-    const outcome = await operate(operation, context);
+    const outcome = await submitOperation(operation, context);
     const ignoresPath = concurrency !== undefined && pathname + search !== '/';
     const subject = healthCheck === undefined ? 'this' : 'the concurrency';
     const warning = `${subject} holds for all of ${target}, not only for the path that you gave`;
-    return outcomeOf(outcome.outcome === 'done' && ignoresPath ? { ...outcome, warning } : outcome);
+    return toAdminOutcome(outcome.outcome === 'done' && ignoresPath ? { ...outcome, warning } : outcome);
   },
 };
 
 function parseHealthCheck(
   prefixText: string,
   checkUrl: unknown,
-  { rules }: ControlContext,
-): Result<HealthCheckChange, ControlError> {
+  { rules }: AdminContext,
+): Result<HealthCheckChange, AdminError> {
   const prefix = parseHealthCheckPrefix(prefixText);
   if (!prefix.ok) return refused({ code: 'validation_failed', detail: `the URL prefix is refused: ${prefix.error}` });
   const url = checkUrl === null ? ok(null) : parseHealthCheckUrl(text(checkUrl), prefix.value, rules);
@@ -194,11 +205,11 @@ function parseHealthCheck(
   return ok({ prefix: prefix.value, url: url.value });
 }
 
-export const operatingVerbs: readonly Verb[] = [
-  operatingVerb({
+export const writeOperations: readonly AdminOperation[] = [
+  defineWriteOperation({
     name: 'add',
     summary: 'Add a waiting node to the cluster, as a learner, which becomes a voter by itself, or as a worker',
-    input: fields({
+    input: strictObject({
       node_id: nodeId,
       instance: Type.String({
         minLength: 1,
@@ -215,19 +226,19 @@ export const operatingVerbs: readonly Verb[] = [
       kind: input.kind === 'worker' ? 'worker' : 'learner',
     }),
   }),
-  operatingVerb({
+  defineWriteOperation({
     name: 'promote',
     summary: 'Make a learner a voter now, if it has caught up',
-    input: fields({ node_id: nodeId }),
+    input: strictObject({ node_id: nodeId }),
     errors: ['member_not_found'],
     operation: (input) => ({ type: 'promote-member', nodeId: text(input.node_id) }),
   }),
-  operatingVerb({
+  defineWriteOperation({
     name: 'remove',
     summary: 'Remove a member; other nodes send the callbacks that it had claimed',
-    input: fields({
+    input: strictObject({
       node_id: nodeId,
-      accept_lost_majority: accept(
+      accept_lost_majority: confirmationFlag(
         'Remove it even if too few of the remaining voters answer to form a majority, or if all other nodes are drained and nobody would send callbacks.',
       ),
     }),
@@ -238,22 +249,24 @@ export const operatingVerbs: readonly Verb[] = [
       acceptLostMajority: input.accept_lost_majority === true,
     }),
   }),
-  operatingVerb({
+  defineWriteOperation({
     name: 'transfer',
     summary: 'Hand leadership over to the given voter, or to the most suitable one',
-    input: fields({ node_id: Type.Optional(nodeId) }),
+    input: strictObject({ node_id: Type.Optional(nodeId) }),
     errors: ['member_not_found'],
     operation: (input) => ({
       type: 'transfer-leadership',
       to: input.node_id === undefined ? null : text(input.node_id),
     }),
   }),
-  operatingVerb({
+  defineWriteOperation({
     name: 'drain',
     summary: 'Give a node no new callbacks and no leadership; it finishes those that it has',
-    input: fields({
+    input: strictObject({
       node_id: nodeId,
-      accept_no_sender: accept('Drain it even if no node would be left to send callbacks. All callbacks then wait.'),
+      accept_no_sender: confirmationFlag(
+        'Drain it even if no node would be left to send callbacks. All callbacks then wait.',
+      ),
     }),
     errors: ['member_not_found', 'would_leave_no_sender'],
     operation: (input) => ({
@@ -262,28 +275,28 @@ export const operatingVerbs: readonly Verb[] = [
       acceptNoSender: input.accept_no_sender === true,
     }),
   }),
-  operatingVerb({
+  defineWriteOperation({
     name: 'undrain',
     summary: 'Let a drained node send callbacks again',
-    input: fields({ node_id: nodeId }),
+    input: strictObject({ node_id: nodeId }),
     errors: ['member_not_found'],
     operation: (input) => ({ type: 'undrain-node', nodeId: text(input.node_id) }),
   }),
-  operatingVerb({
+  defineWriteOperation({
     name: 'pause',
     summary: 'Pause all scheduling; after the answer nothing is sent until it is resumed',
     operation: () => ({ type: 'pause-scheduling' }),
   }),
-  operatingVerb({
+  defineWriteOperation({
     name: 'resume',
     summary: 'Resume all scheduling; the misfire policies decide about due times that were missed',
     operation: () => ({ type: 'resume-scheduling' }),
   }),
-  operatingVerb({
+  defineWriteOperation({
     name: 'set-limit',
     summary:
       'Create or change a limit that tasks share: how many of their callbacks may be in progress at once, or start per second, minute or hour',
-    input: fields({
+    input: strictObject({
       name: limitName,
       concurrency: Type.Optional(
         Type.Integer({
@@ -308,31 +321,31 @@ export const operatingVerbs: readonly Verb[] = [
       },
     }),
   }),
-  operatingVerb({
+  defineWriteOperation({
     name: 'remove-limit',
     summary: 'Remove a limit; tasks that name it then run without it',
-    input: fields({ name: limitName }),
+    input: strictObject({ name: limitName }),
     operation: (input) => ({ type: 'remove-limit', name: text(input.name) }),
   }),
-  setTarget,
-  runTask,
+  setTargetOperation,
+  runTaskOperation,
 ];
 
 /**
- * A running cluster is never restored, because its log and its members contain everything that was promised since the
+ * A running cluster is never restored, because its log and its members hold everything that was acknowledged since the
  * backup. This operation only explains what to do instead.
  */
-export const restoringVerb: Verb = {
+export const restoreOperation: AdminOperation = {
   name: 'restore',
   access: 'admin',
-  about: 'cluster',
+  scope: 'cluster',
   summary: 'Explain how to restore a backup, which is never possible while the cluster runs',
-  answer: 'This never comes, because the request is always refused.',
+  successDescription: 'This never comes, because the request is always refused.',
   input: Type.Object({}, { additionalProperties: false }),
   output: Type.Object({}, { additionalProperties: false }),
   errors: ['live_restore_refused'],
   run: async () =>
-    failed(
+    adminFailure(
       'live_restore_refused',
       "this cluster is running and would lose everything since the backup. Stop all its nodes, run 'xcron store restore FILE --data-dir NEW' for one of them, start it, and let the others join with empty data directories",
     ),

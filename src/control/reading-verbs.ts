@@ -4,14 +4,14 @@ import { TRACE_PAGE_MAX, TRACE_WATCH_MS_MAX } from '../node/limits.ts';
 import { toLimitJson } from '../tasks/named-limits.ts';
 import type { OperationRecord } from '../tasks/operation.ts';
 import { TRACE_FORMAT, TRACE_VERSION, type TraceHeader } from '../trace/format.ts';
-import { historyVerb } from './history-verb.ts';
-import { done, type HostControls, type Verb } from './verb.ts';
+import { historyOperation } from './history-verb.ts';
+import { type AdminOperation, adminSuccess, type HostControls } from './verb.ts';
 
-/** Operations that show the state of the cluster as the asked node sees it. They also work without a leader. */
+/** Admin operations that read the cluster state as the receiving node sees it. They also work without a leader. */
 
-const closed = { additionalProperties: false } as const;
-const nothing = Type.Object({}, closed);
-const orNull = (type: 'string' | 'number' | 'integer', description?: string) =>
+const strict = { additionalProperties: false } as const;
+const emptyInput = Type.Object({}, strict);
+const nullable = (type: 'string' | 'number' | 'integer', description?: string) =>
   Type.Unsafe<unknown>({ type: [type, 'null'], ...(description === undefined ? {} : { description }) });
 
 export const memberSchema = Type.Object(
@@ -19,23 +19,23 @@ export const memberSchema = Type.Object(
     node_id: Type.String({ description: 'The id of the member.' }),
     instance: Type.String({ description: 'The id of its data directory.' }),
     kind: Type.Unsafe<string>({ type: 'string', enum: ['voter', 'learner', 'worker'] }),
-    role: orNull('string', 'Its role in consensus, such as `leader`. Null if this node does not know it.'),
+    role: nullable('string', 'Its role in consensus, such as `leader`. Null if this node does not know it.'),
     drained: Type.Boolean({ description: 'Whether it is drained: it gets no new callbacks.' }),
-    http_url: orNull('string', 'The address at which others reach it. Null if it reports none.'),
-    match_index: orNull('integer', 'The newest entry that it is known to have.'),
-    lag_ms: orNull('number', 'How long ago it was last heard, in milliseconds.'),
+    http_url: nullable('string', 'The address at which others reach it. Null if it reports none.'),
+    match_index: nullable('integer', 'The newest entry that it is known to have.'),
+    lag_ms: nullable('number', 'How long ago it was last heard, in milliseconds.'),
     alive: Type.Boolean({ description: 'Whether it was heard lately.' }),
   },
-  closed,
+  strict,
 );
 
-export const statusSchema = Type.Object(
+export const clusterStatusSchema = Type.Object(
   {
     cluster_id: Type.String({ description: 'The id that the cluster got when it was formed.' }),
     node_id: Type.String({ description: 'The node that answers.' }),
     state: Type.String({ description: 'Its state, such as `recovering` or `serving`.' }),
     ready: Type.Boolean({ description: 'Whether it takes work.' }),
-    reason: orNull('string', 'Why it takes no work.'),
+    reason: nullable('string', 'Why it takes no work.'),
     warnings: Type.Optional(
       Type.Array(Type.String(), {
         description: 'Problems that an operator should know about, although the node works.',
@@ -43,7 +43,7 @@ export const statusSchema = Type.Object(
     ),
     role: Type.String({ description: 'Its role in consensus, such as `leader`.' }),
     term: Type.Integer({ minimum: 0, description: 'The term of consensus. Each election begins a new one.' }),
-    leader_id: orNull('string', 'Null while nobody leads.'),
+    leader_id: nullable('string', 'Null while nobody leads.'),
     commit_index: Type.Integer({ minimum: 0, description: 'The newest entry that is committed.' }),
     applied_index: Type.Integer({ minimum: 0, description: 'The newest entry that this node has applied.' }),
     scheduling: Type.Unsafe<string>({ type: 'string', enum: ['running', 'paused'] }),
@@ -56,15 +56,15 @@ export const statusSchema = Type.Object(
       description: 'Limits that tasks can share, by their names.',
     }),
     members: Type.Array(memberSchema),
-    join_command: orNull(
+    join_command: nullable(
       'string',
       'Starts another node of this cluster; credentials are left out. Null if this node runs without NATS.',
     ),
   },
-  closed,
+  strict,
 );
 
-export function statusJson(node: SchedulerNode, host: HostControls): Readonly<Record<string, unknown>> {
+export function toClusterStatusJson(node: SchedulerNode, host: HostControls): Readonly<Record<string, unknown>> {
   const status = node.status();
   const { state, ready, reason, warnings } = node.health();
   return {
@@ -81,12 +81,12 @@ export function statusJson(node: SchedulerNode, host: HostControls): Readonly<Re
     applied_index: status.appliedIndex,
     scheduling: status.schedulingPaused ? 'paused' : 'running',
     limits: Object.fromEntries(Object.entries(status.limits ?? {}).map(([name, limit]) => [name, toLimitJson(limit)])),
-    members: status.members.map(memberJson),
+    members: status.members.map(toMemberJson),
     join_command: host.joinCommand ?? null,
   };
 }
 
-const memberJson = (member: ClusterStatus['members'][number]): Readonly<Record<string, unknown>> => ({
+const toMemberJson = (member: ClusterStatus['members'][number]): Readonly<Record<string, unknown>> => ({
   node_id: member.nodeId,
   instance: member.instance,
   kind: member.kind,
@@ -98,35 +98,35 @@ const memberJson = (member: ClusterStatus['members'][number]): Readonly<Record<s
   alive: member.alive,
 });
 
-const status: Verb = {
+const statusOperation: AdminOperation = {
   name: 'status',
   access: 'read',
-  about: 'cluster',
+  scope: 'cluster',
   summary: 'Show the state of the cluster as this node sees it',
-  input: nothing,
-  output: statusSchema,
+  input: emptyInput,
+  output: clusterStatusSchema,
   errors: [],
-  run: async (_input, { node, host }) => done(statusJson(node, host)),
+  run: async (_input, { node, host }) => adminSuccess(toClusterStatusJson(node, host)),
 };
 
-const members: Verb = {
+const membersOperation: AdminOperation = {
   name: 'members',
   access: 'read',
-  about: 'cluster',
+  scope: 'cluster',
   summary: 'List the members; only the leader knows how far each one is',
-  input: nothing,
-  output: Type.Object({ items: Type.Array(memberSchema) }, closed),
+  input: emptyInput,
+  output: Type.Object({ items: Type.Array(memberSchema) }, strict),
   errors: [],
-  run: async (_input, { node }) => done({ items: node.status().members.map(memberJson) }),
+  run: async (_input, { node }) => adminSuccess({ items: node.status().members.map(toMemberJson) }),
 };
 
-const audit: Verb = {
+const auditOperation: AdminOperation = {
   name: 'audit',
   access: 'read',
-  about: 'cluster',
+  scope: 'cluster',
   summary:
     'List the operations that were requested and their outcomes, newest first, as far as this node has applied the log',
-  input: nothing,
+  input: emptyInput,
   output: Type.Object(
     {
       items: Type.Array(
@@ -145,22 +145,28 @@ const audit: Verb = {
               description:
                 'Null while the operation is in progress, and also if the node that carried it out was lost, so that nobody knows.',
             }),
-            reason: orNull('string', 'Why it was refused.'),
-            ended_at: orNull('string', 'When its outcome was recorded.'),
+            reason: nullable('string', 'Why it was refused.'),
+            ended_at: nullable('string', 'When its outcome was recorded.'),
           },
-          closed,
+          strict,
         ),
       ),
     },
-    closed,
+    strict,
   ),
   errors: [],
-  run: async (_input, { node }) => done({ items: node.operations().map(recordJson).toReversed() }),
+  run: async (_input, { node }) => adminSuccess({ items: node.operations().map(toAuditRecordJson).toReversed() }),
 };
 
-function recordJson({ atMs, by, requestId, operation, ended }: OperationRecord): Readonly<Record<string, unknown>> {
+function toAuditRecordJson({
+  atMs,
+  by,
+  requestId,
+  operation,
+  ended,
+}: OperationRecord): Readonly<Record<string, unknown>> {
   const { type, ...rest } = operation;
-  const details = Object.entries(rest).map(([name, value]) => [inSnakeCase(name), value] as const);
+  const details = Object.entries(rest).map(([name, value]) => [toSnakeCase(name), value] as const);
   return {
     at: new Date(atMs).toISOString(),
     by,
@@ -173,9 +179,9 @@ function recordJson({ atMs, by, requestId, operation, ended }: OperationRecord):
   };
 }
 
-const inSnakeCase = (name: string): string => name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+const toSnakeCase = (name: string): string => name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 
-export const traceHeader = (node: SchedulerNode, nodes: readonly string[]): TraceHeader => ({
+export const createTraceHeader = (node: SchedulerNode, nodes: readonly string[]): TraceHeader => ({
   format: TRACE_FORMAT,
   version: TRACE_VERSION,
   source: 'live',
@@ -184,11 +190,11 @@ export const traceHeader = (node: SchedulerNode, nodes: readonly string[]): Trac
   made: 'kept by a running node',
 });
 
-const readTrace: Verb = {
+const readTraceOperation: AdminOperation = {
   name: 'read-trace',
   access: 'read',
-  ofAllTasks: true,
-  about: 'node',
+  exposesAllTasks: true,
+  scope: 'node',
   summary: 'Read the trace of consensus that this node has recorded',
   input: Type.Object(
     {
@@ -207,7 +213,7 @@ const readTrace: Verb = {
         }),
       ),
     },
-    closed,
+    strict,
   ),
   output: Type.Object(
     {
@@ -220,15 +226,27 @@ const readTrace: Verb = {
       header: Type.Unsafe<unknown>({ type: 'object', description: 'The first line of a trace file.' }),
       items: Type.Array(Type.Unsafe<unknown>({ type: 'object' }), { description: 'The lines.' }),
     },
-    closed,
+    strict,
   ),
   errors: [],
   async run({ after, limit, watch_ms: watchMs }, { node }) {
     const { tracer } = node;
     if (watchMs !== undefined) tracer.watch(Number(watchMs));
     const { lines, dropped, newest } = tracer.readAfter(Number(after ?? 0), Number(limit ?? TRACE_PAGE_MAX));
-    return done({ on: tracer.isOn, dropped, newest, header: traceHeader(node, [tracer.node]), items: lines });
+    return adminSuccess({
+      on: tracer.isOn,
+      dropped,
+      newest,
+      header: createTraceHeader(node, [tracer.node]),
+      items: lines,
+    });
   },
 };
 
-export const readingVerbs: readonly Verb[] = [status, members, audit, historyVerb, readTrace];
+export const readOperations: readonly AdminOperation[] = [
+  statusOperation,
+  membersOperation,
+  auditOperation,
+  historyOperation,
+  readTraceOperation,
+];

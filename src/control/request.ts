@@ -2,35 +2,36 @@ import { hash } from 'node:crypto';
 import { Compile, type Validator } from 'typebox/compile';
 import { ok, type Result, refused } from '../result.ts';
 import type { CommandId } from '../tasks/command.ts';
-import type { ControlError, Verb, VerbInput, VerbOutcome } from './verb.ts';
+import type { AdminError, AdminInput, AdminOperation, AdminOutcome } from './verb.ts';
 
 /**
- * The JSON format of operations over NATS. A request is `{"v":1,"request_id":"…", …input}`, and an empty
- * message means version 1 without input. The answer is `{"v":1,"node_id":"n1","ok":true,"result":{…}}`,
- * or `"ok":false` with an error.
+ * The JSON wire format of admin operations over NATS. A request is `{"v":1,"request_id":"…", …input}`, and an empty
+ * message means version 1 without input. A response is `{"v":1,"node_id":"n1","ok":true,"result":{…}}`, or has
+ * `"ok":false` and an error.
  */
+
 const PROTOCOL_VERSION = 1;
 const REQUEST_BYTES_MAX = 64 * 1_024;
 const REQUEST_ID_CHARS_MAX = 128;
 
-export interface ControlRequest {
+export interface AdminRequest {
   readonly requestId: CommandId | null;
-  readonly input: VerbInput;
+  readonly input: AdminInput;
 }
 
 const validators = new Map<string, Validator>();
 
-function validatorOf(verb: Verb): Validator {
-  let validator = validators.get(verb.name);
+function validatorOf(operation: AdminOperation): Validator {
+  let validator = validators.get(operation.name);
   if (validator === undefined) {
-    validator = Compile(verb.input);
-    validators.set(verb.name, validator);
+    validator = Compile(operation.input);
+    validators.set(operation.name, validator);
   }
   return validator;
 }
 
-export function readRequest(verb: Verb, data: Uint8Array): Result<ControlRequest, ControlError> {
-  const malformed = (detail: string): Result<ControlRequest, ControlError> =>
+export function parseAdminRequest(operation: AdminOperation, data: Uint8Array): Result<AdminRequest, AdminError> {
+  const malformed = (detail: string): Result<AdminRequest, AdminError> =>
     refused({ code: 'validation_failed', detail });
   if (data.length > REQUEST_BYTES_MAX) return malformed(`at most ${REQUEST_BYTES_MAX} bytes are allowed`);
   let value: unknown = {};
@@ -47,35 +48,40 @@ export function readRequest(verb: Verb, data: Uint8Array): Result<ControlRequest
   if (requestId !== undefined && !isRequestId(requestId)) {
     return malformed(`"request_id" is not a text of 1 to ${REQUEST_ID_CHARS_MAX} visible ASCII characters`);
   }
-  const validator = validatorOf(verb);
+  const validator = validatorOf(operation);
   if (!validator.Check(input)) {
     const [first] = validator.Errors(input);
-    return malformed(first === undefined ? 'the input does not fit' : inWords(first));
+    return malformed(first === undefined ? 'the input does not fit' : formatValidationError(first));
   }
-  return ok({ requestId: requestId === undefined ? null : idOf(verb, requestId, input), input });
+  return ok({ requestId: requestId === undefined ? null : commandIdOf(operation, requestId, input), input });
 }
 
 /**
- * The id of a command contains a hash of its input, as over HTTP. Otherwise a different request with an
- * old id would be reported as done.
+ * Builds the idempotency id of a command, which includes a hash of its input, as it does over HTTP. Otherwise a
+ * different request that reuses an id would be reported as done.
  */
-function idOf({ name }: Verb, requestId: string, input: VerbInput): CommandId {
+function commandIdOf({ name }: AdminOperation, requestId: string, input: AdminInput): CommandId {
   const id = `nats/${name}/${requestId}`;
   const fields = Object.entries(input).toSorted(([a], [b]) => (a < b ? -1 : 1));
   if (fields.length === 0) return id as CommandId;
   return `${id}/${hash('sha256', JSON.stringify(fields), 'base64url')}` as CommandId;
 }
 
-/** For an unknown field, the validation library only reports that "schema is false". */
-const inWords = ({ instancePath, message }: { readonly instancePath: string; readonly message: string }): string =>
-  `${instancePath || '/'} ${message === 'schema is false' ? 'is an unknown field' : message}`;
+/** Formats a schema violation. For an unknown field, the validation library only reports "schema is false". */
+const formatValidationError = ({
+  instancePath,
+  message,
+}: {
+  readonly instancePath: string;
+  readonly message: string;
+}): string => `${instancePath || '/'} ${message === 'schema is false' ? 'is an unknown field' : message}`;
 
 const isRequestId = (value: unknown): value is string =>
   typeof value === 'string' && value.length <= REQUEST_ID_CHARS_MAX && /^[\x21-\x7e]+$/.test(value);
 
-export function answerJson(nodeId: string, outcome: VerbOutcome): string {
-  const head = { v: PROTOCOL_VERSION, node_id: nodeId, ok: outcome.ok };
-  if (outcome.ok) return JSON.stringify({ ...head, result: outcome.result });
+export function serializeAdminResponse(nodeId: string, outcome: AdminOutcome): string {
+  const envelope = { v: PROTOCOL_VERSION, node_id: nodeId, ok: outcome.ok };
+  if (outcome.ok) return JSON.stringify({ ...envelope, result: outcome.result });
   const { code, detail, retryAfterMs, taskId } = outcome.error;
   const error = {
     code,
@@ -83,5 +89,5 @@ export function answerJson(nodeId: string, outcome: VerbOutcome): string {
     ...(retryAfterMs === undefined ? {} : { retry_after_ms: retryAfterMs }),
     ...(taskId == null ? {} : { task_id: taskId }),
   };
-  return JSON.stringify({ ...head, error });
+  return JSON.stringify({ ...envelope, error });
 }

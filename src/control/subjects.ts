@@ -1,22 +1,26 @@
-import type { Verb } from './verb.ts';
+import type { AdminOperation } from './verb.ts';
 
 /**
- * The NATS subjects for operations. `read` or `admin` comes first, so that the permissions of a NATS server can
- * separate users who may only read from those who may make changes.
+ * Returns the prefix of the NATS subjects for admin operations. `read` or `admin` precedes the operation name, so that
+ * NATS permissions can separate read-only users from users who may make changes.
  */
-const prefixOf = (cluster: string, access: Verb['access']): string => `xcron.${cluster}.ops.${access}`;
+const prefixOf = (cluster: string, access: AdminOperation['access']): string => `xcron.${cluster}.ops.${access}`;
 
-/** Any node may answer. */
-export const subjectOf = (cluster: string, { access, name }: Pick<Verb, 'access' | 'name'>): string =>
+/** Returns the subject of an operation that any one node may handle. */
+export const anyNodeSubject = (cluster: string, { access, name }: Pick<AdminOperation, 'access' | 'name'>): string =>
   `${prefixOf(cluster, access)}.${name}`;
 
-/** For one given node. */
-export const subjectOfNode = (cluster: string, access: Verb['access'], nodeId: string, verb = '*'): string =>
-  `${prefixOf(cluster, access)}.node.${nodeId}.${verb}`;
+/** Returns the subject that addresses one specific node. */
+export const singleNodeSubject = (
+  cluster: string,
+  access: AdminOperation['access'],
+  nodeId: string,
+  operation = '*',
+): string => `${prefixOf(cluster, access)}.node.${nodeId}.${operation}`;
 
-/** Every node answers. */
-export const subjectOfAll = (cluster: string, access: Verb['access'], verb = '*'): string =>
-  `${prefixOf(cluster, access)}.all.${verb}`;
+/** Returns the subject to which every node responds. */
+export const broadcastSubject = (cluster: string, access: AdminOperation['access'], operation = '*'): string =>
+  `${prefixOf(cluster, access)}.all.${operation}`;
 
-/** The subject on which events of this kind are published. */
-export const subjectOfEvent = (cluster: string, kind: string): string => `xcron.${cluster}.events.${kind}`;
+/** Returns the subject on which events of this kind are published. */
+export const eventSubject = (cluster: string, kind: string): string => `xcron.${cluster}.events.${kind}`;

@@ -1,18 +1,18 @@
 import { type Static, Type } from 'typebox';
 import type { QueueBacklog, TargetStatus, TargetStatusList } from '../node/api.ts';
 import { QUEUE_KINDS, type QueueKind, WAIT_REASONS, type WaitReason } from '../node/due/queue-kinds.ts';
-import { done, unavailable, type Verb } from './verb.ts';
+import { type AdminOperation, adminSuccess, adminUnavailable } from './verb.ts';
 
-/** Lists targets with their backlogs, and retries a target that is down. */
+/** Admin operations that list targets with their backlogs, and retry a target that is down. */
 
-const closed = { additionalProperties: false } as const;
-const orNull = <T extends string | number>(type: 'string' | 'integer', description: string) =>
+const strict = { additionalProperties: false } as const;
+const nullable = <T extends string | number>(type: 'string' | 'integer', description: string) =>
   Type.Unsafe<T | null>({ type: [type, 'null'], description });
 
 const queueSchema = Type.Object(
   {
-    namespace: orNull<string>('string', 'The namespace of its tasks. Null if they have none.'),
-    limit: orNull<string>('string', 'The limit that its tasks share. Null if they have none.'),
+    namespace: nullable<string>('string', 'The namespace of its tasks. Null if they have none.'),
+    limit: nullable<string>('string', 'The limit that its tasks share. Null if they have none.'),
     kind: Type.Unsafe<QueueKind>({
       type: 'string',
       enum: [...QUEUE_KINDS],
@@ -29,7 +29,7 @@ const queueSchema = Type.Object(
         'What blocks the queue. Null if it only waits for its turn. `retry_budget` means that nothing succeeds on the route, so it gets at most 10 timed retries a second.',
     }),
   },
-  closed,
+  strict,
 );
 const queuesSchema = Type.Array(queueSchema, { description: 'The largest queues, largest first.' });
 
@@ -44,22 +44,22 @@ const targetSchema = Type.Object(
       description:
         '`down`: it is unreachable, fails its health check, or gets only gateway errors and timeouts. `returning`: it has recovered, and gets the runs that have waited.',
     }),
-    since: orNull<string>('string', 'When the outage began. Null if it is up.'),
-    reason: orNull<string>('string', 'Its last status or error, such as `502` or `connect_refused`.'),
+    since: nullable<string>('string', 'When the outage began. Null if it is up.'),
+    reason: nullable<string>('string', 'Its last status or error, such as `502` or `connect_refused`.'),
     waiting: Type.Integer({
       minimum: 0,
       description:
         'How many runs wait behind its circuit breaker or for a retry. 0 if it is up, except in the response to a retry.',
     }),
-    oldest_scheduled_at: orNull<string>('string', 'When the first of them was due.'),
-    concurrency: orNull<number>('integer', 'How many requests it gets at a time. Null for the usual number.'),
+    oldest_scheduled_at: nullable<string>('string', 'When the first of them was due.'),
+    concurrency: nullable<number>('integer', 'How many requests it gets at a time. Null for the usual number.'),
     connected: Type.Optional(
       Type.Object(
         {
           places: Type.Integer({ description: 'How many callbacks they take at a time.' }),
           since: Type.String({ format: 'date-time', description: 'Since when one of them is connected.' }),
         },
-        { ...closed, description: 'The connected programs of `xcron://NAME`. Absent if there are none.' },
+        { ...strict, description: 'The connected programs of `xcron://NAME`. Absent if there are none.' },
       ),
     ),
     queued: Type.Optional(
@@ -71,7 +71,7 @@ const targetSchema = Type.Object(
     ),
     queues: Type.Optional(queuesSchema),
   },
-  closed,
+  strict,
 );
 const healthChecksSchema = Type.Array(
   Type.Object(
@@ -79,7 +79,7 @@ const healthChecksSchema = Type.Array(
       prefix: Type.String({ description: 'An origin, or an origin and path. The check covers all URLs below it.' }),
       url: Type.String({ description: 'The URL of the health check.' }),
     },
-    closed,
+    strict,
   ),
   {
     description:
@@ -98,7 +98,7 @@ const listSchema = Type.Object(
           queues: queuesSchema,
         },
         {
-          ...closed,
+          ...strict,
           description:
             'The queues that targets share once the number of queues has reached its limit. Absent if they are empty.',
         },
@@ -107,12 +107,12 @@ const listSchema = Type.Object(
     health_checks: Type.Optional(healthChecksSchema),
     more: Type.Boolean({ description: 'Whether there are more than these.' }),
   },
-  closed,
+  strict,
 );
 
-const instant = (atMs: number | null): string | null => (atMs === null ? null : new Date(atMs).toISOString());
+const toIsoOrNull = (atMs: number | null): string | null => (atMs === null ? null : new Date(atMs).toISOString());
 
-const backlogJson = ({ queued, queues }: QueueBacklog) => ({
+const toBacklogJson = ({ queued, queues }: QueueBacklog) => ({
   queued,
   queues: queues.map(({ namespace, limit, kind, isSlowPath, depth, oldestDueAtMs, blockedBy }) => ({
     namespace,
@@ -125,52 +125,52 @@ const backlogJson = ({ queued, queues }: QueueBacklog) => ({
   })),
 });
 
-const listJson = ({ targets, overflow, isCut }: TargetStatusList): Static<typeof listSchema> => ({
+const toTargetListJson = ({ targets, overflow, isCut }: TargetStatusList): Static<typeof listSchema> => ({
   items: targets.map(({ target, state, sinceMs, reason, waiting, oldestDueAtMs, concurrency, connected, backlog }) => ({
     target,
     state,
-    since: instant(sinceMs),
+    since: toIsoOrNull(sinceMs),
     reason,
     waiting,
-    oldest_scheduled_at: instant(oldestDueAtMs),
+    oldest_scheduled_at: toIsoOrNull(oldestDueAtMs),
     concurrency,
     ...(connected === undefined
       ? {}
       : { connected: { places: connected.places, since: new Date(connected.sinceMs).toISOString() } }),
-    ...(backlog === undefined ? {} : backlogJson(backlog)),
+    ...(backlog === undefined ? {} : toBacklogJson(backlog)),
   })),
-  ...(overflow === undefined ? {} : { overflow: backlogJson(overflow) }),
+  ...(overflow === undefined ? {} : { overflow: toBacklogJson(overflow) }),
   more: isCut,
 });
 
-export const listTargets: Verb = {
+export const listTargetsOperation: AdminOperation = {
   name: 'targets',
   access: 'read',
-  ofAllTasks: true,
-  about: 'cluster',
+  exposesAllTasks: true,
+  scope: 'cluster',
   summary:
     'List the targets that are down, have a backlog or have their own concurrency, with their queues, and the health checks',
-  input: Type.Object({}, closed),
+  input: Type.Object({}, strict),
   output: listSchema,
   errors: [],
   async run(_input, { node }) {
-    // The task read is a read barrier, so that a follower lists every health check that was acknowledged before. If
-    // only the barrier fails, a possibly stale list is more useful than an error.
+    // The task read serves as a read barrier, so that a follower lists every health check that was acknowledged
+    // earlier. If only the barrier fails, a possibly stale list is more useful than an error.
     const [read] = await Promise.all([node.targets(), node.readTask({ key: 'none' })]);
-    if (!read.ok) return unavailable(read);
+    if (!read.ok) return adminUnavailable(read);
     const checks = Object.entries(node.healthChecks()).map(([prefix, url]) => ({ prefix, url }));
-    return done({ ...listJson(read.value), ...(checks.length === 0 ? {} : { health_checks: checks }) });
+    return adminSuccess({ ...toTargetListJson(read.value), ...(checks.length === 0 ? {} : { health_checks: checks }) });
   },
 };
 
-export const retryTarget: Verb = {
+export const retryTargetOperation: AdminOperation = {
   name: 'retry-target',
   access: 'admin',
   role: 'editor',
-  ofAllTasks: true,
-  about: 'cluster',
+  exposesAllTasks: true,
+  scope: 'cluster',
   summary: 'Probe the targets below a URL now, and send their waiting retries with slow start',
-  answer: 'The matching targets that are down, are recovering or have waiting retries.',
+  successDescription: 'The matching targets that are down, are recovering or have waiting retries.',
   input: Type.Object(
     {
       url: Type.String({
@@ -179,12 +179,12 @@ export const retryTarget: Verb = {
           'The URL of a task, a URL prefix, or a target as it is listed. A retry still waits for a custom backoff or a `Retry-After`, and the last of the default number of attempts waits for its deadline.',
       }),
     },
-    closed,
+    strict,
   ),
   output: listSchema,
   errors: [],
   async run({ url }, { node }) {
-    const tried = await node.retryTarget(String(url));
-    return tried.ok ? done(listJson(tried.value)) : unavailable(tried);
+    const retried = await node.retryTarget(String(url));
+    return retried.ok ? adminSuccess(toTargetListJson(retried.value)) : adminUnavailable(retried);
   },
 };

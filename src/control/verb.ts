@@ -6,49 +6,49 @@ import type { Role } from '../tasks/grant.ts';
 import type { TaskId } from '../tasks/task.ts';
 
 /**
- * An operation for operators. It is defined once and available over NATS, HTTP and the command line. Results and errors
- * are plain JSON, with the names that the API uses.
+ * An admin operation. It is defined once, and exposed over NATS, HTTP and the command line. Results and errors are
+ * plain JSON with the field names of the API.
  */
-export interface Verb {
-  /** The last part of its NATS subject and of its HTTP path, such as `drain`. */
+export interface AdminOperation {
+  /** The last segment of the operation's NATS subject and HTTP path, such as `drain`. */
   readonly name: string;
-  /** `admin` operations change something. */
+  /** `read` operations have no side effects, and `admin` operations change state. */
   readonly access: 'read' | 'admin';
   /**
-   * `node` operations are about the node that receives the request. `cluster` operations give
-   * the same result on every node.
+   * A `node` operation applies to the node that receives the request. A `cluster` operation gives the same result on
+   * every node.
    */
-  readonly about: 'cluster' | 'node';
+  readonly scope: 'cluster' | 'node';
   readonly summary: string;
-  /** The meaning of status 200, unless it is that the operation is done. */
-  readonly answer?: string;
-  /** The lowest role that may use it over HTTP. By default, `viewer` to read and `operator` for everything else. */
+  /** The description of status 200, if it means more than that the operation succeeded. */
+  readonly successDescription?: string;
+  /** The lowest role that may call the operation over HTTP. Defaults to `viewer` for reads and `operator` otherwise. */
   readonly role?: Role;
-  /** It shows data of all tasks, so a token that is restricted to tags may not use it. */
-  readonly ofAllTasks?: true;
+  /** The operation exposes data of all tasks, so a token that is restricted to tags may not call it. */
+  readonly exposesAllTasks?: true;
   readonly input: TObject;
   readonly output: TSchema;
-  /** The errors of this operation, in addition to those that every operation can have. */
-  readonly errors: readonly ControlErrorCode[];
-  run(input: VerbInput, context: ControlContext): Promise<VerbOutcome>;
+  /** The errors specific to this operation, in addition to those that any operation can return. */
+  readonly errors: readonly AdminErrorCode[];
+  run(input: AdminInput, context: AdminContext): Promise<AdminOutcome>;
 }
 
-/** Input that has been checked against the schema. */
-export type VerbInput = Readonly<Record<string, unknown>>;
+/** The input of an admin operation, after validation against its schema. */
+export type AdminInput = Readonly<Record<string, unknown>>;
 
-export interface ControlContext {
+export interface AdminContext {
   readonly node: SchedulerNode;
-  readonly asked: RequestContext;
-  /** Two requests with the same id are one operation. Null if the request will never be repeated. */
+  readonly requestContext: RequestContext;
+  /** The idempotency id: requests with the same id execute only once. Null if the request is never retried. */
   readonly requestId: CommandId | null;
   readonly host: HostControls;
   /** The SSRF guard, for URLs that xcron will request. */
   readonly rules: Pick<CallbackRules, 'validateUrl'>;
 }
 
-/** Settings of the process around the node. */
+/** Access to the settings of the process that hosts the node. */
 export interface HostControls {
-  /** The command that starts another node of this cluster. Null or absent if this one needs no other server. */
+  /** The command that joins another node to this cluster. Null or absent in single-node mode. */
   readonly joinCommand?: string | null;
   logLevel(): string;
   setLogLevel(level: LogLevel): void;
@@ -57,14 +57,14 @@ export interface HostControls {
 export const LOG_LEVELS = ['error', 'warn', 'info', 'debug'] as const;
 export type LogLevel = (typeof LOG_LEVELS)[number];
 
-export type ControlErrorCode =
+export type AdminErrorCode =
   | OperationRefusalCode
   | UnavailableReason
   | RefusalCode
   | 'outcome_unknown'
   | 'validation_failed'
   | 'callback_url_refused'
-  /** The request names another node than the one that received it. */
+  /** The request is addressed to a different node than the one that received it. */
   | 'other_node'
   | 'token_not_found'
   | 'calendar_not_found'
@@ -72,24 +72,27 @@ export type ControlErrorCode =
   | 'backup_refused'
   | 'compaction_refused';
 
-export interface ControlError {
-  readonly code: ControlErrorCode;
+export interface AdminError {
+  readonly code: AdminErrorCode;
   readonly detail: string;
   readonly retryAfterMs?: number;
-  /** The task, if the outcome is unknown. */
+  /** The affected task, if the outcome is unknown. */
   readonly taskId?: TaskId | null;
 }
 
-export type VerbOutcome =
+export type AdminOutcome =
   | { readonly ok: true; readonly result: Readonly<Record<string, unknown>> }
-  | { readonly ok: false; readonly error: ControlError };
+  | { readonly ok: false; readonly error: AdminError };
 
-export const done = (result: Readonly<Record<string, unknown>>): VerbOutcome => ({ ok: true, result });
-export const failed = (code: ControlErrorCode, detail: string): VerbOutcome => ({ ok: false, error: { code, detail } });
-export const unavailable = ({
+export const adminSuccess = (result: Readonly<Record<string, unknown>>): AdminOutcome => ({ ok: true, result });
+export const adminFailure = (code: AdminErrorCode, detail: string): AdminOutcome => ({
+  ok: false,
+  error: { code, detail },
+});
+export const adminUnavailable = ({
   reason: code,
   retryAfterMs,
 }: {
   readonly reason: UnavailableReason;
   readonly retryAfterMs: number;
-}): VerbOutcome => ({ ok: false, error: { code, detail: 'nothing was done', retryAfterMs } });
+}): AdminOutcome => ({ ok: false, error: { code, detail: 'nothing was done', retryAfterMs } });

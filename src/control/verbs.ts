@@ -1,15 +1,15 @@
-import { nodeVerbs } from './node-verbs.ts';
-import { operatingVerbs, restoringVerb } from './operating-verbs.ts';
-import { readingVerbs } from './reading-verbs.ts';
-import { listTargets, retryTarget } from './target-verbs.ts';
-import type { Verb } from './verb.ts';
+import { nodeOperations } from './node-verbs.ts';
+import { restoreOperation, writeOperations } from './operating-verbs.ts';
+import { readOperations } from './reading-verbs.ts';
+import { listTargetsOperation, retryTargetOperation } from './target-verbs.ts';
+import type { AdminOperation } from './verb.ts';
 
-/** All operations, for NATS, HTTP and the command line. */
-export const VERBS: readonly Verb[] = [
-  ...readingVerbs,
-  ...operatingVerbs,
-  listTargets,
-  retryTarget,
-  ...nodeVerbs,
-  restoringVerb,
+/** All admin operations, as exposed over NATS, HTTP and the command line. */
+export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
+  ...readOperations,
+  ...writeOperations,
+  listTargetsOperation,
+  retryTargetOperation,
+  ...nodeOperations,
+  restoreOperation,
 ];

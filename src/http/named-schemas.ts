@@ -1,5 +1,5 @@
 import type { TSchema } from 'typebox';
-import { statusSchema } from '../control/reading-verbs.ts';
+import { clusterStatusSchema } from '../control/reading-verbs.ts';
 import {
   deadLetterSchema,
   executionSchema,
@@ -41,7 +41,7 @@ const DOMAIN_SCHEMAS: Readonly<Record<string, TSchema>> = {
   MissedRuns: missedRunsSchema,
   TaskRecord: taskRecordSchema,
   SchedulePreview: previewSchema,
-  ClusterStatus: statusSchema,
+  ClusterStatus: clusterStatusSchema,
   Health: healthSchema,
   Problem: problemSchema,
 };

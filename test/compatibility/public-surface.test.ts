@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { buildProgram } from '../../src/cli/program.ts';
 import { SETTING_NAMES, variableOf } from '../../src/cli/serve/settings.ts';
-import { VERBS } from '../../src/control/verbs.ts';
+import { ADMIN_OPERATIONS } from '../../src/control/verbs.ts';
 import { ERROR_CATALOGUE, ERROR_CODES } from '../../src/http/answers/error-catalogue.ts';
 import { API_ROUTES } from '../../src/http/routes/api-operations.ts';
 import { createMetricsRegistry } from '../../src/http/routes/metrics.ts';
@@ -46,7 +46,7 @@ function listPackageExports() {
 test('routes, commands, flags, settings, metrics, error codes and package exports keep their names', (t) => {
   const lines = [
     ...listRoutes(),
-    ...VERBS.map(({ name }) => `operation ${name}`),
+    ...ADMIN_OPERATIONS.map(({ name }) => `operation ${name}`),
     ...listCommands(buildProgram(async () => {}, { out() {}, err() {} })),
     ...SETTING_NAMES.map((name) => `setting ${variableOf(name)}`),
     ...listMetrics(),

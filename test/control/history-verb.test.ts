@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { historyVerb } from '../../src/control/history-verb.ts';
-import type { ControlContext } from '../../src/control/verb.ts';
+import { historyOperation } from '../../src/control/history-verb.ts';
+import type { AdminContext } from '../../src/control/verb.ts';
 import type { ClusterRecord } from '../../src/tasks/cluster-history.ts';
 import type { CommandId } from '../../src/tasks/command.ts';
 import type { OperationRecord } from '../../src/tasks/operation.ts';
 
-const asked = (atMs: number, more: Partial<OperationRecord>): OperationRecord => ({
+const operationRecord = (atMs: number, more: Partial<OperationRecord>): OperationRecord => ({
   requestId: `r${atMs}` as CommandId,
   operation: { type: 'remove-member', nodeId: 'n4', acceptLostMajority: false },
   by: 'anonymous',
@@ -14,7 +14,7 @@ const asked = (atMs: number, more: Partial<OperationRecord>): OperationRecord =>
   ...more,
 });
 
-test('operations stand among what they caused, in the order of time, with what came of them', async () => {
+test('the history merges operations and their effects by time, with outcomes, and collapses repeats', async () => {
   const removed = { type: 'member', nodeId: 'n4', kind: 'voter', change: 'removed', by: 'anonymous' } as const;
   const history: readonly ClusterRecord[] = [
     { type: 'start', atMs: 1_000, nodeId: 'n4' },
@@ -22,15 +22,18 @@ test('operations stand among what they caused, in the order of time, with what c
     ...[5, 6, 7].map((second) => ({ type: 'start', atMs: second * 1_000, nodeId: 'n1' }) as const),
   ];
   const operations = [
-    asked(2_000, { ended: { end: { kind: 'refused', reason: 'not now' }, atMs: 2_001 } }),
-    asked(3_000, { ended: { end: { kind: 'done' }, atMs: 3_001 } }),
-    asked(4_000, { by: 'token:ann', operation: { type: 'pause-scheduling' } }),
+    operationRecord(2_000, { ended: { end: { kind: 'refused', reason: 'not now' }, atMs: 2_001 } }),
+    operationRecord(3_000, { ended: { end: { kind: 'done' }, atMs: 3_001 } }),
+    operationRecord(4_000, { by: 'token:ann', operation: { type: 'pause-scheduling' } }),
   ];
   const node = { history: () => history, operations: () => operations };
-  const outcome = await historyVerb.run({}, { node } as unknown as ControlContext);
+  const outcome = await historyOperation.run({}, { node } as unknown as AdminContext);
   assert.ok(outcome.ok);
-  type Told = Readonly<Record<'at' | 'first_at' | 'what', string>> & { readonly why: string | null; times: number };
-  const [newest, ...items] = outcome.result.items as readonly Told[];
+  type HistoryItem = Readonly<Record<'at' | 'first_at' | 'what', string>> & {
+    readonly why: string | null;
+    times: number;
+  };
+  const [newest, ...items] = outcome.result.items as readonly HistoryItem[];
   assert.deepEqual(
     [newest?.what, newest?.times, newest?.first_at, newest?.at],
     ['n1 was started', 3, '1970-01-01T00:00:05.000Z', '1970-01-01T00:00:07.000Z'],

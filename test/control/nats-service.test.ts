@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { type NatsServer, startNatsServer } from '../../ops/scripts/nats-server.ts';
-import { VERBS } from '../../src/control/verbs.ts';
+import { ADMIN_OPERATIONS } from '../../src/control/verbs.ts';
 import type { StepLine } from '../../src/trace/format.ts';
 import { until } from '../whole/serving.ts';
-import { offering, operatorOf, withNodes } from './offering.ts';
+import { connectOperator, startAdminServiceFixture, withAdminNodes } from './offering.ts';
 
 let server: NatsServer;
 before(async () => {
@@ -12,43 +12,43 @@ before(async () => {
 });
 after(() => server.kill('SIGTERM'));
 
-test('the service protocol shows every node, with role and term in the statistics', () =>
-  withNodes(server, 'shown', async (_nodes, { askAll }) => {
-    const pings = await askAll('$SRV.PING.xcron', 3);
+test('NATS service discovery finds every node, with its role and term in the statistics', () =>
+  withAdminNodes(server, 'shown', async (_nodes, { requestAll }) => {
+    const pings = await requestAll('$SRV.PING.xcron', 3);
     assert.deepEqual(pings.map(({ metadata }) => (metadata as { node_id: string }).node_id).toSorted(), [
       'n1',
       'n2',
       'n3',
     ]);
-    const [info] = await askAll('$SRV.INFO.xcron', 3);
+    const [info] = await requestAll('$SRV.INFO.xcron', 3);
     const endpoints = (info?.endpoints as { readonly name: string }[] | undefined)?.map(({ name }) => name);
-    for (const { name } of VERBS) assert.ok(endpoints?.includes(name), name);
-    for (const stats of await askAll('$SRV.STATS.xcron', 3)) {
+    for (const { name } of ADMIN_OPERATIONS) assert.ok(endpoints?.includes(name), name);
+    for (const stats of await requestAll('$SRV.STATS.xcron', 3)) {
       const [first] = stats.endpoints as { readonly data: { readonly role: string; readonly term: number } }[];
       assert.deepEqual([first?.data.role, first?.data.term], ['leader', 3]);
     }
   }));
 
-test('any node answers a verb, one node what is asked of it, and every node what is asked of all', () =>
-  withNodes(server, 'asked', async (nodes, { ask, askAll }) => {
-    const any = await ask('xcron.asked.ops.read.status');
+test('an admin request over NATS can address any node, one specific node, or all nodes', () =>
+  withAdminNodes(server, 'asked', async (nodes, { request, requestAll }) => {
+    const any = await request('xcron.asked.ops.read.status');
     assert.deepEqual([any.v, any.ok, any.result?.role], [1, true, 'leader']);
-    const named = await ask('xcron.asked.ops.admin.node.n2.log-level', { level: 'debug' });
+    const named = await request('xcron.asked.ops.admin.node.n2.log-level', { level: 'debug' });
     assert.deepEqual([named.ok, named.node_id, named.result?.level], [true, 'n2', 'debug']);
     assert.deepEqual(
       nodes.map(({ level }) => level()),
       ['info', 'debug', 'info'],
     );
-    const all = await askAll('xcron.asked.ops.admin.all.trace', 3, { on: true });
+    const all = await requestAll('xcron.asked.ops.admin.all.trace', 3, { on: true });
     assert.deepEqual(all.map(({ node_id }) => node_id).toSorted(), ['n1', 'n2', 'n3']);
     for (const { node } of nodes) assert.equal(node.tracer.isOn, true);
   }));
 
-test('the audit names the door that an operation came through, and the request', () =>
-  withNodes(server, 'once', async (_nodes, { ask }) => {
-    const asked = await ask('xcron.once.ops.admin.node.n1.pause', { v: 1, request_id: 'r-1' });
-    assert.equal(asked.result?.changed, true);
-    const audit = await ask('xcron.once.ops.read.node.n1.audit');
+test('the audit log records that an operation came over NATS, with its request id', () =>
+  withAdminNodes(server, 'once', async (_nodes, { request }) => {
+    const paused = await request('xcron.once.ops.admin.node.n1.pause', { v: 1, request_id: 'r-1' });
+    assert.equal(paused.result?.changed, true);
+    const audit = await request('xcron.once.ops.read.node.n1.audit');
     const [record] = (audit.result?.items ?? []) as Record<string, unknown>[];
     assert.deepEqual(
       [record?.by, record?.request_id, record?.operation, record?.outcome],
@@ -56,23 +56,23 @@ test('the audit names the door that an operation came through, and the request',
     );
   }));
 
-test('asked of all under one request id, each node does it once and tells of it again', () =>
-  withNodes(server, 'each', async (nodes, { askAll }) => {
+test('a repeated broadcast with the same request id executes once on each node and replays its result', () =>
+  withAdminNodes(server, 'each', async (nodes, { requestAll }) => {
     const level = { level: 'debug', request_id: 'r-1' };
     for (let count = 0; count < 2; count += 1) {
-      const told = await askAll('xcron.each.ops.admin.all.log-level', 3, level);
+      const responses = await requestAll('xcron.each.ops.admin.all.log-level', 3, level);
       assert.deepEqual(
-        told.map(({ ok }) => ok),
+        responses.map(({ ok }) => ok),
         [true, true, true],
       );
     }
     for (const { node } of nodes) assert.equal(node.operations().length, 1);
   }));
 
-test('what is no request of a verb changes nothing and says what is wrong', () =>
-  withNodes(server, 'bad', async ([first], { ask, askAll }) => {
+test('an invalid admin request over NATS is rejected with the reason and changes nothing', () =>
+  withAdminNodes(server, 'bad', async ([first], { request, requestAll }) => {
     const subject = 'xcron.bad.ops.admin.node.n1.';
-    for (const [verb, body, detail] of [
+    for (const [operation, body, detail] of [
       ['pause', '{', /not JSON/],
       ['pause', '[]', /not a JSON object/],
       ['pause', { v: 2 }, /"v" is 2; this node supports version 1/],
@@ -82,26 +82,26 @@ test('what is no request of a verb changes nothing and says what is wrong', () =
       ['pause', `{"request_id":"${'x'.repeat(70_000)}"}`, /at most 65536 bytes/],
       ['explode', {}, /no such verb/],
     ] as const) {
-      const { ok, error, header } = await ask(subject + verb, body);
-      assert.deepEqual([ok, error?.code, header], [false, 'validation_failed', '400'], verb);
+      const { ok, error, header } = await request(subject + operation, body);
+      assert.deepEqual([ok, error?.code, header], [false, 'validation_failed', '400'], operation);
       assert.match(error?.detail ?? '', detail);
     }
     assert.deepEqual(first?.node.operations(), []);
-    // Operations on the whole cluster cannot be asked of every node at once.
-    const all = await askAll('xcron.bad.ops.admin.all.pause', 3);
+    // Cluster-wide write operations cannot be broadcast to all nodes.
+    const all = await requestAll('xcron.bad.ops.admin.all.pause', 3);
     assert.ok(all.every(({ ok }) => ok === false));
   }));
 
-test('a refusal carries its code, and the status that HTTP would answer with', () =>
-  withNodes(server, 'refused', async (_nodes, { ask }) => {
-    const drained = await ask('xcron.refused.ops.admin.node.n1.drain', { node_id: 'n1' });
+test('an error response over NATS carries its code and the equivalent HTTP status', () =>
+  withAdminNodes(server, 'refused', async (_nodes, { request }) => {
+    const drained = await request('xcron.refused.ops.admin.node.n1.drain', { node_id: 'n1' });
     assert.deepEqual([drained.error?.code, drained.header], ['would_leave_no_sender', '409']);
-    const restore = await ask('xcron.refused.ops.admin.node.n1.restore');
+    const restore = await request('xcron.refused.ops.admin.node.n1.restore');
     assert.deepEqual([restore.error?.code, restore.header], ['live_restore_refused', '409']);
   }));
 
-test('an answer that no message holds is refused in one that does, and the node goes on', () =>
-  withNodes(server, 'large', async ([first], { ask }) => {
+test('a response that exceeds the NATS message size becomes an error, and the node keeps serving', () =>
+  withAdminNodes(server, 'large', async ([first], { request }) => {
     assert.ok(first);
     const line: StepLine = {
       what: 'step',
@@ -120,53 +120,53 @@ test('an answer that no message holds is refused in one that does, and the node 
     const lines = Array.from({ length: 1_000 }, () => line);
     first.node.tracer.readAfter = (_line, limit) => ({ lines: lines.slice(0, limit), dropped: 0, newest: 1_000 });
     const subject = 'xcron.large.ops.read.node.n1.read-trace';
-    const { ok, error, header } = await ask(subject);
+    const { ok, error, header } = await request(subject);
     assert.deepEqual([ok, error?.code, header], [false, 'validation_failed', '400']);
     assert.match(error?.detail ?? '', /in a message: ask for less/);
-    assert.equal((await ask(subject, { limit: 100 })).ok, true);
+    assert.equal((await request(subject, { limit: 100 })).ok, true);
   }));
 
-test('where the servers ask nobody who he is, the cluster can be looked at and not operated', async () => {
-  const { service } = await offering(server, 'n1', 'open', { offersAdmin: false });
-  const { ask, connection } = await operatorOf(server);
+test('if the NATS servers do not authenticate clients, only read operations are exposed', async () => {
+  const { service } = await startAdminServiceFixture(server, 'n1', 'open', { allowsWrites: false });
+  const { request, connection } = await connectOperator(server);
   try {
-    assert.equal((await ask('xcron.open.ops.read.members')).ok, true);
-    await assert.rejects(ask('xcron.open.ops.admin.pause'), /no responders/);
+    assert.equal((await request('xcron.open.ops.read.members')).ok, true);
+    await assert.rejects(request('xcron.open.ops.admin.pause'), /no responders/);
   } finally {
     await connection.close();
     await service.close();
   }
 });
 
-test('when the server was away it is offered again', async () => {
-  const mortal = await startNatsServer();
-  const { service } = await offering(mortal, 'n1', 'back');
-  let again: NatsServer | null = null;
+test('the NATS admin service reconnects after the server restarts', async () => {
+  const firstServer = await startNatsServer();
+  const { service } = await startAdminServiceFixture(firstServer, 'n1', 'back');
+  let restartedServer: NatsServer | null = null;
   try {
-    await mortal.kill('SIGKILL');
-    again = await startNatsServer({ port: mortal.port });
-    const { ask, connection } = await operatorOf(again);
+    await firstServer.kill('SIGKILL');
+    restartedServer = await startNatsServer({ port: firstServer.port });
+    const { request, connection } = await connectOperator(restartedServer);
     await until(
       () =>
-        ask('xcron.back.ops.read.status').then(
+        request('xcron.back.ops.read.status').then(
           ({ ok }) => ok,
           () => false,
         ),
-      () => 'it is not offered again',
+      () => 'the service did not reconnect',
     );
     await connection.close();
   } finally {
     await service.close();
-    await again?.kill('SIGTERM');
+    await restartedServer?.kill('SIGTERM');
   }
 });
 
 test('set-target applies the SSRF guard to a health check', async () => {
   const validateUrl = (url: string) => (url.includes('127.0.0.1') ? 'loopback is denied' : null);
-  const { node, service } = await offering(server, 'n1', 'checked', { rules: { validateUrl } });
-  const operator = await operatorOf(server);
+  const { node, service } = await startAdminServiceFixture(server, 'n1', 'checked', { rules: { validateUrl } });
+  const operator = await connectOperator(server);
   try {
-    const set = (url: string) => operator.ask('xcron.checked.ops.admin.set-target', { url, health_check: '/up' });
+    const set = (url: string) => operator.request('xcron.checked.ops.admin.set-target', { url, health_check: '/up' });
     assert.equal((await set('http://127.0.0.1:9')).error?.code, 'callback_url_refused');
     assert.equal((await set('https://api.example')).ok, true);
     assert.deepEqual(node.healthChecks(), { 'https://api.example': 'https://api.example/up' });

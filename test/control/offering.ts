@@ -1,19 +1,24 @@
 import { connect, createInbox, type NatsConnection } from 'nats';
 import type { NatsServer } from '../../ops/scripts/nats-server.ts';
 import { systemClock } from '../../src/clock.ts';
-import { type NatsService, type NatsServiceOptions, offerOperations } from '../../src/control/nats-service.ts';
+import { type NatsService, type NatsServiceOptions, startAdminService } from '../../src/control/nats-service.ts';
 import { ERROR_CATALOGUE } from '../../src/http/answers/error-catalogue.ts';
 import { createFakeNode, type FakeNode } from '../http/fake-node.ts';
 import { until } from '../whole/serving.ts';
 
-/** Nodes in memory that offer their operations on a real nats-server, and a client that an operator might use. */
-export interface Offering {
+/**
+ * Test harness: in-memory nodes that expose their admin operations on a real nats-server, and a client that acts as an
+ * operator.
+ */
+
+/** A fake node with its NATS admin service. */
+export interface AdminServiceFixture {
   readonly node: FakeNode;
   readonly service: NatsService;
   level(): string;
 }
 
-export interface Answer {
+export interface NatsAdminResponse {
   readonly v: number;
   readonly ok: boolean;
   readonly node_id: string;
@@ -23,16 +28,16 @@ export interface Answer {
   readonly header: string;
 }
 
-export async function offering(
+export async function startAdminServiceFixture(
   server: NatsServer,
   nodeId: string,
   cluster: string,
-  more: Partial<NatsServiceOptions> = {},
-): Promise<Offering> {
+  overrides: Partial<NatsServiceOptions> = {},
+): Promise<AdminServiceFixture> {
   const node = createFakeNode();
   const events: string[] = [];
   let level = 'info';
-  const service = offerOperations({
+  const service = startAdminService({
     access: { servers: [server.url], credential: { kind: 'none' }, tls: null },
     cluster,
     nodeId,
@@ -46,14 +51,14 @@ export async function offering(
     },
     rules: { validateUrl: () => null },
     clock: systemClock,
-    offersAdmin: true,
+    allowsWrites: true,
     statusOf: (code) => ERROR_CATALOGUE[code].status,
     events: {
-      offered: () => events.push('offered'),
-      withdrawn: (why) => events.push(`withdrawn: ${why}`),
-      operated: (verb) => events.push(`operated: ${verb}`),
+      available: () => events.push('offered'),
+      unavailable: (why) => events.push(`withdrawn: ${why}`),
+      operationFinished: (operation) => events.push(`operated: ${operation}`),
     },
-    ...more,
+    ...overrides,
   });
   await until(
     () => events.includes('offered'),
@@ -62,13 +67,15 @@ export async function offering(
   return { node, service, level: () => level };
 }
 
-export async function withNodes(
+export async function withAdminNodes(
   server: NatsServer,
   cluster: string,
-  work: (nodes: readonly Offering[], operator: Operator) => Promise<void>,
+  work: (nodes: readonly AdminServiceFixture[], operator: OperatorClient) => Promise<void>,
 ): Promise<void> {
-  const nodes = await Promise.all(['n1', 'n2', 'n3'].map((nodeId) => offering(server, nodeId, cluster)));
-  const operator = await operatorOf(server);
+  const nodes = await Promise.all(
+    ['n1', 'n2', 'n3'].map((nodeId) => startAdminServiceFixture(server, nodeId, cluster)),
+  );
+  const operator = await connectOperator(server);
   try {
     await work(nodes, operator);
   } finally {
@@ -77,38 +84,38 @@ export async function withNodes(
   }
 }
 
-export interface Operator {
+export interface OperatorClient {
   readonly connection: NatsConnection;
-  ask(subject: string, body?: unknown): Promise<Answer>;
-  /** Collects the answers of all that listen, until there are `answers` of them. */
-  askAll(subject: string, answers: number, body?: unknown): Promise<readonly Record<string, unknown>[]>;
+  request(subject: string, body?: unknown): Promise<NatsAdminResponse>;
+  /** Publishes a request, and collects responses until there are `expectedCount` of them. */
+  requestAll(subject: string, expectedCount: number, body?: unknown): Promise<readonly Record<string, unknown>[]>;
 }
 
-const textOf = (body: unknown): string => (typeof body === 'string' ? body : JSON.stringify(body));
-/** Longer than a node may need to say that it does not know. */
-const ASK_MS = 15_000;
+const serializeBody = (body: unknown): string => (typeof body === 'string' ? body : JSON.stringify(body));
+/** Longer than a node may take to report an unknown outcome. */
+const REQUEST_TIMEOUT_MS = 15_000;
 
-export async function operatorOf(server: NatsServer): Promise<Operator> {
+export async function connectOperator(server: NatsServer): Promise<OperatorClient> {
   const connection = await connect({ servers: server.url });
   return {
     connection,
-    async ask(subject, body = '') {
-      const message = await connection.request(subject, textOf(body), { timeout: ASK_MS });
-      return { ...message.json<Answer>(), header: message.headers?.get('Nats-Service-Error-Code') ?? '' };
+    async request(subject, body = '') {
+      const message = await connection.request(subject, serializeBody(body), { timeout: REQUEST_TIMEOUT_MS });
+      return { ...message.json<NatsAdminResponse>(), header: message.headers?.get('Nats-Service-Error-Code') ?? '' };
     },
-    async askAll(subject, answers, body = '') {
+    async requestAll(subject, expectedCount, body = '') {
       const inbox = createInbox();
-      const heard: Record<string, unknown>[] = [];
+      const responses: Record<string, unknown>[] = [];
       const subscription = connection.subscribe(inbox, {
-        callback: (_error, message) => void heard.push(message.json()),
+        callback: (_error, message) => void responses.push(message.json()),
       });
-      connection.publish(subject, textOf(body), { reply: inbox });
+      connection.publish(subject, serializeBody(body), { reply: inbox });
       await until(
-        () => heard.length >= answers,
-        () => `${heard.length} of ${answers} answered ${subject}`,
+        () => responses.length >= expectedCount,
+        () => `${responses.length} of ${expectedCount} answered ${subject}`,
       );
       subscription.unsubscribe();
-      return heard;
+      return responses;
     },
   };
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { Compile } from 'typebox/compile';
-import { statusSchema } from '../../src/control/reading-verbs.ts';
+import { clusterStatusSchema } from '../../src/control/reading-verbs.ts';
 import { parseDuration, printDuration } from '../../src/duration.ts';
 import { healthSchema, previewSchema } from '../../src/http/answers/answer-schema.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
@@ -22,7 +22,7 @@ test('/livez returns 200 in any node state, and /readyz reports whether the node
 test('/v1/cluster returns the documented fields and matches its schema', async () => {
   const { inject } = createTestServer();
   const response = await inject('GET', '/v1/cluster');
-  assert.ok(Compile(statusSchema).Check(response.json), response.text);
+  assert.ok(Compile(clusterStatusSchema).Check(response.json), response.text);
   assert.deepEqual(Object.keys(jsonBodyOf(response)), [
     'cluster_id',
     'node_id',

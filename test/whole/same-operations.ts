@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { runHere } from '../cli/running.ts';
-import { type Operator, operatorOf } from '../control/offering.ts';
+import { connectOperator, type OperatorClient } from '../control/offering.ts';
 import type { NatsCluster } from './nats-cluster.ts';
 import { until } from './serving.ts';
 
@@ -11,7 +11,7 @@ import { until } from './serving.ts';
  */
 
 let cluster: NatsCluster;
-let operator: Operator;
+let operator: OperatorClient;
 
 type Input = Readonly<Record<string, unknown>>;
 interface ServedNode {
@@ -25,7 +25,7 @@ type Door = (verb: string, input: Input) => Promise<string>;
 const overNats: Door = async (verb, input) => {
   const node = typeof input.node === 'string' ? `node.${input.node}.` : '';
   const { node: _, ...body } = input;
-  const { ok, error } = await operator.ask(`xcron.demo.ops.admin.${node}${verb}`, body);
+  const { ok, error } = await operator.request(`xcron.demo.ops.admin.${node}${verb}`, body);
   return ok ? 'done' : (error?.code ?? 'no code');
 };
 
@@ -88,7 +88,7 @@ async function otherThanLeader(): Promise<string> {
 export function sameOperations(given: () => NatsCluster): void {
   before(async () => {
     cluster = given();
-    operator = await operatorOf(cluster.nats);
+    operator = await connectOperator(cluster.nats);
     // A node opens another connection for its operations, a moment after it is ready.
     await until(
       () => [...cluster.nodes.values()].every(({ output }) => output().includes('operations are offered over NATS')),
@@ -139,7 +139,7 @@ export function sameOperations(given: () => NatsCluster): void {
     let seen: readonly (ServedNode | undefined)[] = [];
     await until(
       async () => {
-        const stats = await operator.askAll('$SRV.STATS.xcron', 3);
+        const stats = await operator.requestAll('$SRV.STATS.xcron', 3);
         seen = stats.map(({ endpoints }) => (endpoints as { readonly data: ServedNode }[])[0]?.data);
         const leaders = seen.filter((data) => data?.role === 'leader').map((data) => data?.node_id);
         const terms = new Set(seen.map((data) => data?.term));
@@ -153,7 +153,7 @@ export function sameOperations(given: () => NatsCluster): void {
   test('what was asked for, and what came of it, is told by every node', async () => {
     type Audit = readonly Readonly<Record<string, string | null>>[];
     const read = async (): Promise<readonly Audit[]> =>
-      (await operator.askAll('xcron.demo.ops.read.all.audit', 3)).map(
+      (await operator.requestAll('xcron.demo.ops.read.all.audit', 3)).map(
         ({ result }) => (result as { readonly items: Audit }).items,
       );
     for (const items of await read()) {

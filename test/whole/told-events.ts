@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { runHere, start } from '../cli/running.ts';
-import { type Operator, operatorOf } from '../control/offering.ts';
+import { connectOperator, type OperatorClient } from '../control/offering.ts';
 import { createTask, readJson, YEARLY } from './client.ts';
 import type { NatsCluster } from './nats-cluster.ts';
 import { until } from './serving.ts';
@@ -9,7 +9,7 @@ import { until } from './serving.ts';
 /** The events of a cluster of real processes, read from any node with the command line, and over NATS. */
 
 let cluster: NatsCluster;
-let operator: Operator;
+let operator: OperatorClient;
 interface Told {
   readonly id: string;
   readonly kind: string;
@@ -49,7 +49,7 @@ async function createdSeenBy(nodeIds: readonly string[]): Promise<number> {
 export function toldEvents(given: () => NatsCluster): void {
   before(async () => {
     cluster = given();
-    operator = await operatorOf(cluster.nats);
+    operator = await connectOperator(cluster.nats);
   });
   after(() => operator.connection.close());
 

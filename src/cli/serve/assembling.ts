@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Logger } from 'pino';
 import { type Clock, systemClock } from '../../clock.ts';
-import type { EventPublication } from '../../control/nats-events.ts';
+import type { NatsEventPublisher } from '../../control/nats-events.ts';
 import type { NatsService } from '../../control/nats-service.ts';
 import type { HostControls } from '../../control/verb.ts';
 import { ERROR_CATALOGUE } from '../../http/answers/error-catalogue.ts';
@@ -275,14 +275,14 @@ async function offerOverNats(
   version: string,
   log: Logger,
 ): Promise<NatsService> {
-  const { offerOperations } = await import('../../control/nats-service.ts');
-  const offersAdmin = isAdminSafe(values);
-  if (!offersAdmin) {
+  const { startAdminService } = await import('../../control/nats-service.ts');
+  const allowsWrites = isAdminSafe(values);
+  if (!allowsWrites) {
     log.info(
       'over NATS, this cluster can only be inspected, because its NATS servers do not authenticate clients; use HTTP or xcron cluster to operate it',
     );
   }
-  return offerOperations({
+  return startAdminService({
     access,
     rules,
     cluster: values.cluster,
@@ -291,12 +291,12 @@ async function offerOverNats(
     node,
     host,
     clock: systemClock,
-    offersAdmin,
+    allowsWrites,
     statusOf: (code) => ERROR_CATALOGUE[code].status,
     events: {
-      offered: () => log.info('operations are offered over NATS'),
-      withdrawn: (why) => log.warn({ why }, 'operations are currently not offered over NATS'),
-      operated: (verb, outcome) =>
+      available: () => log.info('operations are offered over NATS'),
+      unavailable: (why) => log.warn({ why }, 'operations are currently not offered over NATS'),
+      operationFinished: (verb, outcome) =>
         log.info({ verb, by: 'nats', outcome: outcome.ok ? 'done' : outcome.error.code }, 'an operation was requested'),
     },
   });
@@ -308,10 +308,10 @@ async function publishOverNats(
   values: SettingValues,
   { access }: PeeringSettings,
   log: Logger,
-): Promise<EventPublication | null> {
+): Promise<NatsEventPublisher | null> {
   if (!values.natsEvents) return null;
-  const { publishEvents } = await import('../../control/nats-events.ts');
-  return publishEvents({
+  const { startEventPublisher } = await import('../../control/nats-events.ts');
+  return startEventPublisher({
     access,
     cluster: values.cluster,
     nodeId: values.nodeId,
@@ -319,8 +319,8 @@ async function publishOverNats(
     clock: systemClock,
     events: {
       connected: () => log.info('events are published over NATS while this node leads'),
-      withdrawn: (why) => log.warn({ why }, 'events are currently not published over NATS'),
-      leftOut: (kind, bytes, bytesMax) =>
+      unavailable: (why) => log.warn({ why }, 'events are currently not published over NATS'),
+      oversized: (kind, bytes, bytesMax) =>
         log.warn(
           { kind, bytes, bytes_max: bytesMax },
           'an event is too long for the NATS server; only /v1/events has it',

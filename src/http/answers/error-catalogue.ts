@@ -1,4 +1,4 @@
-import type { ControlErrorCode } from '../../control/verb.ts';
+import type { AdminErrorCode } from '../../control/verb.ts';
 import type { UnavailableReason } from '../../node/api.ts';
 import type { RefusalCode } from '../../tasks/command.ts';
 import { ADMIN_OPERATION_ERRORS, type ErrorCatalogueEntry } from './operation-errors.ts';
@@ -9,7 +9,7 @@ import { TASK_ERRORS } from './task-errors.ts';
  * `number` (original API), so both are stable. `docs/errors.md` is generated from this file.
  */
 
-export type ErrorCode = RefusalCode | UnavailableReason | ControlErrorCode | RequestErrorCode;
+export type ErrorCode = RefusalCode | UnavailableReason | AdminErrorCode | RequestErrorCode;
 
 type RequestErrorCode =
   | 'json_malformed'

@@ -1,4 +1,4 @@
-import type { ControlErrorCode } from '../../control/verb.ts';
+import type { AdminErrorCode } from '../../control/verb.ts';
 import type { UnavailableReason } from '../../node/api.ts';
 import type { RefusalCode } from '../../tasks/command.ts';
 
@@ -16,7 +16,7 @@ export interface ErrorCatalogueEntry {
 
 /** The error codes specific to admin operations, plus `feature_level_too_low`. */
 type OperationErrorCode = Exclude<
-  ControlErrorCode,
+  AdminErrorCode,
   | Exclude<RefusalCode, 'feature_level_too_low'>
   | UnavailableReason
   | 'outcome_unknown'

@@ -1,7 +1,7 @@
 import { type TObject, type TSchema, Type } from 'typebox';
-import { statusJson, statusSchema } from '../../control/reading-verbs.ts';
-import type { ControlError, Verb, VerbInput } from '../../control/verb.ts';
-import { VERBS } from '../../control/verbs.ts';
+import { clusterStatusSchema, toClusterStatusJson } from '../../control/reading-verbs.ts';
+import type { AdminError, AdminInput, AdminOperation } from '../../control/verb.ts';
+import { ADMIN_OPERATIONS } from '../../control/verbs.ts';
 import { ok, type Result } from '../../result.ts';
 import type { CommandId } from '../../tasks/command.ts';
 import { COMMAND_RESULT_RETENTION_MS } from '../../tasks/limits.ts';
@@ -17,9 +17,9 @@ const readCluster: ApiRoute = {
   method: 'GET',
   path: '/v1/cluster',
   summary: 'Read the state of the cluster, as this node sees it',
-  success: { status: 200, description: 'The cluster.', schema: statusSchema },
+  success: { status: 200, description: 'The cluster.', schema: clusterStatusSchema },
   errors: [],
-  handle: (_request, { node, host }) => ({ status: 200, body: JSON.stringify(statusJson(node, host)) }),
+  handle: (_request, { node, host }) => ({ status: 200, body: JSON.stringify(toClusterStatusJson(node, host)) }),
 };
 
 /**
@@ -32,7 +32,7 @@ const ADMIN_IDEMPOTENCY_HEADER: HeaderParameter = {
   form: idempotencyKeyFormat(),
 };
 
-export function createAdminRoute(operation: Verb): ApiRoute {
+export function createAdminRoute(operation: AdminOperation): ApiRoute {
   const { name, access, summary, input, output, errors } = operation;
   const isRead = access === 'read';
   const hasInput = Object.keys(input.properties).length > 0;
@@ -42,7 +42,7 @@ export function createAdminRoute(operation: Verb): ApiRoute {
     path: `/v1/cluster/${name}`,
     summary,
     role: operation.role ?? (isRead ? 'viewer' : 'operator'),
-    ...(operation.ofAllTasks === true ? { coversAllTasks: true as const } : {}),
+    ...(operation.exposesAllTasks === true ? { coversAllTasks: true as const } : {}),
     ...(isRead
       ? hasInput
         ? { query: toQuerySchema(input) }
@@ -51,17 +51,17 @@ export function createAdminRoute(operation: Verb): ApiRoute {
     ...(isRead || needsBody(input) ? {} : { bodyOptional: true as const }),
     success: {
       status: 200,
-      description: operation.answer ?? (isRead ? 'The current state.' : 'The operation is done.'),
+      description: operation.successDescription ?? (isRead ? 'The current state.' : 'The operation is done.'),
       schema: output,
     },
     errors: isRead ? errors : [...errors, 'idempotency_key_refused'],
     async handle(request, { node, requestContext, host, rules }) {
       const requestId = isRead ? ok(null) : requestIdOf(request, operation);
       if (!requestId.ok) return requestId.error;
-      const inputValues = isRead ? parseQueryInput(request.query, input) : ((request.json?.value ?? {}) as VerbInput);
+      const inputValues = isRead ? parseQueryInput(request.query, input) : ((request.json?.value ?? {}) as AdminInput);
       const outcome = await operation.run(inputValues, {
         node,
-        asked: requestContext,
+        requestContext,
         host,
         rules,
         requestId: requestId.value,
@@ -71,14 +71,14 @@ export function createAdminRoute(operation: Verb): ApiRoute {
   };
 }
 
-function requestIdOf({ headers, json }: ApiRequest, { name }: Verb): Result<CommandId | null, ApiError> {
+function requestIdOf({ headers, json }: ApiRequest, { name }: AdminOperation): Result<CommandId | null, ApiError> {
   const key = parseIdempotencyKey(headers['idempotency-key'], `POST /v1/cluster/${name}`, json?.text ?? '');
   if (!key.ok) return key;
   // The id includes the fingerprint, so the same key with a different request is a different operation.
   return ok(key.value === null ? null : (`key/${key.value.fingerprint}/${key.value.key}` as CommandId));
 }
 
-function toApiError({ code, detail, retryAfterMs, taskId }: ControlError): ApiError {
+function toApiError({ code, detail, retryAfterMs, taskId }: AdminError): ApiError {
   if (code === 'outcome_unknown') return { ...outcomeUnknownError(taskId ?? null), detail };
   if (retryAfterMs === undefined) return apiError(code, detail);
   return { ...unavailableError('no_leader', retryAfterMs), code, detail: ERROR_CATALOGUE[code].meaning };
@@ -98,7 +98,7 @@ function toQuerySchema(input: TObject): TSchema {
   return Type.Object(Object.fromEntries(texts), { additionalProperties: false });
 }
 
-function parseQueryInput(query: Readonly<Record<string, string>>, input: TObject): VerbInput {
+function parseQueryInput(query: Readonly<Record<string, string>>, input: TObject): AdminInput {
   const bounds = input.properties as Readonly<Record<string, { readonly maximum?: number } | undefined>>;
   const numbers = Object.entries(query).map(([name, text]) => {
     const max = bounds[name]?.maximum;
@@ -109,5 +109,5 @@ function parseQueryInput(query: Readonly<Record<string, string>>, input: TObject
 
 export const clusterRoutes: readonly ApiRoute[] = [
   readCluster,
-  ...VERBS.filter(({ name }) => name !== 'status').map(createAdminRoute),
+  ...ADMIN_OPERATIONS.filter(({ name }) => name !== 'status').map(createAdminRoute),
 ];

@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { traceHeader } from '../../control/reading-verbs.ts';
+import { createTraceHeader } from '../../control/reading-verbs.ts';
 import type { TraceCursor, TraceSpan } from '../../node/log/tracing.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { merged } from '../../trace/merging.ts';
@@ -84,7 +84,7 @@ export const clusterTraceRoute: ApiRoute = {
       return { node_id: nodeId, answered: page !== null, skipped, restarted };
     });
     const items = merged(pages.map((page) => page?.lines ?? []));
-    const header = traceHeader(node, nodeIds);
+    const header = createTraceHeader(node, nodeIds);
     return { status: 200, body: JSON.stringify({ header, cursor: formatCursor(positions), nodes, items }) };
   },
 };

@@ -5,7 +5,7 @@ import { Agent, getGlobalDispatcher, setGlobalDispatcher } from 'undici';
 import { createApiClient } from '../../../src/cli/client/api-client.ts';
 import { addClusterCommands } from '../../../src/cli/cluster/cluster-commands.ts';
 import { FollowedServers } from '../../../src/cli/cluster/events.ts';
-import { VERBS } from '../../../src/control/verbs.ts';
+import { ADMIN_OPERATIONS } from '../../../src/control/verbs.ts';
 import { createSelfSigned } from '../../dispatch/self-signed.ts';
 import { type FakeAnswer, fakeNode, problem, runHere } from '../running.ts';
 
@@ -18,7 +18,7 @@ test('there is a command for each verb, and a verb for each command', () => {
   // These are `xcron target set`, `list` and `retry`.
   assert.deepEqual(
     [...commands, 'set-target', 'targets', 'retry-target'].toSorted(),
-    VERBS.map(({ name }) => name).toSorted(),
+    ADMIN_OPERATIONS.map(({ name }) => name).toSorted(),
   );
 });
 

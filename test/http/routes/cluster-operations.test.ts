@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Compile } from 'typebox/compile';
-import { VERBS } from '../../../src/control/verbs.ts';
+import { ADMIN_OPERATIONS } from '../../../src/control/verbs.ts';
 import { assertProblem, createTestServer, jsonBodyOf } from '../serving.ts';
 
 const pathOf = (name: string): string => `/v1/cluster/${name}`;
@@ -22,7 +22,7 @@ test('admin routes return responses that match their output schemas', async () =
     'retry-target': { url: 'https://api.example' },
   };
   const refused = new Set(['remove', 'restore', 'backup', 'run-task']);
-  for (const { name, access, output } of VERBS) {
+  for (const { name, access, output } of ADMIN_OPERATIONS) {
     if (name === 'status' || refused.has(name)) continue;
     const response = await inject(
       access === 'read' ? 'GET' : 'POST',

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Compile } from 'typebox/compile';
 import type { TargetList } from '../../../src/client/types.ts';
-import { listTargets } from '../../../src/control/target-verbs.ts';
+import { listTargetsOperation } from '../../../src/control/target-verbs.ts';
 import type { AttemptResult } from '../../../src/node/due/target-health.ts';
 import { DOWN_FAILURES, TARGET_LIST_BYTES_MAX, TARGET_LIST_MAX } from '../../../src/node/limits.ts';
 import { estimateJsonBytes } from '../../../src/node/log/peer-notes.ts';
@@ -72,7 +72,7 @@ test('/v1/targets is truncated when there are too many targets or their names ar
 
 async function readTargets({ inject }: TestServer): Promise<TargetList> {
   const { json, text } = await inject('GET', '/v1/targets');
-  assert.ok(Compile(listTargets.output).Check(json), text.slice(0, 1_000));
+  assert.ok(Compile(listTargetsOperation.output).Check(json), text.slice(0, 1_000));
   return json as TargetList;
 }
 

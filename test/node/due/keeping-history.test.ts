@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { recordInWords } from '../../../src/control/history-verb.ts';
+import { describeClusterRecord } from '../../../src/control/history-verb.ts';
 import { HistoryRecorder, type HistoryRecorderOptions } from '../../../src/node/due/keeping-history.ts';
 import { MEMBER_UNRESPONSIVE_AFTER_MS, PRESENCE_POLL_INTERVAL_MS } from '../../../src/node/limits.ts';
 import type { ProposeOutcome } from '../../../src/node/log/proposal-queue.ts';
@@ -81,7 +81,7 @@ function createLeader(...names: readonly string[]) {
       }
       const records = scenario.state.meta().history ?? [];
       const descriptions = records.slice(seenCount).map((record) => {
-        const { what, why } = recordInWords(record);
+        const { what, why } = describeClusterRecord(record);
         return why === null ? what : `${what}: ${why}`;
       });
       seenCount = records.length;
