@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { runHere } from '../../test/cli/running.ts';
+import { runCliInProcess } from '../../test/cli/running.ts';
 import { simulate } from '../../test/sim/simulate.ts';
 import { openBrowser, openPage } from '../../test/ui/browser.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
@@ -12,7 +12,7 @@ import { removeOwn } from '../scripts/remove-own.mjs';
 test('printed into a file, the debugger opens a trace from a disk, with no server and nothing else', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-alone-'));
   t.after(() => removeOwn(folder));
-  const { code, out } = await runHere(['debug', 'page']);
+  const { code, out } = await runCliInProcess(['debug', 'page']);
   assert.equal(code, 0);
   const file = join(folder, 'debugger.html');
   writeFileSync(file, out);

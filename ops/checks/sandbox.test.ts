@@ -6,7 +6,7 @@ import { after, before, describe, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import type { Browser, Page } from 'playwright-core';
 import { READY_STORIES } from '../../src/ui/sandbox/ready-stories.ts';
-import { runHere } from '../../test/cli/running.ts';
+import { runCliInProcess } from '../../test/cli/running.ts';
 import { assertAccessible } from '../../test/ui/accessible.ts';
 import { openBrowser, openPage } from '../../test/ui/browser.ts';
 import { type Serving, serve } from '../../test/whole/serving.ts';
@@ -116,7 +116,7 @@ describe('the sandbox', () => {
   });
 
   test('printed into a file, it runs from a disk, with no server and nothing else', async (t) => {
-    const { code, out } = await runHere(['debug', 'sandbox']);
+    const { code, out } = await runCliInProcess(['debug', 'sandbox']);
     assert.equal(code, 0);
     const file = join(folder, 'sandbox.html');
     writeFileSync(file, out);

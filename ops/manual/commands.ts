@@ -1,11 +1,11 @@
 import type { Command, Option } from 'commander';
 import { buildProgram } from '../../src/cli/program.ts';
-import { flagOf, SETTING_NAMES } from '../../src/cli/serve/settings.ts';
+import { cliFlagOf, SETTING_NAMES } from '../../src/cli/serve/settings.ts';
 import { code, sentence, table } from './markdown.ts';
 
 /** Options that are described once, at the top of the page, as are those that a variable stands for. */
 const COMMON_FLAGS: ReadonlySet<string> = new Set(['--server', '--api-token-file', '--json', '--help']);
-const SETTING_FLAGS: ReadonlySet<string> = new Set(SETTING_NAMES.map(flagOf));
+const SETTING_FLAGS: ReadonlySet<string> = new Set(SETTING_NAMES.map(cliFlagOf));
 
 /**
  * The text of `--help`, with a section for each group of commands, and for each command that has options of its own.
@@ -34,7 +34,7 @@ function sectionsOf(command: Command, path: string): readonly string[] {
 const hasMore = (command: Command): boolean =>
   ownOptions(command).length > 0 || command.registeredArguments.some(({ required }) => !required);
 
-const takesSettings = (command: Command): boolean => command.options.some(({ long }) => long === flagOf('httpPort'));
+const takesSettings = (command: Command): boolean => command.options.some(({ long }) => long === cliFlagOf('httpPort'));
 
 function ownOptions(command: Command): readonly Option[] {
   const isSetting = takesSettings(command) ? SETTING_FLAGS : new Set<string>();

@@ -1,4 +1,11 @@
-import { flagOf, isSecret, SETTING_NAMES, settingOf, valueInWords, variableOf } from '../../src/cli/serve/settings.ts';
+import {
+  cliFlagOf,
+  envVariableOf,
+  formatSettingValue,
+  getSetting,
+  isSecretSetting,
+  SETTING_NAMES,
+} from '../../src/cli/serve/settings.ts';
 import { code, sentence, table } from './markdown.ts';
 
 const SAID_BY_THE_MEANING: ReadonlySet<string> = new Set(['PATH', 'true|false']);
@@ -6,11 +13,11 @@ const SAID_BY_THE_MEANING: ReadonlySet<string> = new Set(['PATH', 'true|false'])
 /** A row for each setting, in the order of `xcron serve --help`. */
 export function settingsTable(): string {
   const rows = SETTING_NAMES.map((name) => {
-    const { placeholder, allowed, fallback, help } = settingOf(name);
+    const { placeholder, allowed, fallback, help } = getSetting(name);
     // Secrets have no flag.
-    const names = isSecret(name) ? [variableOf(name)] : [flagOf(name), variableOf(name)];
+    const names = isSecretSetting(name) ? [envVariableOf(name)] : [cliFlagOf(name), envVariableOf(name)];
     const more = SAID_BY_THE_MEANING.has(placeholder) ? '' : ` Allowed: ${allowed}.`;
-    const shown = valueInWords(name, fallback);
+    const shown = formatSettingValue(name, fallback);
     const standard = /^\(.*\)$/.test(shown) ? '' : code(shown);
     return [names.map(code).join(' '), `${sentence(help)}${more}`, standard];
   });

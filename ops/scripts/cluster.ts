@@ -13,7 +13,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { commandLine, ensureBuilt } from '../../src/cli/launch/build.mjs';
 import { nodeFlags } from '../../src/cli/launch/runtime.mjs';
-import { lineForPerson } from '../../src/cli/serve/node-log.ts';
+import { prettyPrintLogLine } from '../../src/cli/serve/node-log.ts';
 import { readFlags, USAGE } from './cluster-flags.ts';
 import { type NatsServer, startNatsServer } from './nats-server.ts';
 import { ensureSystemTools, NATS_SERVER, thisMachine } from './system-tools.ts';
@@ -60,7 +60,7 @@ function startNode(node: DevNode, natsUrl: string): ChildProcess {
   // Shows only the log, from stderr. What a node prints to stdout are the first steps with a single node, not with a
   // cluster.
   createInterface({ input: child.stderr as NodeJS.ReadableStream }).on('line', (line) =>
-    say(nodeId, line.startsWith('{') ? lineForPerson(line) : line),
+    say(nodeId, line.startsWith('{') ? prettyPrintLogLine(line) : line),
   );
   (child.stdout as NodeJS.ReadableStream).resume();
   writeFileSync(pidFileOf(nodeId), `${child.pid}\n`);

@@ -10,7 +10,7 @@ import { gzipSync } from 'node:zlib';
 import { openStateFileReadOnly } from '../../src/store/state/projection-file.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
-import { runHere } from '../../test/cli/running.ts';
+import { runCliInProcess } from '../../test/cli/running.ts';
 import { createTask, readJson } from '../../test/whole/client.ts';
 import { type Serving, serve, until } from '../../test/whole/serving.ts';
 import { startNatsServer } from './nats-server.ts';
@@ -127,7 +127,7 @@ async function recordOutage(): Promise<void> {
 }
 
 async function xcron(...args: readonly string[]): Promise<void> {
-  const { code, err } = await runHere(args);
+  const { code, err } = await runCliInProcess(args);
   if (code !== 0) throw new Error(err);
 }
 

@@ -1,28 +1,28 @@
 import type { Terminal } from './terminal.ts';
 
-/** The input of a command: the caller's terminal and environment. */
-export interface Asked {
+/** The context in which a CLI command runs: the terminal and the environment variables. */
+export interface CommandContext {
   readonly terminal: Terminal;
   readonly environment: Readonly<Record<string, string | undefined>>;
 }
 
 /**
- * A command. It imports its heavy packages (fastify, better-sqlite3, undici) itself, so that `--help` and `task` start
- * without them.
+ * The handler of a CLI command. Each handler imports heavy packages (fastify, better-sqlite3, undici) lazily, so that
+ * `--help` and `task` start without loading them.
  */
-export type Action = (asked: Asked) => Promise<ExitCode>;
-/** Runs an action and keeps its exit code, because commander discards what actions return. */
-export type Run = (action: Action) => Promise<void>;
+export type CommandAction = (context: CommandContext) => Promise<ExitCode>;
+/** Runs a command handler and stores its exit code, because commander discards the return value of an action. */
+export type ActionRunner = (action: CommandAction) => Promise<void>;
 
-/** The exit codes. Scripts rely on them, so they are never renumbered. */
+/** The exit codes of the CLI. Scripts rely on them, so they must never be renumbered. */
 export const EXIT = {
   done: 0,
   refused: 1,
-  /** A wrong flag or argument, environment variable or configuration file. */
+  /** An invalid flag, argument, environment variable or configuration file. */
   usage: 2,
-  /** No node answers, or the cluster has no leader. Nothing was done. */
+  /** No node is reachable, or the cluster has no leader. The request was not executed. */
   unavailable: 3,
-  /** The request may or may not have been carried out. */
+  /** The outcome is unknown: the request may or may not have been executed. */
   unknown: 4,
   /** EX_SOFTWARE of sysexits(3). */
   invariantBroken: 70,
@@ -32,6 +32,6 @@ export const EXIT = {
 
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 
-export const EXIT_CODES_IN_WORDS = `Exit codes:
+export const EXIT_CODES_HELP = `Exit codes:
   0 done · 1 refused · 2 usage or configuration · 3 no node or no leader
   4 outcome unknown · 70 invariant broken · 74 storage`;

@@ -1,11 +1,14 @@
 import { createReadStream } from 'node:fs';
 import { decodeText } from '../decoded-text.ts';
 import { ok, type Result, refused } from '../result.ts';
-import { printable } from './terminal.ts';
+import { toPrintable } from './terminal.ts';
 
-/** Reads a file, or standard input for `-`. Bytes that cannot be decoded become `UNDECODED`; the caller refuses them. */
-export async function readTextBounded(file: string, bytesMax: number): Promise<Result<string, string>> {
-  const name = file === '-' ? 'standard input' : printable(file);
+/**
+ * Reads a text file of at most `bytesMax` bytes, or standard input for `-`. Invalid byte sequences become `UNDECODED`,
+ * which the caller must reject.
+ */
+export async function readTextFileWithLimit(file: string, bytesMax: number): Promise<Result<string, string>> {
+  const name = file === '-' ? 'standard input' : toPrintable(file);
   const chunks: Buffer[] = [];
   let bytes = 0;
   try {
@@ -15,7 +18,7 @@ export async function readTextBounded(file: string, bytesMax: number): Promise<R
       chunks.push(chunk);
     }
   } catch (error) {
-    return refused(`${name} cannot be read: ${printable(error instanceof Error ? error.message : String(error))}`);
+    return refused(`${name} cannot be read: ${toPrintable(error instanceof Error ? error.message : String(error))}`);
   }
   return ok(decodeText(Buffer.concat(chunks)));
 }

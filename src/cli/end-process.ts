@@ -1,14 +1,18 @@
 import type { ExitCode } from './action.ts';
 import type { Terminal } from './terminal.ts';
 
-/** Under npm, a single Ctrl-C reaches a process twice within milliseconds. A person needs longer to press it again. */
-const ONE_STOP_MS = 1_000;
+/**
+ * Signals within this window count as one. Under npm, a single Ctrl-C reaches the process twice within milliseconds,
+ * whereas a user needs longer to press it again.
+ */
+const SIGNAL_DEBOUNCE_MS = 1_000;
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /**
- * Resolves at the first signal to stop. `again` is called for a later signal, unless it comes from the same key press.
+ * Resolves on the first stop signal. Later signals call `onRepeatedSignal`, except for duplicates of the same key
+ * press.
  */
-export function stopAsked(again?: () => void): Promise<NodeJS.Signals> {
+export function waitForStopSignal(onRepeatedSignal?: () => void): Promise<NodeJS.Signals> {
   return new Promise((resolve) => {
     let firstAtMs: number | null = null;
     const onSignal = (signal: NodeJS.Signals): void => {
@@ -16,43 +20,43 @@ export function stopAsked(again?: () => void): Promise<NodeJS.Signals> {
       if (firstAtMs === null) {
         firstAtMs = nowMs;
         resolve(signal);
-      } else if (nowMs - firstAtMs >= ONE_STOP_MS) again?.();
+      } else if (nowMs - firstAtMs >= SIGNAL_DEBOUNCE_MS) onRepeatedSignal?.();
     };
     for (const signal of SIGNALS) process.on(signal, onSignal);
   });
 }
 
 /**
- * For commands that print until they are stopped. They also end when nobody reads their output any more. `again` is
- * called for a later signal.
+ * Resolves on the first stop signal, or when the reader closes standard output. Used by commands that stream output
+ * until they are stopped. Later signals call `onRepeatedSignal`.
  */
-export function endOfPrinting({ unread }: Terminal, again?: () => void): Promise<unknown> {
-  const isUnread = new Promise<void>((resolve) => {
-    unread.addEventListener('abort', () => resolve(), { once: true });
+export function waitForStopOrClosedPipe({ stdoutClosed }: Terminal, onRepeatedSignal?: () => void): Promise<unknown> {
+  const pipeClosed = new Promise<void>((resolve) => {
+    stdoutClosed.addEventListener('abort', () => resolve(), { once: true });
   });
-  return Promise.race([stopAsked(again), isUnread]);
+  return Promise.race([waitForStopSignal(onRepeatedSignal), pipeClosed]);
 }
 
-const LEFT_OPEN_MS = 500;
+const FORCED_EXIT_DELAY_MS = 500;
 
 /**
- * Call this when everything of ours is closed. A connection attempt to a NATS server, a DNS lookup, or whatever an
- * unexpected error has left open may still be pending, and it must not keep the process alive.
+ * Forces the process to exit after a short delay. Call this after xcron has closed its own resources: a pending NATS
+ * connection attempt, a DNS lookup or a handle leaked by an unexpected error must not keep the process alive.
  */
-export function endWhateverIsOpen(code: ExitCode): void {
-  setTimeout(() => endProcess(code), LEFT_OPEN_MS).unref();
+export function scheduleForcedExit(code: ExitCode): void {
+  setTimeout(() => exitImmediately(code), FORCED_EXIT_DELAY_MS).unref();
 }
 
-/** Requests that run in the threads of libuv. */
-const IN_THREADS = /^(?:GetAddrInfo|GetNameInfo|FS)Req/;
+/** Matches the types of active resources that run in the libuv thread pool. */
+const THREAD_POOL_REQUEST = /^(?:GetAddrInfo|GetNameInfo|FS)Req/;
 
 /**
- * Ends this process immediately. `process.exit` waits for the threads of libuv, and their work cannot be cancelled:
- * looking up a name takes 10 s and more if its DNS servers are silent, and a file on a lost network drive may block for
- * ever. Replacing the process by another program ends all threads at once.
+ * Exits the process immediately. `process.exit` waits for the libuv thread pool, whose work cannot be cancelled: a DNS
+ * lookup takes 10 s or more if the servers do not respond, and a file on a disconnected network drive may block
+ * forever. Replacing the process image with `execve` terminates all threads at once.
  */
-export function endProcess(code: ExitCode): never {
-  if (process.getActiveResourcesInfo().some((resource) => IN_THREADS.test(resource))) {
+export function exitImmediately(code: ExitCode): never {
+  if (process.getActiveResourcesInfo().some((resource) => THREAD_POOL_REQUEST.test(resource))) {
     process.execve?.(process.execPath, [process.execPath, '--eval', `process.exit(${code})`], {});
   }
   process.exit(code);

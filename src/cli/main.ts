@@ -1,5 +1,5 @@
 import { EXIT } from './action.ts';
-import { endWhateverIsOpen } from './end-process.ts';
+import { scheduleForcedExit } from './end-process.ts';
 import { runCommandLine } from './program.ts';
 import { openProcessTerminal } from './terminal.ts';
 
@@ -9,8 +9,8 @@ try {
     environment: process.env,
   });
 } catch (error) {
-  // An error that no command expected. The code is not 1, because scripts read 1 as a refusal.
+  // An unexpected error. The exit code is not 1, because scripts interpret 1 as a rejected request.
   process.stderr.write(`xcron: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}\n`);
   process.exitCode = EXIT.invariantBroken;
-  endWhateverIsOpen(EXIT.invariantBroken);
+  scheduleForcedExit(EXIT.invariantBroken);
 }

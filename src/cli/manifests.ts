@@ -1,44 +1,48 @@
 import { UNDECODED } from '../decoded-text.ts';
 import { ok, type Result, refused } from '../result.ts';
-import { withoutFences } from './apply/pasted-yaml.ts';
-import { member, text } from './client/task-answer.ts';
-import { jsonFault, readValue, readYamlText, type TextFault } from './yaml-text.ts';
+import { stripCodeFences } from './apply/pasted-yaml.ts';
+import { getField, getText } from './client/task-answer.ts';
+import { describeJsonError, documentToValue, parseYamlText, type TextSyntaxError } from './yaml-text.ts';
 
-/** An object of Kubernetes, as YAML or JSON has it. */
-export interface Manifest {
+/** A Kubernetes object, parsed from YAML or JSON. */
+export interface KubernetesManifest {
   readonly value: unknown;
-  /** The line of a field, or of what is there on the way to it. */
+  /** Returns the line number of a field, or of its nearest ancestor if the field is missing. */
   readonly lineOf: (...path: readonly string[]) => number;
 }
 
-/** Reads all documents of a text. Those of the kind List, which `kubectl get` prints, are taken apart. */
-export function readManifests(given: string): Result<readonly Manifest[], TextFault> {
-  const undecodedAt = given.indexOf(UNDECODED);
+/**
+ * Parses all documents in a YAML or JSON text. A document of kind List, as printed by `kubectl get`, is expanded into
+ * its items.
+ */
+export function parseKubernetesManifests(source: string): Result<readonly KubernetesManifest[], TextSyntaxError> {
+  const undecodedAt = source.indexOf(UNDECODED);
   if (undecodedAt >= 0) {
-    const line = given.slice(0, undecodedAt).split('\n').length;
-    return refused({ line, what: 'this is not UTF-8: save the file as UTF-8' });
+    const line = source.slice(0, undecodedAt).split('\n').length;
+    return refused({ line, message: 'this is not UTF-8: save the file as UTF-8' });
   }
-  const written = withoutFences(given);
-  const fault = /^\s*\{/.test(written) ? jsonFault(written) : null;
-  if (fault !== null) return refused({ line: fault.line, what: `this is not JSON: ${fault.what}` });
-  const read = readYamlText(written);
+  const unfenced = stripCodeFences(source);
+  const syntaxError = /^\s*\{/.test(unfenced) ? describeJsonError(unfenced) : null;
+  if (syntaxError !== null)
+    return refused({ line: syntaxError.line, message: `this is not JSON: ${syntaxError.message}` });
+  const read = parseYamlText(unfenced);
   if (!read.ok) return read;
   const { documents, lineAt } = read.value;
-  const manifests: Manifest[] = [];
+  const manifests: KubernetesManifest[] = [];
   for (const document of documents) {
-    const value = readValue(document);
-    if (!value.ok) return refused({ line: 1, what: value.error });
-    manifests.push(...itemsOf({ value: value.value, lineOf: (...path) => lineAt(document.contents, path) }));
+    const value = documentToValue(document);
+    if (!value.ok) return refused({ line: 1, message: value.error });
+    manifests.push(...expandList({ value: value.value, lineOf: (...path) => lineAt(document.contents, path) }));
   }
   return ok(manifests);
 }
 
-function itemsOf(manifest: Manifest): readonly Manifest[] {
-  const items = member(manifest.value, 'items');
-  const [, kind] = /^(.*)List$/.exec(text(manifest.value, 'kind')) ?? [];
+function expandList(manifest: KubernetesManifest): readonly KubernetesManifest[] {
+  const items = getField(manifest.value, 'items');
+  const [, kind] = /^(.*)List$/.exec(getText(manifest.value, 'kind')) ?? [];
   if (kind === undefined || !Array.isArray(items)) return [manifest];
   return items.map((item: object | null, at) => ({
-    // The API itself names the kind of the items only once.
+    // The Kubernetes API states the kind only once, on the list (such as CronJobList), and not on each item.
     value: kind === '' ? item : { kind, ...item },
     lineOf: (...path) => manifest.lineOf('items', String(at), ...path),
   }));

@@ -1,5 +1,5 @@
 import { Command, CommanderError, type ErrorOptions, type ParseOptionsResult } from 'commander';
-import { type Asked, EXIT, EXIT_CODES_IN_WORDS, type ExitCode, type Run } from './action.ts';
+import { type ActionRunner, type CommandContext, EXIT, EXIT_CODES_HELP, type ExitCode } from './action.ts';
 import { addApplyCommands } from './apply/apply-commands.ts';
 import { addCalendarCommands } from './calendars.ts';
 import { addClusterCommands } from './cluster/cluster-commands.ts';
@@ -10,48 +10,51 @@ import { addDoctorCommand, addServeCommand } from './serve/node-commands.ts';
 import { addStoreCommands } from './store/store-commands.ts';
 import { addListenCommand } from './tasks/listen.ts';
 import { addTaskCommands } from './tasks/task-commands.ts';
-import { shortened, type Terminal } from './terminal.ts';
+import { type Terminal, truncateText } from './terminal.ts';
 import { addTokenCommands } from './tokens.ts';
-import { readManifest } from './version.ts';
+import { readPackageManifest } from './version.ts';
 
-/** Runs the whole command line without ending the process, and returns the exit code. */
-export async function runCommandLine(args: readonly string[], asked: Asked): Promise<ExitCode> {
+/** Parses the arguments, runs the command and returns its exit code. Does not exit the process. */
+export async function runCommandLine(args: readonly string[], context: CommandContext): Promise<ExitCode> {
   let code: ExitCode = EXIT.done;
   const program = buildProgram(async (action) => {
-    code = await action(asked);
-  }, asked.terminal);
+    code = await action(context);
+  }, context.terminal);
   try {
-    await program.parseAsync([...withoutConf(args)], { from: 'user' });
+    await program.parseAsync([...translateConfFlag(args)], { from: 'user' });
     return code;
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
-    // commander reports help and version with code 0 if they were asked for. Help that is printed because a command is
-    // missing is a usage error.
+    // commander uses exit code 0 when the user requested the help or the version. Help that is printed because a
+    // command is missing is a usage error.
     return error.exitCode === 0 ? EXIT.done : EXIT.usage;
   }
 }
 
-/** The original xcron had this one flag, in all forms that Go allows, and started a node. */
-function withoutConf(args: readonly string[]): readonly string[] {
-  const [first = '', ...others] = args;
-  const found = /^--?conf(=|$)/.exec(first);
-  if (found === null) return args;
-  return ['serve', '--config', ...(found[1] === '' ? [] : [first.slice(found[0].length)]), ...others];
+/**
+ * Translates `-conf FILE` into `serve --config FILE`. It was the only flag of the original xcron, and all forms that
+ * Go's flag parser accepts are supported.
+ */
+function translateConfFlag(args: readonly string[]): readonly string[] {
+  const [first = '', ...rest] = args;
+  const match = /^--?conf(=|$)/.exec(first);
+  if (match === null) return args;
+  return ['serve', '--config', ...(match[1] === '' ? [] : [first.slice(match[0].length)]), ...rest];
 }
 
-/** All commands with their help. The manual is generated from it, too. */
-export function buildProgram(run: Run, terminal: Pick<Terminal, 'out' | 'err'>): Command {
-  const program = new CheckedCommand('xcron')
+/** Builds the commander program with all commands and their help texts. The documentation is also generated from it. */
+export function buildProgram(run: ActionRunner, terminal: Pick<Terminal, 'out' | 'err'>): Command {
+  const program = new TypoAwareCommand('xcron')
     .description('Calls a URL at the right time, and never forgets: a scheduler of HTTP callbacks.')
-    .version(readManifest().version, '-V, --version', 'print the version')
+    .version(readPackageManifest().version, '-V, --version', 'print the version')
     .helpOption('-h, --help', 'print this help')
     .helpCommand('help [command]', 'print the help of a command')
-    .addHelpText('after', `\n${FIRST_STEPS}\n\n${EXIT_CODES_IN_WORDS}`)
+    .addHelpText('after', `\n${FIRST_STEPS_HELP}\n\n${EXIT_CODES_HELP}`)
     .exitOverride()
     .configureOutput({
       writeOut: (text) => terminal.out(text.replace(/\n$/, '')),
       writeErr: (text) => terminal.err(text.replace(/\n$/, '')),
-      outputError: (text, write) => write(`xcron: ${inWords(text.replace(/^error: /, ''))}`),
+      outputError: (text, write) => write(`xcron: ${addQuotingHint(text.replace(/^error: /, ''))}`),
     })
     .showHelpAfterError('Run the same command with --help to see its options.');
   addServeCommand(program, run);
@@ -70,43 +73,43 @@ export function buildProgram(run: Run, terminal: Pick<Terminal, 'out' | 'err'>):
 }
 
 /**
- * If a required option is misspelled, commander only says that it is missing. This also names the one that does not
- * exist.
+ * A command whose error for a missing required option also names the unknown option. By default, commander reports a
+ * misspelled required option only as missing.
  */
-class CheckedCommand extends Command {
-  #unknown: string | undefined;
+class TypoAwareCommand extends Command {
+  #unknownOption: string | undefined;
 
   override createCommand(name?: string): Command {
-    return new CheckedCommand(name);
+    return new TypoAwareCommand(name);
   }
 
   override parseOptions(args: string[]): ParseOptionsResult {
     const parsed = super.parseOptions(args);
-    this.#unknown = parsed.unknown.find((word) => word.startsWith('-'));
+    this.#unknownOption = parsed.unknown.find((word) => word.startsWith('-'));
     return parsed;
   }
 
   override error(message: string, options?: ErrorOptions): never {
-    const isMisspelled = options?.code === 'commander.missingMandatoryOptionValue' && this.#unknown !== undefined;
-    return super.error(isMisspelled ? `${message}, and '${this.#unknown}' is unknown` : message, options);
+    const isMisspelled = options?.code === 'commander.missingMandatoryOptionValue' && this.#unknownOption !== undefined;
+    return super.error(isMisspelled ? `${message}, and '${this.#unknownOption}' is unknown` : message, options);
   }
 }
 
-const WORDS_CHARS_SHOWN = 40;
+const ARGUMENTS_SHOWN_CHARS_MAX = 40;
 
 /**
- * A shell splits what has no quotation marks around it at its blanks, and puts the names of all files in place of each
- * `*`.
+ * Adds a hint about quoting to a "too many arguments" error. The shell splits an unquoted schedule at whitespace and
+ * expands each `*` to the names of all files.
  */
-const inWords = (problem: string): string =>
+const addQuotingHint = (problem: string): string =>
   problem.replace(
     /^(too many arguments for '(?:create|update|preview)')\. Expected (\d+) arguments? but got (\d+): (.*?)\.?\s*$/s,
-    (_, what: string, expected: string, got: string, words: string) =>
-      `${what}: ${shortened(words, WORDS_CHARS_SHOWN)} (${got} in place of ${expected}). ` +
+    (_, prefix: string, expected: string, got: string, words: string) =>
+      `${prefix}: ${truncateText(words, ARGUMENTS_SHOWN_CHARS_MAX)} (${got} in place of ${expected}). ` +
       "A schedule, or any text with blanks, needs quotation marks, such as '*/5 * * * *'.\n",
   );
 
-const FIRST_STEPS = `First steps:
+const FIRST_STEPS_HELP = `First steps:
   xcron serve     start a node on http://127.0.0.1:8000 with its data in ./data
   xcron listen    in a second terminal: print every callback that arrives at http://127.0.0.1:9000
   xcron task create --schedule '@every 10s' --url http://127.0.0.1:9000/ --name hello

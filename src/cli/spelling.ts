@@ -1,5 +1,5 @@
-/** The known name that is most similar, if it is similar enough to be a likely typo. */
-export function nearest(name: string, known: readonly string[]): string | undefined {
+/** Returns the known name with the smallest edit distance, if it is close enough to suggest a typo. */
+export function findClosestName(name: string, known: readonly string[]): string | undefined {
   const wanted = name.toLowerCase();
   const distanceMax = Math.max(1, Math.floor(wanted.length / 3));
   let best: { readonly name: string; readonly distance: number } | undefined;
@@ -11,24 +11,27 @@ export function nearest(name: string, known: readonly string[]): string | undefi
   return best?.name;
 }
 
-/** The shortest known name that has all words of this one: of `XCRON_PORT`, this is `XCRON_HTTP_PORT`. */
-function longer(name: string, known: readonly string[]): string | undefined {
-  const wordsOf = (text: string): string[] => text.toLowerCase().split(/[-_]/);
-  const words = wordsOf(name);
+/** Returns the shortest known name that contains all words of `name`, such as `XCRON_HTTP_PORT` for `XCRON_PORT`. */
+function findNameWithAllWords(name: string, known: readonly string[]): string | undefined {
+  const toWords = (text: string): string[] => text.toLowerCase().split(/[-_]/);
+  const words = toWords(name);
   return known
-    .filter((candidate) => words.every((word) => wordsOf(candidate).includes(word)))
-    .sort((one, other) => one.length - other.length)[0];
+    .filter((candidate) => words.every((word) => toWords(candidate).includes(word)))
+    .sort((a, b) => a.length - b.length)[0];
 }
 
 export function didYouMean(name: string, known: readonly string[]): string {
-  const found = longer(name, known) ?? nearest(name, known);
+  const found = findNameWithAllWords(name, known) ?? findClosestName(name, known);
   return found === undefined ? '' : ` (did you mean ${found}?)`;
 }
 
-/** Longer names are not compared, because the cost grows with the square of the length. */
+/** Longer names are not compared, because the cost of the edit distance is quadratic in the length. */
 const NAME_CHARS_MAX = 64;
 
-/** Counts letters that are inserted, removed or replaced, and neighbours that are swapped. */
+/**
+ * The edit distance between two strings: the number of insertions, deletions, substitutions and transpositions of
+ * adjacent characters.
+ */
 function editDistance(from: string, to: string): number {
   if (from.length > NAME_CHARS_MAX || to.length > NAME_CHARS_MAX) return Number.POSITIVE_INFINITY;
   let beforeLast: readonly number[] = [];
@@ -54,40 +57,41 @@ function editDistance(from: string, to: string): number {
 }
 
 /**
- * Text that came along with a value and is probably not a part of it. `docker run --env-file` passes on everything that
- * follows the equals sign, a comment too, and what is copied may bring a blank, a semicolon or a quotation mark.
+ * Text that surrounds a setting's value and is probably not part of it. `docker run --env-file` passes on everything
+ * after the equals sign, including comments, and a pasted value may include whitespace, a semicolon or a quotation
+ * mark.
  */
 interface StrayText {
-  /** The text in words, such as "a comment". */
-  readonly what: string;
-  /** The value without it. */
-  readonly meant: string;
+  /** A description of the stray text, such as "a comment". */
+  readonly description: string;
+  /** The value with the stray text removed. */
+  readonly cleaned: string;
 }
 
 const COMMENT = /\s(?:#|;|\/\/).*$/su;
-const AROUND = '[\\s\\p{Cf}\\p{Quotation_Mark}`;,]';
-const BEFORE = new RegExp(`^${AROUND}+`, 'u');
-const BEHIND = new RegExp(`(?<!${AROUND})${AROUND}+$`, 'u');
+const STRAY_CHARACTER = '[\\s\\p{Cf}\\p{Quotation_Mark}`;,]';
+const LEADING_STRAY = new RegExp(`^${STRAY_CHARACTER}+`, 'u');
+const TRAILING_STRAY = new RegExp(`(?<!${STRAY_CHARACTER})${STRAY_CHARACTER}+$`, 'u');
 
-export function strayText(value: string): StrayText | null {
+export function findStrayText(value: string): StrayText | null {
   const comment = COMMENT.exec(value)?.[0];
-  const meant = value.replace(COMMENT, '').replace(BEFORE, '').replace(BEHIND, '');
-  if (comment !== undefined) return { what: 'a comment', meant };
-  const stray = BEHIND.exec(value)?.[0] ?? BEFORE.exec(value)?.[0];
-  return stray === undefined ? null : { what: inWords(stray), meant };
+  const cleaned = value.replace(COMMENT, '').replace(LEADING_STRAY, '').replace(TRAILING_STRAY, '');
+  if (comment !== undefined) return { description: 'a comment', cleaned };
+  const stray = TRAILING_STRAY.exec(value)?.[0] ?? LEADING_STRAY.exec(value)?.[0];
+  return stray === undefined ? null : { description: describeStrayText(stray), cleaned };
 }
 
-function inWords(stray: string): string {
+function describeStrayText(stray: string): string {
   if (/\p{Quotation_Mark}|`/u.test(stray)) return 'a quotation mark';
   if (/[;,]/.test(stray)) return stray.includes(';') ? 'a semicolon' : 'a comma';
   return /\p{Cf}/u.test(stray) ? 'an invisible character' : 'a blank';
 }
 
 /**
- * Cleans TOML that was copied from a web page or a word processor: replaces their blanks and quotation marks by plain
- * ones. Texts and comments stay unchanged; outside of them TOML does not allow such characters.
+ * Normalizes TOML that was pasted from a web page or a word processor by replacing typographic spaces and quotation
+ * marks with ASCII ones. Strings and comments are unchanged; TOML does not allow such characters anywhere else.
  */
-export function plainToml(text: string): string {
+export function normalizeToml(text: string): string {
   return text.replace(/"(?:[^"\\\n]|\\.)*"|'[^'\n]*'|#.*|[^\n -~\t]|^```\w*$/gm, (found) => {
     if (found.length > 1) return found.startsWith('```') ? '' : found;
     if (/[\u201c-\u201f]/.test(found)) return '"';
@@ -97,10 +101,10 @@ export function plainToml(text: string): string {
 }
 
 /**
- * A guess at what is wrong with a line that is not valid TOML; empty if there is none. It does not repeat the line,
- * which may hold a secret (I11).
+ * Returns a hint about the likely mistake in an invalid TOML line, or an empty string. The hint never quotes the line,
+ * which may contain a secret (I11).
  */
-export function tomlHint(line: string): string {
+export function tomlErrorHint(line: string): string {
   if (/^\s*[\w-]+\s*:/.test(line)) return '; TOML uses an equals sign: key = value';
   const [, value = ''] = /^\s*[\w"'-]+\s*=\s*(.*)$/.exec(line) ?? [];
   if (/^"[^"]*\\/.test(value)) return "; write a path with backslashes in single quotation marks: 'C:\\data'";

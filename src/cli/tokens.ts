@@ -1,15 +1,15 @@
 import { type Command, Option } from 'commander';
 import { ROLES } from '../tasks/grant.ts';
-import { type Asked, EXIT, type ExitCode, type Run } from './action.ts';
-import type { Answer, ApiRequest } from './client/api-client.ts';
-import { openClient, type ServerOptions, sayFailure, withServerOptions } from './client/server-options.ts';
-import { member, text } from './client/task-answer.ts';
-import { printable, table } from './terminal.ts';
+import { type ActionRunner, type CommandContext, EXIT, type ExitCode } from './action.ts';
+import type { ApiRequest, ApiResponse } from './client/api-client.ts';
+import { addServerOptions, openClient, printFailure, type ServerOptions } from './client/server-options.ts';
+import { getField, getText } from './client/task-answer.ts';
+import { formatTable, toPrintable } from './terminal.ts';
 
-export function addTokenCommands(program: Command, run: Run): void {
+export function addTokenCommands(program: Command, run: ActionRunner): void {
   const token = program.command('token').description('manage who may use the API of a cluster');
 
-  withServerOptions(token.command('create'))
+  addServerOptions(token.command('create'))
     .description('create a token and print it; it cannot be shown again')
     .argument('<NAME>', 'name of the token; the audit shows it')
     .addOption(
@@ -25,23 +25,25 @@ export function addTokenCommands(program: Command, run: Run): void {
     .option('--receive <NAME...>', 'for the role receiver: the callbacks of xcron://NAME/ that a program may get')
     .option('--expires <WHEN>', 'a duration such as 12h or 90d, or an instant such as 2027-12-31T00:00:00Z')
     .option('--json', "print the API's JSON")
-    .action((name: string, options: CreateTokenOptions) => run((asked) => createToken(name, options, asked)));
+    .action((name: string, options: CreateTokenOptions) => run((context) => createToken(name, options, context)));
 
-  withServerOptions(token.command('list'))
+  addServerOptions(token.command('list'))
     .description('list all tokens, without their values')
     .option('--json', "print the API's JSON")
-    .action((options: TokenOptions) => run((asked) => listTokens(options, asked)));
+    .action((options: TokenOptions) => run((context) => listTokens(options, context)));
 
-  withServerOptions(token.command('revoke'))
+  addServerOptions(token.command('revoke'))
     .description('revoke tokens; when the command ends, no node accepts them any more')
     .argument('<NAME...>', 'names of the tokens')
     .option('--json', "print the API's JSON, one token a line")
-    .action((names: readonly string[], options: TokenOptions) => run((asked) => revokeTokens(names, options, asked)));
+    .action((names: readonly string[], options: TokenOptions) =>
+      run((context) => revokeTokens(names, options, context)),
+    );
 
-  withServerOptions(token.command('whoami'))
+  addServerOptions(token.command('whoami'))
     .description('show what your own token may do')
     .option('--json', "print the API's JSON")
-    .action((options: TokenOptions) => run((asked) => whoAmI(options, asked)));
+    .action((options: TokenOptions) => run((context) => showOwnToken(options, context)));
 }
 
 interface TokenOptions extends ServerOptions {
@@ -58,91 +60,98 @@ interface CreateTokenOptions extends TokenOptions {
 
 const UNITS_MS = { m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 
-/** Turns a duration into an instant. Everything else is sent unchanged, and the node checks it. */
-function instantOf(when: string): string {
+/** Converts a duration to an instant. Any other value is sent unchanged, and the node validates it. */
+function toExpiryInstant(when: string): string {
   const [, count, unit] = /^([1-9]\d{0,4})([mhd])$/.exec(when) ?? [];
   if (unit === undefined) return when;
   return new Date(Date.now() + Number(count) * UNITS_MS[unit as keyof typeof UNITS_MS]).toISOString();
 }
 
-/** Said if the node did what an admin may do without having seen a token. */
-const OPEN_NODE =
+/** Printed if the node accepted an admin request that carried no token. */
+const OPEN_NODE_WARNING =
   'This token restricts nobody yet: the node takes every request without a token, too. Set XCRON_API_TOKEN on every node.';
 
-async function createToken(name: string, options: CreateTokenOptions, asked: Asked): Promise<ExitCode> {
+async function createToken(name: string, options: CreateTokenOptions, context: CommandContext): Promise<ExitCode> {
   const { role, tag, namespace, receive: receivers, expires } = options;
   const grant = {
     namespace,
     receivers,
     ...(tag === undefined ? {} : { tags: tag }),
-    ...(expires === undefined ? {} : { expires_at: instantOf(expires) }),
+    ...(expires === undefined ? {} : { expires_at: toExpiryInstant(expires) }),
   };
   const body = JSON.stringify({ name, role, ...grant });
   const request = { method: 'POST', path: '/v1/tokens', body } as const;
-  const code = await ask(request, options, asked, (json) => [text(json, 'token')]);
-  const { XCRON_API_TOKEN, XCRON_API_TOKEN_FILE } = asked.environment;
+  const code = await sendAndPrint(request, options, context, (json) => [getText(json, 'token')]);
+  const { XCRON_API_TOKEN, XCRON_API_TOKEN_FILE } = context.environment;
   const isNodeOpen = !(options.apiTokenFile || XCRON_API_TOKEN || XCRON_API_TOKEN_FILE);
-  if (code === EXIT.done && isNodeOpen) asked.terminal.err(OPEN_NODE);
+  if (code === EXIT.done && isNodeOpen) context.terminal.err(OPEN_NODE_WARNING);
   return code;
 }
 
-const listTokens = (options: TokenOptions, asked: Asked): Promise<ExitCode> =>
-  ask({ method: 'GET', path: '/v1/tokens' }, options, asked, (json) => {
-    const items = member(json, 'items');
-    const rows = (Array.isArray(items) ? items : []).map((one) => [
-      text(one, 'name'),
-      ...grantOf(one),
-      text(one, 'created_at'),
-      text(one, 'created_by'),
+const listTokens = (options: TokenOptions, context: CommandContext): Promise<ExitCode> =>
+  sendAndPrint({ method: 'GET', path: '/v1/tokens' }, options, context, (json) => {
+    const items = getField(json, 'items');
+    const rows = (Array.isArray(items) ? items : []).map((item) => [
+      getText(item, 'name'),
+      ...formatGrantCells(item),
+      getText(item, 'created_at'),
+      getText(item, 'created_by'),
     ]);
-    const head = ['NAME', ...GRANT, 'CREATED', 'BY'];
-    return table(
-      head,
-      rows.map((row) => row.map(printable)),
+    const headers = ['NAME', ...GRANT_COLUMNS, 'CREATED', 'BY'];
+    return formatTable(
+      headers,
+      rows.map((row) => row.map(toPrintable)),
     );
   });
 
-async function revokeTokens(names: readonly string[], options: TokenOptions, asked: Asked): Promise<ExitCode> {
+async function revokeTokens(
+  names: readonly string[],
+  options: TokenOptions,
+  context: CommandContext,
+): Promise<ExitCode> {
   let code: ExitCode = EXIT.done;
   for (const name of names) {
     const path = `/v1/tokens/${encodeURIComponent(name)}`;
-    const ended = await ask({ method: 'DELETE', path }, options, asked, () => [`revoked ${printable(name)}`]);
-    if (ended !== EXIT.done) code = ended;
+    const exitCode = await sendAndPrint({ method: 'DELETE', path }, options, context, () => [
+      `revoked ${toPrintable(name)}`,
+    ]);
+    if (exitCode !== EXIT.done) code = exitCode;
   }
   return code;
 }
 
-const whoAmI = (options: TokenOptions, asked: Asked): Promise<ExitCode> =>
-  ask({ method: 'GET', path: '/v1/whoami' }, options, asked, (json) =>
-    table(['NAME', ...GRANT], [[text(json, 'name'), ...grantOf(json)].map(printable)]),
+const showOwnToken = (options: TokenOptions, context: CommandContext): Promise<ExitCode> =>
+  sendAndPrint({ method: 'GET', path: '/v1/whoami' }, options, context, (json) =>
+    formatTable(['NAME', ...GRANT_COLUMNS], [[getText(json, 'name'), ...formatGrantCells(json)].map(toPrintable)]),
   );
 
-const GRANT = ['ROLE', 'NAMESPACE', 'TAGS', 'RECEIVES', 'EXPIRES'];
+const GRANT_COLUMNS = ['ROLE', 'NAMESPACE', 'TAGS', 'RECEIVES', 'EXPIRES'];
 
-function grantOf(json: unknown): readonly string[] {
-  const role = text(json, 'role');
-  // A receiver reaches no tasks, and without a namespace it only gets callbacks of tasks that have none.
-  const unnamed = role === 'receiver' ? 'none' : 'all';
-  const listed = (field: string, otherwise: string): string => {
-    const names = member(json, field);
-    return Array.isArray(names) ? names.join(',') : otherwise;
+function formatGrantCells(json: unknown): readonly string[] {
+  const role = getText(json, 'role');
+  // A receiver token has no access to tasks. Without a namespace, it only receives callbacks of tasks that have no
+  // namespace.
+  const defaultScope = role === 'receiver' ? 'none' : 'all';
+  const joinField = (field: string, fallback: string): string => {
+    const names = getField(json, field);
+    return Array.isArray(names) ? names.join(',') : fallback;
   };
-  const expires = member(json, 'expired') === true ? 'expired' : text(json, 'expires_at') || 'never';
-  const namespace = text(json, 'namespace') || unnamed;
-  return [role, namespace, listed('tags', unnamed), listed('receivers', 'none'), expires];
+  const expires = getField(json, 'expired') === true ? 'expired' : getText(json, 'expires_at') || 'never';
+  const namespace = getText(json, 'namespace') || defaultScope;
+  return [role, namespace, joinField('tags', defaultScope), joinField('receivers', 'none'), expires];
 }
 
-async function ask(
+async function sendAndPrint(
   request: ApiRequest,
   options: TokenOptions,
-  asked: Asked,
-  linesOf: (json: unknown) => readonly string[],
+  context: CommandContext,
+  formatLines: (json: unknown) => readonly string[],
 ): Promise<ExitCode> {
-  const { terminal } = asked;
-  const client = openClient(options, asked);
+  const { terminal } = context;
+  const client = openClient(options, context);
   if (client === null) return EXIT.usage;
-  const answer: Answer = await client.send(request);
-  if (!answer.ok) return sayFailure(terminal, answer);
-  for (const line of options.json === true ? [answer.text.trimEnd()] : linesOf(answer.json)) terminal.out(line);
+  const response: ApiResponse = await client.send(request);
+  if (!response.ok) return printFailure(terminal, response);
+  for (const line of options.json === true ? [response.text.trimEnd()] : formatLines(response.json)) terminal.out(line);
   return EXIT.done;
 }

@@ -2,19 +2,19 @@ import { existsSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-export interface Manifest {
+export interface PackageManifest {
   readonly version: string;
-  /** Whether xcron runs from a clone, where the command is not on the PATH. */
+  /** Whether xcron runs from a git clone, in which case the `xcron` command is not on the PATH. */
   readonly isClone: boolean;
   /** The directory of package.json. */
   readonly root: string;
 }
 
 /**
- * Reads the nearest package.json in a parent directory, because the sources and the compiled package have different
- * depths.
+ * Reads the nearest package.json in a parent directory. It has to search, because this file is at different depths in
+ * the sources and in the compiled package.
  */
-export function readManifest(): Manifest {
+export function readPackageManifest(): PackageManifest {
   let directory = new URL('./', import.meta.url);
   for (;;) {
     const file = fileURLToPath(new URL('package.json', directory));

@@ -1,55 +1,63 @@
 import { type Document, isMap, isNode, isSeq, LineCounter, parseAllDocuments, type YAMLParseError } from 'yaml';
 import { findJsonSyntaxError } from '../http/requests/json-body.ts';
 import { ok, type Result, refused } from '../result.ts';
-import { blankInWords, mendLines, misreadBlanks } from './apply/pasted-yaml.ts';
+import { describeUnicodeSpace, findMisreadWhitespace, repairYamlLines } from './apply/pasted-yaml.ts';
 
-/** Reads YAML and JSON as people write and paste them. What cannot be read is named with its line. */
-export interface TextFault {
-  /** Counted from 1. */
+/**
+ * Lenient parsing of hand-written or pasted YAML and JSON. Common paste errors are repaired, and all other syntax
+ * errors are reported with their line number.
+ */
+
+/** A syntax error in a YAML or JSON text. */
+export interface TextSyntaxError {
+  /** The 1-based line number. */
   readonly line: number;
-  readonly what: string;
+  readonly message: string;
 }
 
-interface YamlText {
+interface ParsedYaml {
   readonly documents: readonly Document[];
-  /** The text without what was mended. The documents have their places in it. */
+  /** The text after repairs. The source ranges of the documents refer to this text. */
   readonly text: string;
-  /** The line of a field, or of what is there on the way to it. */
+  /** Returns the line number of a field, or of its nearest ancestor if the field is missing. */
   readonly lineAt: (node: unknown, path?: readonly string[]) => number;
 }
 
-interface Options {
-  /** Numbers of any length stay exact. */
+interface YamlOptions {
+  /** Parses integers as bigint, so that they stay exact at any length. */
   readonly intAsBigInt?: boolean;
 }
 
-export function readYamlText(written: string, options: Options = {}): Result<YamlText, TextFault> {
-  const first = parse(written, options);
-  const where = new Set(first.problems.map(({ line }) => line));
-  const text = where.size === 0 ? written : mendLines(written, where);
-  const { documents, lines, problems } = text === written ? first : parse(text, options);
+export function parseYamlText(source: string, options: YamlOptions = {}): Result<ParsedYaml, TextSyntaxError> {
+  const first = parse(source, options);
+  const errorLines = new Set(first.problems.map(({ line }) => line));
+  const text = errorLines.size === 0 ? source : repairYamlLines(source, errorLines);
+  const { documents, lines, problems } = text === source ? first : parse(text, options);
   const [problem] = problems;
   if (problem === undefined)
-    return ok({ documents, text, lineAt: (node, path = []) => lines.linePos(startOf(node, path)).line });
+    return ok({ documents, text, lineAt: (node, path = []) => lines.linePos(findNodeOffset(node, path)).line });
   const { line, message } = problem;
-  const isMisread = first.problems.some((one) => one.line === line && one.message === MISREAD);
-  return refused({ line, what: inWords(message, written.split('\n')[line - 1] ?? '', isMisread) });
+  const isMisread = first.problems.some((one) => one.line === line && one.message === MISREAD_WHITESPACE_MESSAGE);
+  return refused({ line, message: describeYamlError(message, source.split('\n')[line - 1] ?? '', isMisread) });
 }
 
-/** YAML's reader would take what is nearly JSON, and read something else. */
-export function jsonFault(text: string): (TextFault & { readonly column: number }) | null {
+/**
+ * Returns the first syntax error in a JSON text, or null. The YAML parser cannot do this check: it accepts almost-valid
+ * JSON and gives it a different meaning.
+ */
+export function describeJsonError(text: string): (TextSyntaxError & { readonly column: number }) | null {
   try {
     JSON.parse(text);
     return null;
   } catch {
     const { at, message } = findJsonSyntaxError(text);
     const before = text.slice(0, at).split(/\r\n?|\n/);
-    return { line: before.length, column: (before.at(-1) ?? '').length + 1, what: message };
+    return { line: before.length, column: (before.at(-1) ?? '').length + 1, message };
   }
 }
 
-function inWords(message: string, line: string, isMisread: boolean): string {
-  if (isMisread) return blankInWords(line);
+function describeYamlError(message: string, line: string, isMisread: boolean): string {
+  if (isMisread) return describeUnicodeSpace(line);
   if (/^ *\t\s*[\w-]/.test(line)) return 'the line begins with a tab, and YAML takes only spaces there';
   if (/^\s*```/.test(line))
     return 'a line of backticks, which chats put around code: keep only what stands between them';
@@ -59,15 +67,15 @@ function inWords(message: string, line: string, isMisread: boolean): string {
     : message;
 }
 
-const MISREAD = 'a blank is misread';
+const MISREAD_WHITESPACE_MESSAGE = 'a blank is misread';
 
-interface Parsed {
+interface ParseAttempt {
   readonly documents: readonly Document[];
   readonly lines: LineCounter;
   readonly problems: readonly { readonly line: number; readonly message: string }[];
 }
 
-function parse(text: string, options: Options): Parsed {
+function parse(text: string, options: YamlOptions): ParseAttempt {
   const lines = new LineCounter();
   const parsed = parseAllDocuments(text, { lineCounter: lines, ...options, merge: true, prettyErrors: false });
   const documents = Array.isArray(parsed) ? parsed : [];
@@ -76,7 +84,10 @@ function parse(text: string, options: Options): Parsed {
       .filter((error) => !isPastedJson(error))
       .map(({ pos, message }) => ({ line: lines.linePos(pos[0]).line, message })),
   );
-  const misread = misreadBlanks(documents, text).map((at) => ({ line: lines.linePos(at).line, message: MISREAD }));
+  const misread = findMisreadWhitespace(documents, text).map((at) => ({
+    line: lines.linePos(at).line,
+    message: MISREAD_WHITESPACE_MESSAGE,
+  }));
   return { documents, lines, problems: [...problems, ...misread] };
 }
 
@@ -84,8 +95,11 @@ function parse(text: string, options: Options): Parsed {
 const isPastedJson = ({ code, message }: YAMLParseError): boolean =>
   code === 'BAD_INDENT' && message.startsWith('Flow');
 
-/** Fails for an alias that is not defined, and for aliases that expand to far too much data. */
-export function readValue(document: Document): Result<unknown, string> {
+/**
+ * Converts a YAML document to a JavaScript value. Fails on an undefined alias, and on aliases that expand to an
+ * excessive amount of data.
+ */
+export function documentToValue(document: Document): Result<unknown, string> {
   try {
     return ok(document.toJS());
   } catch (error) {
@@ -94,17 +108,17 @@ export function readValue(document: Document): Result<unknown, string> {
 }
 
 /**
- * The position of the deepest node that exists on the way to a field. If the field is missing, this is the start of the
- * task or of an object in it.
+ * Returns the offset of the deepest existing node on the path to a field. For a missing field, this is the start of the
+ * task or of an object inside it.
  */
-function startOf(node: unknown, path: readonly string[]): number {
+function findNodeOffset(node: unknown, path: readonly string[]): number {
   let at = isNode(node) ? (node.range?.[0] ?? 0) : 0;
-  let inside = node;
+  let current = node;
   for (const field of path) {
-    if (isMap(inside)) inside = inside.get(field, true);
-    else if (isSeq(inside)) inside = inside.get(Number(field), true);
+    if (isMap(current)) current = current.get(field, true);
+    else if (isSeq(current)) current = current.get(Number(field), true);
     else break;
-    if (isNode(inside)) at = inside.range?.[0] ?? at;
+    if (isNode(current)) at = current.range?.[0] ?? at;
   }
   return at;
 }

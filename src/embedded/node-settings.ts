@@ -1,8 +1,19 @@
 import { existsSync } from 'node:fs';
-import { loadConfiguration, type PeeringSettings, peeringOf, readText } from '../cli/serve/configuration.ts';
-import { certificateOf } from '../cli/serve/configuration-rules.ts';
-import { mistakeInPath } from '../cli/serve/new-node.ts';
-import { fileKey, SETTING_NAMES, type SettingName, type SettingValues, variableOf } from '../cli/serve/settings.ts';
+import {
+  loadConfiguration,
+  loadPeeringSettings,
+  type PeeringSettings,
+  readSmallTextFile,
+} from '../cli/serve/configuration.ts';
+import { certificateFilesOf } from '../cli/serve/configuration-rules.ts';
+import { findPathMistake } from '../cli/serve/new-node.ts';
+import {
+  envVariableOf,
+  SETTING_NAMES,
+  type SettingName,
+  type SettingValues,
+  tomlKeyOf,
+} from '../cli/serve/settings.ts';
 import { didYouMean } from '../cli/spelling.ts';
 import { parseDuration } from '../duration.ts';
 import { type Certificate, readCertificate } from '../http/connections/certificates.ts';
@@ -48,12 +59,12 @@ export function settingsOf(options: NodeOptions): NodeSettings {
   const set = (name: SettingName, said: string, value: unknown): void => {
     const text = Array.isArray(value) ? value.join(',') : String(value);
     if (text === '') problems.push(`${said} is empty; leave it out for its default`);
-    variables[variableOf(name)] = text;
+    variables[envVariableOf(name)] = text;
   };
   set('httpPort', 'port', 0);
   set('logLevel', 'log', options.log === undefined ? 'warn' : 'info');
   for (const [name, value] of given) if (name in SHORT) set(SHORT[name as keyof typeof SHORT], name, value);
-  const keys = new Map(SETTING_NAMES.map((name) => [fileKey(name), name]));
+  const keys = new Map(SETTING_NAMES.map((name) => [tomlKeyOf(name), name]));
   for (const [key, value] of Object.entries(options.settings ?? {})) {
     const name = keys.get(key);
     const option = Object.entries(SHORT).find(([, short]) => short === name)?.[0];
@@ -61,7 +72,12 @@ export function settingsOf(options: NodeOptions): NodeSettings {
     else if (option !== undefined) problems.push(`${key} is an option of its own: ${option}`);
     else set(name, key, value);
   }
-  const loaded = loadConfiguration({ flags: {}, environment: variables, readText, readsFile: false });
+  const loaded = loadConfiguration({
+    flags: {},
+    environment: variables,
+    readText: readSmallTextFile,
+    readsFile: false,
+  });
   if (!loaded.ok) problems.push(...loaded.problems.map((problem) => problem.replace(/ \(from XCRON_\w+\)/, '')));
   const { dataDir, namespace, waitForDataDir = '0s' } = options;
   const waitMs = parseDuration(waitForDataDir);
@@ -70,11 +86,11 @@ export function settingsOf(options: NodeOptions): NodeSettings {
   for (const name of Object.keys(options.receivers ?? {}))
     if (!RECEIVER_NAME.test(name))
       problems.push(`receivers.${name}: the name of a program has small letters, digits and hyphens`);
-  const mistake = dataDir === undefined || existsSync(dataDir) ? null : mistakeInPath(dataDir);
+  const mistake = dataDir === undefined || existsSync(dataDir) ? null : findPathMistake(dataDir);
   if (mistake !== null) problems.push(`dataDir = "${dataDir}" ${mistake}`);
-  const peering = loaded.ok ? peeringOf(loaded.values, readText) : null;
+  const peering = loaded.ok ? loadPeeringSettings(loaded.values, readSmallTextFile) : null;
   if (peering?.ok === false) problems.push(...peering.error);
-  const files = loaded.ok ? certificateOf(loaded.values) : null;
+  const files = loaded.ok ? certificateFilesOf(loaded.values) : null;
   const certificate = files === null ? null : readCertificate(files);
   if (certificate?.ok === false) problems.push(`the certificate for HTTPS cannot be used: ${certificate.error}`);
   if (options.clock !== undefined && insideOf(options.clock) === undefined)

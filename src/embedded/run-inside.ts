@@ -2,12 +2,12 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Logger, pino } from 'pino';
-import { type Assembled, assemble } from '../cli/serve/assembling.ts';
-import { certificateOf } from '../cli/serve/configuration-rules.ts';
-import { listenProblem, reachableUrl } from '../cli/serve/listening.ts';
-import { lineForPerson } from '../cli/serve/node-log.ts';
-import { storageTrouble, waitForRoom } from '../cli/serve/storage-failure.ts';
-import { readManifest } from '../cli/version.ts';
+import { type ComposedNode, composeNode } from '../cli/serve/assembling.ts';
+import { certificateFilesOf } from '../cli/serve/configuration-rules.ts';
+import { describeListenError, localClientUrl } from '../cli/serve/listening.ts';
+import { prettyPrintLogLine } from '../cli/serve/node-log.ts';
+import { diagnoseStorageError, waitForDiskSpace } from '../cli/serve/storage-failure.ts';
+import { readPackageManifest } from '../cli/version.ts';
 import { connect, XcronError } from '../client/client.ts';
 import type { SchedulerNode } from '../node/api.ts';
 import { createTempDir } from '../node/maintenance.ts';
@@ -47,7 +47,7 @@ async function runOn(
   const values = { ...settings.values, dataDir };
   const log = logOf(options, settings);
   const inside = options.clock === undefined ? undefined : insideOf(options.clock);
-  let assembled: Assembled | null = null;
+  let assembled: ComposedNode | null = null;
   let stopping: Promise<void> | null = null;
   /** The latest start. It never rejects. */
   let starting: Promise<unknown> = Promise.resolve();
@@ -68,23 +68,23 @@ async function runOn(
       void stop().finally(() => options.onFailed?.(error));
     });
   };
-  const open = async (httpPort: number): Promise<Assembled> => {
-    const opened = await assemble({
+  const open = async (httpPort: number): Promise<ComposedNode> => {
+    const opened = await composeNode({
       values: { ...values, httpPort },
       peering: settings.peering,
       certificate: settings.certificate,
       log,
-      manifest: readManifest(),
+      manifest: readPackageManifest(),
       environment: settings.secrets,
-      broken,
-      startingAnew: {
-        full: (mayRestart) =>
-          void waitForRoom(dataDir, log, mayRestart, lookEveryMs).then((restarts) => restarts && startAnew()),
-        outrun: startAnew,
+      onInvariantViolation: broken,
+      restartHooks: {
+        onDiskFull: (mayRestart) =>
+          void waitForDiskSpace(dataDir, log, mayRestart, lookEveryMs).then((restarts) => restarts && startAnew()),
+        onFenced: startAnew,
       },
       ...(inside === undefined ? {} : { clock: inside.clock }),
     });
-    if (!opened.ok) throw new Error(listenProblem(opened.error, values.httpHost, httpPort));
+    if (!opened.ok) throw new Error(describeListenError(opened.error, values.httpHost, httpPort));
     await receiveInside(opened.value.receivers, options.receivers ?? {}, options.namespace);
     return opened.value;
   };
@@ -113,7 +113,7 @@ async function runOn(
   });
   starting = first.catch(() => undefined);
   const { node, bound } = await first.catch((error: unknown) => {
-    const trouble = storageTrouble(error, dataDir);
+    const trouble = diagnoseStorageError(error, dataDir);
     if (trouble === null) throw error;
     const remedy = trouble.remedy.replace(/--data-dir(?=\.)/, 'dataDir');
     throw new Error(`${trouble.message}. ${remedy}`, { cause: error });
@@ -129,7 +129,7 @@ async function runOn(
     await pause(READY_LOOK_MS);
   }
   inside?.nodes.add(latest() ?? node);
-  const url = `${reachableUrl(bound, certificateOf(values) !== null)}${values.httpBasePath}`;
+  const url = `${localClientUrl(bound, certificateFilesOf(values) !== null)}${values.httpBasePath}`;
   const { namespace } = options;
   const token = values.apiToken ?? undefined;
   return { url, client: connect({ url, token, namespace, closing: closing.signal }), stop };
@@ -155,7 +155,7 @@ async function whenFree<T>(open: () => Promise<T>, waitMs: number, log: Logger):
 
 function logOf({ log }: NodeOptions, { values }: NodeSettings): Logger {
   const write = (line: string): void => {
-    if (log === undefined) process.stderr.write(`xcron: ${lineForPerson(line)}\n`);
+    if (log === undefined) process.stderr.write(`xcron: ${prettyPrintLogLine(line)}\n`);
     else log(entryOf(line));
   };
   const timestamp = (): string => `,"time":"${new Date().toISOString()}"`;

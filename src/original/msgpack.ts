@@ -1,28 +1,28 @@
-import { type ByteSource, Unreadable } from './byte-source.ts';
+import { type ByteSource, LegacyFormatError } from './byte-source.ts';
 
 /**
- * Reads a map of MessagePack (https://github.com/msgpack/msgpack/blob/master/spec.md) whose values are whole numbers,
- * texts or bytes. An entry of the Raft log is one.
+ * A value in a MessagePack map (https://github.com/msgpack/msgpack/blob/master/spec.md): an integer, a string or bytes.
+ * Each entry of the original xcron's Raft log is such a map.
  */
-export type Packed = number | Buffer | null;
+export type MsgpackValue = number | Buffer | null;
 
-export function readPackedMap(source: ByteSource): ReadonlyMap<string, Packed> {
-  const head = source.byte();
-  const members = head >> 4 === 0x8 ? head & 0x0f : head === 0xde ? source.take(2).readUInt16BE() : null;
-  if (members === null) throw new Unreadable('an entry of the log is not a map');
-  const map = new Map<string, Packed>();
+export function readMsgpackMap(source: ByteSource): ReadonlyMap<string, MsgpackValue> {
+  const tag = source.byte();
+  const members = tag >> 4 === 0x8 ? tag & 0x0f : tag === 0xde ? source.take(2).readUInt16BE() : null;
+  if (members === null) throw new LegacyFormatError('an entry of the log is not a map');
+  const map = new Map<string, MsgpackValue>();
   for (let member = 0; member < members; member += 1) {
-    const key = readPacked(source);
-    map.set(String(key), readPacked(source));
+    const key = readMsgpackValue(source);
+    map.set(String(key), readMsgpackValue(source));
   }
   return map;
 }
 
-function readPacked(source: ByteSource): Packed {
-  const head = source.byte();
-  if (head < 0x80) return head;
-  if (head >> 5 === 0b101) return source.take(head & 0x1f);
-  switch (head) {
+function readMsgpackValue(source: ByteSource): MsgpackValue {
+  const tag = source.byte();
+  if (tag < 0x80) return tag;
+  if (tag >> 5 === 0b101) return source.take(tag & 0x1f);
+  switch (tag) {
     case 0xc0:
       return null;
     case 0xc4:
@@ -43,6 +43,6 @@ function readPacked(source: ByteSource): Packed {
     case 0xcf:
       return Number(source.take(8).readBigUInt64BE());
     default:
-      throw new Unreadable(`an entry of the log has a value of the unknown kind ${head}`);
+      throw new LegacyFormatError(`an entry of the log has a value of the unknown kind ${tag}`);
   }
 }

@@ -1,76 +1,83 @@
-import { entriesOf, openBolt } from './bolt-file.ts';
-import { type ByteSource, byteSource, type ReadAt, readFrom, Unreadable } from './byte-source.ts';
-import { readBytes, readCount, skipToValue } from './gob.ts';
-import { readPackedMap } from './msgpack.ts';
+import { openBolt, scanBucket } from './bolt-file.ts';
+import {
+  type ByteSource,
+  createBufferReader,
+  createByteSource,
+  LegacyFormatError,
+  type ReadAt,
+} from './byte-source.ts';
+import { readGobBytes, readGobUint, skipGobTypes } from './gob.ts';
+import { readMsgpackMap } from './msgpack.ts';
 
-/** Changes of the original xcron's tables, as its log and its snapshot tell it. */
-export type Found =
+/** One change to the original xcron's tables, read from its log or snapshot, or a report of corruption. */
+export type LegacyRecord =
   | { readonly kind: 'operation'; readonly name: string; readonly key: string; readonly value: Buffer }
   | { readonly kind: 'damage'; readonly what: string };
 
-/** Entries of this type hold an operation. The others are about the cluster. */
+/** Log entries of this type hold a table change. Other types concern the cluster. */
 const COMMAND = 0;
 
-export function* operationsOfLog(read: ReadAt): Generator<Found> {
-  for (const found of entriesOf(openBolt(read), 'logs')) {
-    if (found.kind === 'damage') yield found;
-    else yield* operationOf(found.value);
+export function* readLogRecords(read: ReadAt): Generator<LegacyRecord> {
+  for (const item of scanBucket(openBolt(read), 'logs')) {
+    if (item.kind === 'damage') yield item;
+    else yield* decodeLogEntry(item.value);
   }
 }
 
-function* operationOf(entry: Buffer): Generator<Found> {
+function* decodeLogEntry(entry: Buffer): Generator<LegacyRecord> {
   try {
-    const fields = readPackedMap(byteSource(readFrom(entry)));
+    const fields = readMsgpackMap(createByteSource(createBufferReader(entry)));
     const data = fields.get('Data');
-    if (fields.get('Type') === COMMAND && Buffer.isBuffer(data)) yield readOperation(byteSource(readFrom(data)));
+    if (fields.get('Type') === COMMAND && Buffer.isBuffer(data))
+      yield decodeRecord(createByteSource(createBufferReader(data)));
   } catch (error) {
-    yield damage(error);
+    yield toCorruptionRecord(error);
   }
 }
 
-function readOperation(source: ByteSource): Found {
-  skipToValue(source);
+function decodeRecord(source: ByteSource): LegacyRecord {
+  skipGobTypes(source);
   const fields: Buffer[] = ['', '', ''].map(() => Buffer.alloc(0));
-  // A struct names each field by its distance from the one before, and leaves out empty ones.
-  for (let field = -1, distance = readCount(source); distance !== 0; distance = readCount(source)) {
+  // A gob struct identifies each field by its delta from the previous field, and omits empty fields.
+  for (let field = -1, distance = readGobUint(source); distance !== 0; distance = readGobUint(source)) {
     field += distance;
-    if (field >= fields.length) throw new Unreadable('an operation has an unknown field');
-    fields[field] = readBytes(source);
+    if (field >= fields.length) throw new LegacyFormatError('an operation has an unknown field');
+    fields[field] = readGobBytes(source);
   }
   const [name = '', key = '', value = Buffer.alloc(0)] = [`${fields[0]}`, `${fields[1]}`, fields[2]];
   return { kind: 'operation', name, key, value };
 }
 
 /**
- * A snapshot has two tables: `s` has what was set, and `q` has the queue. Early versions of the original had no queue,
- * and wrote the tasks without a table around them.
+ * A snapshot has two tables: `s` holds the stored tasks, and `q` holds the queue. Early versions of the original xcron
+ * had no queue, and wrote the tasks without an enclosing table.
  */
 const TABLES: Readonly<Record<string, string>> = { s: 'set', q: 'queue' };
 
-export function* operationsOfSnapshot(read: ReadAt): Generator<Found> {
+export function* readSnapshotRecords(read: ReadAt): Generator<LegacyRecord> {
   try {
-    const source = byteSource(read);
-    skipToValue(source);
-    // A value that is no struct follows after a zero.
-    readCount(source);
-    for (let tables = readCount(source); tables > 0; tables -= 1) {
-      const table = readBytes(source).toString('latin1');
+    const source = createByteSource(read);
+    skipGobTypes(source);
+    // A value that is not a struct is preceded by a zero.
+    readGobUint(source);
+    for (let tables = readGobUint(source); tables > 0; tables -= 1) {
+      const table = readGobBytes(source).toString('latin1');
       const name = TABLES[table];
       if (name === undefined) {
-        yield { kind: 'operation', name: 'set', key: table, value: Buffer.from(readBytes(source)) };
+        yield { kind: 'operation', name: 'set', key: table, value: Buffer.from(readGobBytes(source)) };
         continue;
       }
-      for (let left = readCount(source); left > 0; left -= 1) {
-        const key = readBytes(source).toString();
-        yield { kind: 'operation', name, key, value: Buffer.from(readBytes(source)) };
+      for (let remaining = readGobUint(source); remaining > 0; remaining -= 1) {
+        const key = readGobBytes(source).toString();
+        yield { kind: 'operation', name, key, value: Buffer.from(readGobBytes(source)) };
       }
     }
   } catch (error) {
-    yield damage(error);
+    yield toCorruptionRecord(error);
   }
 }
 
-function damage(error: unknown): Found {
-  if (error instanceof Unreadable) return { kind: 'damage', what: error.message };
+function toCorruptionRecord(error: unknown): LegacyRecord {
+  if (error instanceof LegacyFormatError) return { kind: 'damage', what: error.message };
   throw error;
 }

@@ -3,36 +3,39 @@ import { basename, join } from 'node:path';
 import { legacyLogPath } from '../store/store-layout.ts';
 import { openBolt } from './bolt-file.ts';
 import type { ReadAt } from './byte-source.ts';
-import { type Found, operationsOfLog, operationsOfSnapshot } from './operations.ts';
+import { type LegacyRecord, readLogRecords, readSnapshotRecords } from './operations.ts';
 
-/** The files that the original xcron keeps in its `raft_dir`. They are only read. */
+/** Read-only access to the files in the original xcron's `raft_dir`. */
 
 /**
- * The process of the original that still runs on this directory. It locks its log. Only Linux tells which files are
- * locked, and only about processes that this one can see.
+ * Returns the pid of an original xcron process that is still running on this directory, or null. That process holds a
+ * lock on its log. Only Linux exposes file locks, and only for processes that this one can see.
  */
-export function userOf(directory: string, locks = lockedFiles()): number | null {
+export function findLockingProcess(directory: string, locks = readFileLocks()): number | null {
   const file = statSync(legacyLogPath(directory), { throwIfNoEntry: false });
   const holders = locks.matchAll(new RegExp(String.raw`\sFLOCK\s.*?(\d+) \S+:${file?.ino}\s`, 'g'));
-  return [...holders].map(([, pid]) => Number(pid)).find(mayHaveLog) ?? null;
+  return [...holders].map(([, pid]) => Number(pid)).find(mayHaveLogOpen) ?? null;
 }
 
-const lockedFiles = (): string => (existsSync('/proc/locks') ? readFileSync('/proc/locks', 'utf8') : '');
+const readFileLocks = (): string => (existsSync('/proc/locks') ? readFileSync('/proc/locks', 'utf8') : '');
 
 /**
- * A file on another disk can have the same number, and a lock on that one would keep the tasks back for good. Not every
- * user may see which files a process has open. Then it may be this one.
+ * Whether the process may have the log open. A file on another disk can have the same inode number, and a lock on that
+ * file would block the migration forever. If this user cannot list the process's open files, the function assumes that
+ * it has the log open.
  */
-function mayHaveLog(processId: number): boolean {
+function mayHaveLogOpen(processId: number): boolean {
   const open = `/proc/${processId}/fd`;
   try {
-    return readdirSync(open).some((file) => basename(targetOf(join(open, file))) === basename(legacyLogPath('')));
+    return readdirSync(open).some(
+      (file) => basename(readLinkOrEmpty(join(open, file))) === basename(legacyLogPath('')),
+    );
   } catch {
     return true;
   }
 }
 
-function targetOf(link: string): string {
+function readLinkOrEmpty(link: string): string {
   try {
     return readlinkSync(link);
   } catch {
@@ -41,25 +44,31 @@ function targetOf(link: string): string {
   }
 }
 
-/** Changes whenever the original writes to its log. Throws `Unreadable` if there is no valid log. */
-export const versionOf = (directory: string): string =>
+/**
+ * Returns a version that changes whenever the original xcron writes to its log. Throws `LegacyFormatError` if there is
+ * no valid log.
+ */
+export const readLogVersion = (directory: string): string =>
   withFile(legacyLogPath(directory), (read) => openBolt(read).version);
 
 /**
- * Everything that the log and the newest snapshot tell. The order does not matter for tasks, because their states only
- * grow.
+ * Yields all records of the newest snapshot and the log. Their order does not matter, because a task's state only
+ * increases.
  */
-export function* operationsOf(directory: string): Generator<Found> {
-  const { newest, isDamaged } = newestSnapshot(join(directory, 'snapshots'));
-  if (isDamaged) yield { kind: 'damage', what: 'the newest snapshot is not whole' };
-  if (newest !== null) yield* ofFile(newest, operationsOfSnapshot);
-  yield* ofFile(legacyLogPath(directory), operationsOfLog);
+export function* readLegacyRecords(directory: string): Generator<LegacyRecord> {
+  const { newest, isCorrupt } = newestSnapshot(join(directory, 'snapshots'));
+  if (isCorrupt) yield { kind: 'damage', what: 'the newest snapshot is not whole' };
+  if (newest !== null) yield* readRecordsFromFile(newest, readSnapshotRecords);
+  yield* readRecordsFromFile(legacyLogPath(directory), readLogRecords);
 }
 
-function* ofFile(path: string, operations: (read: ReadAt) => Generator<Found>): Generator<Found> {
+function* readRecordsFromFile(
+  path: string,
+  readRecords: (read: ReadAt) => Generator<LegacyRecord>,
+): Generator<LegacyRecord> {
   const handle = openSync(path, 'r');
   try {
-    yield* operations(readAt(handle));
+    yield* readRecords(readAt(handle));
   } finally {
     closeSync(handle);
   }
@@ -87,17 +96,17 @@ const readAt =
 interface Snapshot {
   readonly path: string;
   readonly index: number;
-  readonly isWhole: boolean;
+  readonly isComplete: boolean;
 }
 
-function newestSnapshot(directory: string): { readonly newest: string | null; readonly isDamaged: boolean } {
-  // While a snapshot is written, its folder has the ending `.tmp`.
+function newestSnapshot(directory: string): { readonly newest: string | null; readonly isCorrupt: boolean } {
+  // A snapshot directory has the suffix `.tmp` while it is being written.
   const names = existsSync(directory) ? readdirSync(directory).filter((name) => !name.endsWith('.tmp')) : [];
   const snapshots = names
     .map((name) => readSnapshot(join(directory, name)))
     .sort((one, other) => other.index - one.index);
-  const newest = snapshots.find(({ isWhole }) => isWhole);
-  return { newest: newest?.path ?? null, isDamaged: newest !== snapshots[0] };
+  const newest = snapshots.find(({ isComplete }) => isComplete);
+  return { newest: newest?.path ?? null, isCorrupt: newest !== snapshots[0] };
 }
 
 function readSnapshot(directory: string): Snapshot {
@@ -105,8 +114,8 @@ function readSnapshot(directory: string): Snapshot {
   const index = Number(/^\d+-(\d+)-/.exec(basename(directory))?.[1] ?? 0);
   try {
     const { Size: size } = JSON.parse(readFileSync(join(directory, 'meta.json'), 'utf8'));
-    return { path, index, isWhole: statSync(path).size === size };
+    return { path, index, isComplete: statSync(path).size === size };
   } catch {
-    return { path, index, isWhole: false };
+    return { path, index, isComplete: false };
   }
 }

@@ -1,54 +1,58 @@
-import type { Found } from './operations.ts';
-import { BEGUN, DONE, type OriginalTask, taskOf } from './original-task.ts';
+import type { LegacyRecord } from './operations.ts';
+import { LEGACY_STATE_DONE, LEGACY_STATE_STARTED, type LegacyTask, parseLegacyTask } from './original-task.ts';
 
 /**
- * The last state of each task in the whole log. It must be known before the first task is taken over, because a later entry
- * may say that the task was called. Only ids and states are kept: a task takes some 100 bytes here, and 4 KB in the
- * log.
+ * The result of the first migration pass: the final state of each task in the whole log. It is needed before any task
+ * is migrated, because a later entry may show that the task has already run. Only ids and states are kept: a task takes
+ * about 100 bytes here, and 4 KB in the log.
  */
-export interface Survey {
+export interface LegacyScan {
   readonly states: Map<string, number>;
-  /** The last time at which the original certainly ran. */
+  /** The last time at which the original xcron is known to have been running. */
   lastSeenMs: number;
-  /** The first damage that was found. */
-  damage: string | null;
+  /** A description of the first corruption found. */
+  corruption: string | null;
 }
 
-export const emptySurvey = (): Survey => ({ states: new Map(), lastSeenMs: 0, damage: null });
+export const createLegacyScan = (): LegacyScan => ({ states: new Map(), lastSeenMs: 0, corruption: null });
 
-export function survey(all: Survey, found: Found): void {
-  const task = found.kind === 'damage' ? null : taskOf(found);
+export function scanRecord(scan: LegacyScan, record: LegacyRecord): void {
+  const task = record.kind === 'damage' ? null : parseLegacyTask(record);
   if (task === null) {
-    all.damage ??= found.kind === 'damage' ? found.what : 'an entry is not a task';
+    scan.corruption ??= record.kind === 'damage' ? record.what : 'an entry is not a task';
     return;
   }
-  const state = Math.max(all.states.get(task.taskId) ?? 0, task.state);
-  all.states.set(task.taskId, state);
-  const seenMs = state === BEGUN || state === DONE ? Math.max(task.createdAtMs, task.dueAtMs) : task.createdAtMs;
-  all.lastSeenMs = Math.max(all.lastSeenMs, seenMs);
+  const state = Math.max(scan.states.get(task.taskId) ?? 0, task.state);
+  scan.states.set(task.taskId, state);
+  const seenMs =
+    state === LEGACY_STATE_STARTED || state === LEGACY_STATE_DONE
+      ? Math.max(task.createdAtMs, task.dueAtMs)
+      : task.createdAtMs;
+  scan.lastSeenMs = Math.max(scan.lastSeenMs, seenMs);
 }
 
-/** The future of a task. Null if it is over. */
-export type Fate = 'waits' | 'begun' | 'missed' | 'old' | null;
+/** How the migration treats a task. Null if the task has finished. */
+export type MigrationStatus = 'waits' | 'begun' | 'missed' | 'old' | null;
 
-/** The original calls tasks at most so late. */
+/** The original xcron fires a task at most this late. */
 const LATE_MS = 60_000;
 
 /**
- * Tasks that fell due while nothing ran are called late, as after an outage of a node. The original forgets waiting tasks
- * when it is restarted. Those that fell due while it ran are therefore left alone: their owners have known for long. `keptMs` is
- * how long a node remembers that it has called a task: an older one might be called twice.
+ * Classifies a task for migration. Tasks that became due while nothing was running are fired late, as after a node's
+ * downtime. The original xcron loses waiting tasks when it restarts, so tasks that became due while it was running are
+ * not fired: their clients have long known about the loss. `retentionMs` is how long a node retains a task that it has
+ * fired; an older task might be fired twice.
  */
-export function fateOf(
-  task: OriginalTask,
-  { states, lastSeenMs, damage }: Survey,
+export function classifyLegacyTask(
+  task: LegacyTask,
+  { states, lastSeenMs, corruption }: LegacyScan,
   nowMs: number,
-  keptMs: number,
-): Fate {
-  const state = states.get(task.taskId) ?? DONE;
-  if (state >= DONE) return null;
-  if (task.dueAtMs < nowMs - keptMs) return 'old';
-  if (state === BEGUN) return 'begun';
-  const mayBeOver = damage !== null || task.dueAtMs < lastSeenMs - LATE_MS;
-  return task.dueAtMs < nowMs && mayBeOver ? 'missed' : 'waits';
+  retentionMs: number,
+): MigrationStatus {
+  const state = states.get(task.taskId) ?? LEGACY_STATE_DONE;
+  if (state >= LEGACY_STATE_DONE) return null;
+  if (task.dueAtMs < nowMs - retentionMs) return 'old';
+  if (state === LEGACY_STATE_STARTED) return 'begun';
+  const mayHaveBeenDropped = corruption !== null || task.dueAtMs < lastSeenMs - LATE_MS;
+  return task.dueAtMs < nowMs && mayHaveBeenDropped ? 'missed' : 'waits';
 }

@@ -7,79 +7,79 @@ import { writeFileDurably } from '../store/durable-file.ts';
 import { migratedTasksPath } from '../store/store-layout.ts';
 import type { TaskDraft } from '../tasks/command.ts';
 import { FINISHED_TASK_RETENTION_MS } from '../tasks/limits.ts';
-import { operationsOf, userOf, versionOf } from './original-directory.ts';
-import { type OriginalTask, taskOf } from './original-task.ts';
-import { emptySurvey, type Fate, fateOf, type Survey, survey } from './survey.ts';
+import { findLockingProcess, readLegacyRecords, readLogVersion } from './original-directory.ts';
+import { type LegacyTask, parseLegacyTask } from './original-task.ts';
+import { classifyLegacyTask, createLegacyScan, type LegacyScan, type MigrationStatus, scanRecord } from './survey.ts';
 
 /**
- * Creates the tasks that wait in the log of the original xcron. Its log is in the same directory, because the node was
- * started with the old configuration. Each task has its old id as its key. So it is created once, even if several nodes
- * have a copy of that log.
+ * Options for migrating the pending tasks from the original xcron's log. That log is in the node's own directory,
+ * because the node was started with the old configuration. Each task gets its old id as its key, so it is created only
+ * once, even if several nodes have a copy of the log.
  */
-export interface TakingOverOptions {
+export interface MigrationOptions {
   readonly node: Pick<SchedulerNode, 'readTask' | 'submit'>;
   readonly directory: string;
   readonly clock: Clock;
-  /** Makes a task for this time of the JSON in which the original kept it. An error says why it is refused. */
+  /** Builds a task draft from the original xcron's JSON and a schedule. An error explains why the task is rejected. */
   readonly draft: (text: string, format: string) => Result<TaskDraft, string>;
-  readonly events: TakingOverEvents;
+  readonly events: MigrationEvents;
 }
 
-export interface TakingOver {
-  /** Resolves when all is done, or given up. */
+export interface LegacyMigration {
+  /** Resolves when the migration has finished or failed. */
   readonly done: Promise<void>;
   stop(): Promise<void>;
 }
 
-export interface TakingOverEvents {
-  /** The original still runs, as this process if that is known. Its tasks are taken over as soon as it has ended. */
-  inUse(processId: number | null): void;
-  takenOver(report: TakenOver): void;
-  failed(why: string): void;
-  /** This node was here before it could take over tasks. It does so if this file has `{}`. */
-  leftAlone(list: string): void;
+export interface MigrationEvents {
+  /** The original xcron is still running, with this pid if it is known. Its tasks are migrated as soon as it exits. */
+  onDirectoryInUse(processId: number | null): void;
+  onMigrated(report: MigrationReport): void;
+  onError(reason: string): void;
+  /** This node predates the migration feature, so nothing is migrated unless the given file is created with `{}`. */
+  onMigrationSkipped(list: string): void;
 }
 
-export interface TakenOver {
+export interface MigrationReport {
   readonly created: number;
-  /** Another node, or an earlier start, created them. */
+  /** The number of tasks that another node, or an earlier start, had already created. */
   readonly existing: number;
-  /** Their time passed so long ago that nobody looked at them. */
+  /** The number of tasks that were ignored because their due time passed too long ago. */
   readonly old: number;
   readonly left: number;
-  /** The first of those that were left. */
-  readonly leftFirst: readonly LeftTask[];
-  /** If this is not null, part of the log could not be read. */
+  /** The first of the skipped tasks, with the reason for each. */
+  readonly leftFirst: readonly SkippedLegacyTask[];
+  /** If not null, part of the log was corrupt and could not be read. */
   readonly damage: string | null;
-  /** The file that says all this. The same log is read again only if `{}` is written there. */
+  /** The path of the report file. The same log is only migrated again if the file's content is replaced with `{}`. */
   readonly list: string;
 }
 
-export interface LeftTask {
+export interface SkippedLegacyTask {
   readonly task_id: string;
   readonly due_at: string;
   readonly reason: string;
 }
 
 const ORIGINAL_TAG = 'original-xcron';
-const LOOK_AGAIN_MS = 2_000;
-const TRY_AGAIN_MS = 1_000;
+const LOCK_POLL_INTERVAL_MS = 2_000;
+const CREATE_RETRY_MS = 1_000;
 const SLICE_MS = 10;
-const AT_ONCE = 64;
-const LEFT_KEPT = 1_000;
+const CREATE_CONCURRENCY = 64;
+const REPORTED_SKIPS_MAX = 1_000;
 
-type Taken = Exclude<Fate, null | 'old'>;
+type PendingStatus = Exclude<MigrationStatus, null | 'old'>;
 
-const REASONS: Readonly<Record<Exclude<Taken, 'waits'>, string>> = {
+const SKIP_REASONS: Readonly<Record<Exclude<PendingStatus, 'waits'>, string>> = {
   begun: 'the original had begun to call it',
   missed: 'its time had passed while the original ran',
 };
 
-/** Begins at once, and goes on in the background until all is done. */
-export function takeOver(options: TakingOverOptions): TakingOver {
+/** Starts the migration, which runs in the background until it is complete. */
+export function startLegacyMigration(options: MigrationOptions): LegacyMigration {
   const stopping = new AbortController();
-  const done = run(options, stopping.signal).catch((error: unknown) => {
-    if (!stopping.signal.aborted) options.events.failed(error instanceof Error ? error.message : String(error));
+  const done = runMigration(options, stopping.signal).catch((error: unknown) => {
+    if (!stopping.signal.aborted) options.events.onError(error instanceof Error ? error.message : String(error));
   });
   return {
     done,
@@ -90,102 +90,106 @@ export function takeOver(options: TakingOverOptions): TakingOver {
   };
 }
 
-async function run(options: TakingOverOptions, signal: AbortSignal): Promise<void> {
+async function runMigration(options: MigrationOptions, signal: AbortSignal): Promise<void> {
   const { directory, events } = options;
-  const mark = migratedTasksPath(directory);
-  if (!existsSync(mark)) return events.leftAlone(mark);
-  for (let said = false; ; said = true) {
-    const version = versionOf(directory);
-    if (readFileSync(mark, 'utf8').includes(`"${version}"`)) return;
-    const user = userOf(directory);
-    const all = user === null ? await surveyed(directory, signal) : null;
-    if (all !== null && version === versionOf(directory)) {
-      const report = await takeAll(all, options, signal);
-      writeFileDurably(mark, inWords(version, report));
-      return events.takenOver(report);
+  const reportPath = migratedTasksPath(directory);
+  if (!existsSync(reportPath)) return events.onMigrationSkipped(reportPath);
+  for (let hasReportedInUse = false; ; hasReportedInUse = true) {
+    const version = readLogVersion(directory);
+    if (readFileSync(reportPath, 'utf8').includes(`"${version}"`)) return;
+    const lockHolder = findLockingProcess(directory);
+    const scan = lockHolder === null ? await scanLegacyData(directory, signal) : null;
+    if (scan !== null && version === readLogVersion(directory)) {
+      const report = await migrateTasks(scan, options, signal);
+      writeFileDurably(reportPath, formatReport(version, report));
+      return events.onMigrated(report);
     }
-    if (!said) events.inUse(user);
-    await pause(LOOK_AGAIN_MS, null, { signal });
+    if (!hasReportedInUse) events.onDirectoryInUse(lockHolder);
+    await pause(LOCK_POLL_INTERVAL_MS, null, { signal });
   }
 }
 
-function inWords(version: string, { created, existing, old, left, leftFirst, damage }: TakenOver): string {
-  const said = { log: version, created, existing, older_than_7_days: old, left, left_first: leftFirst, damage };
-  return `${JSON.stringify(said, null, 2)}\n`;
+function formatReport(version: string, { created, existing, old, left, leftFirst, damage }: MigrationReport): string {
+  const json = { log: version, created, existing, older_than_7_days: old, left, left_first: leftFirst, damage };
+  return `${JSON.stringify(json, null, 2)}\n`;
 }
 
-async function surveyed(directory: string, signal: AbortSignal): Promise<Survey> {
-  const all = emptySurvey();
-  const giveTurn = givingTurns(SLICE_MS);
-  for (const found of operationsOf(directory)) {
-    survey(all, found);
-    await giveTurn();
+async function scanLegacyData(directory: string, signal: AbortSignal): Promise<LegacyScan> {
+  const scan = createLegacyScan();
+  const yieldToEventLoop = givingTurns(SLICE_MS);
+  for (const record of readLegacyRecords(directory)) {
+    scanRecord(scan, record);
+    await yieldToEventLoop();
     signal.throwIfAborted();
   }
-  return all;
+  return scan;
 }
 
-/** Reads the log for a second time, because the tasks themselves were not kept. */
-async function takeAll(all: Survey, options: TakingOverOptions, signal: AbortSignal): Promise<TakenOver> {
+/** The second pass: reads the log again, because the first pass did not keep the tasks themselves. */
+async function migrateTasks(
+  scan: LegacyScan,
+  options: MigrationOptions,
+  signal: AbortSignal,
+): Promise<MigrationReport> {
   const { directory, clock } = options;
-  const giveTurn = givingTurns(SLICE_MS);
+  const yieldToEventLoop = givingTurns(SLICE_MS);
   const counts = { created: 0, existing: 0, old: 0, left: 0 };
-  const leftFirst: LeftTask[] = [];
-  const leave = ({ taskId, dueAtMs }: OriginalTask, reason: string): void => {
+  const leftFirst: SkippedLegacyTask[] = [];
+  const recordSkipped = ({ taskId, dueAtMs }: LegacyTask, reason: string): void => {
     counts.left += 1;
-    if (leftFirst.length < LEFT_KEPT)
+    if (leftFirst.length < REPORTED_SKIPS_MAX)
       leftFirst.push({ task_id: taskId, due_at: new Date(dueAtMs).toISOString(), reason });
   };
-  const underWay = new Set<Promise<void>>();
-  const take = async (task: OriginalTask, fate: Taken): Promise<void> => {
-    const outcome = await create(task, fate, options, signal);
+  const inFlight = new Set<Promise<void>>();
+  const migrateTask = async (task: LegacyTask, status: PendingStatus): Promise<void> => {
+    const outcome = await createMigratedTask(task, status, options, signal);
     if (typeof outcome === 'string') counts[outcome] += 1;
-    else leave(task, outcome.refused);
+    else recordSkipped(task, outcome.refused);
   };
-  for (const found of operationsOf(directory)) {
-    await giveTurn();
+  for (const record of readLegacyRecords(directory)) {
+    await yieldToEventLoop();
     signal.throwIfAborted();
-    const task = found.kind === 'damage' ? null : taskOf(found);
-    const fate = task === null ? null : fateOf(task, all, clock.nowMs(), FINISHED_TASK_RETENTION_MS);
-    if (task === null || fate === null) continue;
-    all.states.delete(task.taskId);
-    if (fate === 'old') counts.old += 1;
+    const task = record.kind === 'damage' ? null : parseLegacyTask(record);
+    const status = task === null ? null : classifyLegacyTask(task, scan, clock.nowMs(), FINISHED_TASK_RETENTION_MS);
+    if (task === null || status === null) continue;
+    scan.states.delete(task.taskId);
+    if (status === 'old') counts.old += 1;
     else {
-      const taking = take(task, fate).finally(() => underWay.delete(taking));
-      underWay.add(taking);
-      // A stop ends all of them at once, also those that nobody waits for yet.
-      taking.catch(() => {});
-      if (underWay.size >= AT_ONCE) await Promise.race(underWay);
+      const migration = migrateTask(task, status).finally(() => inFlight.delete(migration));
+      inFlight.add(migration);
+      // A stop rejects all pending migrations at once, including those that are not awaited yet.
+      migration.catch(() => {});
+      if (inFlight.size >= CREATE_CONCURRENCY) await Promise.race(inFlight);
     }
   }
-  await Promise.all(underWay);
-  return { ...counts, leftFirst, damage: all.damage, list: migratedTasksPath(directory) };
+  await Promise.all(inFlight);
+  return { ...counts, leftFirst, damage: scan.corruption, list: migratedTasksPath(directory) };
 }
 
-type Created = 'created' | 'existing' | { readonly refused: string };
+type CreateResult = 'created' | 'existing' | { readonly refused: string };
 
-/** Tries until there is a leader that answers. */
-async function create(
-  task: OriginalTask,
-  fate: Taken,
-  { node, clock, draft }: TakingOverOptions,
+/** Creates one task, retrying until a leader responds. */
+async function createMigratedTask(
+  task: LegacyTask,
+  status: PendingStatus,
+  { node, clock, draft }: MigrationOptions,
   signal: AbortSignal,
-): Promise<Created> {
+): Promise<CreateResult> {
   const { taskId: key, dueAtMs, text } = task;
   for (;;) {
-    const known = await node.readTask({ key });
-    // If the log is read again, this node may have called the task meanwhile. Then nobody should create it anew.
-    if (known.ok && known.value !== undefined) return 'existing';
-    if (known.ok) {
-      if (fate !== 'waits') return { refused: REASONS[fate] };
-      // An instant in the past would be refused.
+    const existing = await node.readTask({ key });
+    // When the log is read again, this node may already have fired the task. It must not be created a second time.
+    if (existing.ok && existing.value !== undefined) return 'existing';
+    if (existing.ok) {
+      if (status !== 'waits') return { refused: SKIP_REASONS[status] };
+      // An instant in the past would be rejected.
       const drafted = draft(text, String(Math.floor(Math.max(dueAtMs, clock.nowMs()) / 1_000)));
       if (!drafted.ok) return { refused: drafted.error };
       const outcome = await node.submit(
         {
           type: 'CreateTask',
           draft: { ...drafted.value, key, tags: [ORIGINAL_TAG] },
-          // Another node may create the task at the same moment, and it may have been called before this one decides.
+          // Another node may create the task concurrently, and the task may fire before this request is decided.
           idempotency: { key: `${ORIGINAL_TAG}-${key}`, fingerprint: key },
         },
         { by: ORIGINAL_TAG },
@@ -194,10 +198,10 @@ async function create(
       if (outcome.outcome === 'refused') {
         const { code, message } = outcome.refusal;
         if (code === 'key_taken') return 'existing';
-        // During an upgrade, tasks have no keys yet.
+        // During a rolling upgrade, task keys are not available yet, so retry.
         if (code !== 'feature_level_too_low') return { refused: message };
       }
     }
-    await pause(TRY_AGAIN_MS, null, { signal });
+    await pause(CREATE_RETRY_MS, null, { signal });
   }
 }

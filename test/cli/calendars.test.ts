@@ -2,13 +2,13 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { nodeHere } from './node-here.ts';
-import { runHere, temporaryDirectory } from './running.ts';
+import { startInMemoryNode } from './node-here.ts';
+import { createTemporaryDirectory, runCliInProcess } from './running.ts';
 
-test('a calendar is set from a file, shown, listed and removed', async (t) => {
-  const { url } = await nodeHere(t);
-  const file = join(temporaryDirectory(t), 'days.txt');
-  const calendar = (...args: readonly string[]) => runHere(['calendar', ...args, '--server', url]);
+test('xcron calendar sets a calendar from a file, and shows, lists and removes it', async (t) => {
+  const { url } = await startInMemoryNode(t);
+  const file = join(createTemporaryDirectory(t), 'days.txt');
+  const calendar = (...args: readonly string[]) => runCliInProcess(['calendar', ...args, '--server', url]);
   const setFrom = (text: string) => {
     writeFileSync(file, text);
     return calendar('set', 'de', file);

@@ -2,23 +2,23 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { nodeHere } from './node-here.ts';
-import { fakeNode, problem, runHere, temporaryDirectory } from './running.ts';
+import { startInMemoryNode } from './node-here.ts';
+import { createTemporaryDirectory, problemResponse, runCliInProcess, startFakeNode } from './running.ts';
 
 const MAIL = ['--namespace', 'mail'];
-const CALL = ['--schedule', '@daily', '--url', 'http://127.0.0.1:9000/'];
+const TASK_OPTIONS = ['--schedule', '@daily', '--url', 'http://127.0.0.1:9000/'];
 
-async function running(t: TestContext) {
-  const { api, url } = await nodeHere(t);
-  const folder = temporaryDirectory(t);
+async function setUpCli(t: TestContext) {
+  const { api, url } = await startInMemoryNode(t);
+  const folder = createTemporaryDirectory(t);
   const run = (args: readonly string[], environment: Readonly<Record<string, string>> = {}) =>
-    runHere([...args, '--server', url], environment);
+    runCliInProcess([...args, '--server', url], environment);
   const file = (name: string, text: string): string => {
     const path = join(folder, name);
     writeFileSync(path, text);
     return path;
   };
-  /** Each task with its namespace and state. */
+  /** Lists each task with its namespace and state. */
   const tasks = () =>
     [...api.node.tasks.values()]
       .map(({ definition: { namespace = null, key, name }, state }) => `${namespace} ${key ?? name} ${state}`)
@@ -26,52 +26,52 @@ async function running(t: TestContext) {
   return { run, file, tasks };
 }
 
-test('commands about tasks stay in the namespace that the option or the variable names', async (t) => {
-  const { run, tasks } = await running(t);
+test('task commands operate in the namespace given by --namespace or XCRON_NAMESPACE', async (t) => {
+  const { run, tasks } = await setUpCli(t);
   for (const args of [[], MAIL, ['--namespace', 'billing']])
-    assert.equal((await run(['task', 'create', '--key', 'cleanup', ...CALL, ...args])).code, 0);
-  const taken = await run(['task', 'create', '--key', 'cleanup', ...CALL, ...MAIL]);
-  assert.match(taken.err, /"xcron task update key:cleanup --namespace mail …"/);
+    assert.equal((await run(['task', 'create', '--key', 'cleanup', ...TASK_OPTIONS, ...args])).code, 0);
+  const duplicate = await run(['task', 'create', '--key', 'cleanup', ...TASK_OPTIONS, ...MAIL]);
+  assert.match(duplicate.err, /"xcron task update key:cleanup --namespace mail …"/);
   assert.equal((await run(['task', 'pause', 'key:cleanup', ...MAIL])).code, 0);
   assert.equal((await run(['task', 'cancel', '--all'], { XCRON_NAMESPACE: 'billing' })).code, 0);
   assert.deepEqual(tasks(), ['billing cleanup cancelled', 'mail cleanup paused', 'null cleanup scheduled']);
-  // The option counts more than the variable, and an empty variable is none.
+  // The option overrides the variable, and an empty variable counts as unset.
   const shown = await run(['task', 'get', 'key:cleanup', ...MAIL], { XCRON_NAMESPACE: 'billing' });
   assert.match(shown.out, /^namespace +mail$/m);
   assert.doesNotMatch((await run(['task', 'get', 'key:cleanup'], { XCRON_NAMESPACE: '' })).out, /namespace/);
 });
 
-test('a list names the namespace of a task only where there may be several', async (t) => {
-  const { run } = await running(t);
-  await run(['task', 'create', '--key', 'a', ...CALL]);
-  await run(['task', 'create', '--name', 'weekly report', ...CALL, ...MAIL]);
+test('task list prefixes names with their namespace only when no namespace is selected', async (t) => {
+  const { run } = await setUpCli(t);
+  await run(['task', 'create', '--key', 'a', ...TASK_OPTIONS]);
+  await run(['task', 'create', '--name', 'weekly report', ...TASK_OPTIONS, ...MAIL]);
   const all = await run(['task', 'list']);
   assert.match(all.out, / {2}key:a .*\n.* {2}mail\/weekly report /);
   assert.match((await run(['task', 'list', ...MAIL])).out, / {2}weekly report /);
 });
 
-test('a wrong name is refused before anything is sent, and means nothing to commands about the cluster', async (t) => {
-  const node = await fakeNode(t, () => ({ status: 200, body: '{"items":[]}' }));
+test('task commands reject an invalid namespace before sending, and cluster-wide commands ignore it', async (t) => {
+  const node = await startFakeNode(t, () => ({ status: 200, body: '{"items":[]}' }));
   const server = ['--server', node.url];
   for (const name of ['', '.', '..', 'a/b', 'bär', 'a'.repeat(65)]) {
-    const { code, err } = await runHere(['task', 'cancel', '--all', '--namespace', name, ...server]);
+    const { code, err } = await runCliInProcess(['task', 'cancel', '--all', '--namespace', name, ...server]);
     assert.deepEqual([code, /--namespace is ".*", and must have 1 to 64/.test(err)], [2, true], err);
   }
   const wrong = { XCRON_NAMESPACE: '../..' };
-  assert.match((await runHere(['events', ...server], wrong)).err, /XCRON_NAMESPACE is "\.\.\/\.\.", and must/);
+  assert.match((await runCliInProcess(['events', ...server], wrong)).err, /XCRON_NAMESPACE is "\.\.\/\.\.", and must/);
   assert.deepEqual(node.requests, []);
-  assert.equal((await runHere(['target', 'list', ...server], wrong)).code, 0);
-  assert.equal((await runHere(['target', 'list', ...server, ...MAIL])).code, 2);
+  assert.equal((await runCliInProcess(['target', 'list', ...server], wrong)).code, 0);
+  assert.equal((await runCliInProcess(['target', 'list', ...server, ...MAIL])).code, 2);
   assert.deepEqual(
     node.requests.map(({ url }) => url),
     ['/v1/targets'],
   );
 });
 
-test('a node that is too old says that it knows no namespaces, and events are asked for in theirs', async (t) => {
-  const node = await fakeNode(t, () => problem(404, 'route_not_found', 'this path does not exist'));
+test('task list and events use namespaced paths, and report a node that is too old for namespaces', async (t) => {
+  const node = await startFakeNode(t, () => problemResponse(404, 'route_not_found', 'this path does not exist'));
   for (const command of [['task', 'list'], ['events']]) {
-    const { code, err } = await runHere([...command, ...MAIL, '--server', node.url]);
+    const { code, err } = await runCliInProcess([...command, ...MAIL, '--server', node.url]);
     assert.deepEqual([code, /knows no namespaces/.test(err)], [1, true], err);
   }
   assert.match(
@@ -91,14 +91,14 @@ tasks:
 `;
 const [SHORTER = ''] = FILE.split('  - key: report');
 
-test('a set belongs to its namespace, and --prune ends nothing of another one', async (t) => {
-  const { run, file, tasks } = await running(t);
+test('apply --prune only cancels tasks of the set in the same namespace', async (t) => {
+  const { run, file, tasks } = await setUpCli(t);
   const [plain, mail] = [file('plain.yaml', FILE), file('mail.yaml', `namespace: mail\n${FILE}`)];
   assert.match((await run(['apply', plain])).out, /^2 created · 0 changed · 0 unchanged/m);
   const applied = await run(['apply', mail]);
   assert.match(applied.out, /^2 created · 0 changed · 0 unchanged/m);
   assert.match(applied.err, /the node is http\S+, and the namespace mail$/m);
-  // The file says the same as the option, and counts more than the variable.
+  // The namespace in the file is equivalent to the option, and overrides the variable.
   for (const [args, environment] of [
     [[mail, ...MAIL], {}],
     [[mail], { XCRON_NAMESPACE: 'billing' }],
@@ -115,33 +115,33 @@ test('a set belongs to its namespace, and --prune ends nothing of another one', 
   ]);
 });
 
-test('a file that gets another namespace leaves tasks behind, and they are named', async (t) => {
-  const { run, file } = await running(t);
-  const said = /go on running: cleanup \(\d+\), report \(\d+\)\. If the tasks have moved/;
+test('apply warns about the tasks left behind when a file moves to another namespace', async (t) => {
+  const { run, file } = await setUpCli(t);
+  const expected = /go on running: cleanup \(\d+\), report \(\d+\)\. If the tasks have moved/;
   const texts = [FILE, `namespace: mail\n${FILE}`, `namespace: post\n${FILE}`];
   for (const [at, text] of texts.entries()) {
     const path = file('tasks.yaml', text);
     for (const args of [['--dry-run'], []]) {
       const { err } = await run(['apply', path, ...args]);
-      // The third one also names those of the first.
+      // The third file also reports the tasks of the first.
       assert.equal(err.includes('under another namespace or none'), at > 0, err);
-      if (at === 1) assert.match(err, said);
+      if (at === 1) assert.match(err, expected);
     }
     assert.doesNotMatch((await run(['apply', path])).err, /another namespace/);
   }
   await run(['task', 'cancel', '--all', ...MAIL]);
   await run(['task', 'cancel', 'key:cleanup', 'key:report']);
-  const back = await run(['apply', file('tasks.yaml', FILE), '--json']);
-  assert.equal(JSON.parse(back.out).in_other_namespaces.length, 2);
+  const movedBack = await run(['apply', file('tasks.yaml', FILE), '--json']);
+  assert.equal(JSON.parse(movedBack.out).in_other_namespaces.length, 2);
 });
 
-test('files of different namespaces are refused together, and nothing is changed', async (t) => {
-  const { run, file, tasks } = await running(t);
+test('apply rejects conflicting or invalid namespaces and changes nothing', async (t) => {
+  const { run, file, tasks } = await setUpCli(t);
   const [plain, mail] = [
     file('plain.yaml', FILE),
     file('mail.yaml', `namespace: mail\n${FILE.replaceAll('key: ', 'key: m-')}`),
   ];
-  for (const [args, said] of [
+  for (const [args, expected] of [
     [[mail, '--namespace', 'billing'], /differ: --namespace: billing, \S+mail\.yaml: mail/],
     [[file('none.yaml', 'namespace: mail\ntasks: []\n')], /"xcron task cancel --tag set:NAME --namespace mail"/],
     [[plain, mail], /differ: \S+plain\.yaml: none, \S+mail\.yaml: mail/],
@@ -152,30 +152,30 @@ test('files of different namespaces are refused together, and nothing is changed
     ],
   ] as const) {
     const { code, err } = await run(['apply', ...args]);
-    assert.deepEqual([code, said.test(err), /nothing was changed/.test(err)], [1, true, true], err);
+    assert.deepEqual([code, expected.test(err), /nothing was changed/.test(err)], [1, true, true], err);
   }
   assert.deepEqual(tasks(), []);
 });
 
-test('what is exported of a namespace is unchanged when it is applied, and other tasks are not mixed in', async (t) => {
-  const { run, file } = await running(t);
+test('export covers only one namespace, and applying its output changes nothing', async (t) => {
+  const { run, file } = await setUpCli(t);
   await run(['apply', file('plain.yaml', SHORTER)]);
   await run(['apply', file('mail.yaml', FILE), ...MAIL]);
   for (const format of ['yaml', 'json', 'toml'])
-    for (const [args, count, left] of [
+    for (const [args, count, expectedWarning] of [
       [MAIL, 2, ''],
       [[...MAIL, '--set', 'night'], 2, ''],
       [[], 1, 'the tasks of these namespaces were left out: mail. "xcron export --namespace NAME" prints those of one'],
     ] as const) {
       const exported = await run(['export', '--format', format, ...args]);
-      assert.equal(exported.err, left);
+      assert.equal(exported.err, expectedWarning);
       const again = await run(['apply', file(`again.${format}`, exported.out)]);
       assert.equal(again.out, `0 created · 0 changed · ${count} unchanged · 0 cancelled`, exported.out);
     }
 });
 
-test('a crontab is imported once into each namespace, and --prune stays in its own', async (t) => {
-  const { run, file, tasks } = await running(t);
+test('task import creates a crontab’s tasks once per namespace, and --prune affects only its own', async (t) => {
+  const { run, file, tasks } = await setUpCli(t);
   const both = file('crontab', '0 3 * * * one\n0 4 * * * two\n');
   const options = ['--url', 'http://127.0.0.1:9000/', '--timezone', 'UTC'];
   for (const args of [[], MAIL]) {

@@ -1,15 +1,15 @@
 import type { TestContext } from 'node:test';
 import { createTestServer } from '../http/serving.ts';
-import { fakeNode } from './running.ts';
+import { startFakeNode } from './running.ts';
 
-/** The real API, with a node in memory behind it. */
-export async function nodeHere(context: TestContext) {
+/** Serves the real HTTP API on a local port, backed by an in-memory node. */
+export async function startInMemoryNode(context: TestContext) {
   const api = createTestServer();
-  const { url } = await fakeNode(context, async ({ method, url: path, headers, body }) => {
+  const { url } = await startFakeNode(context, async ({ method, url: path, headers, body }) => {
     const type = headers['content-type'];
     const sent = { text: body, ...(type === undefined ? {} : { headers: { 'content-type': type } }) };
-    const told = await api.inject(method as 'GET', path, body === '' ? {} : sent);
-    return { status: told.status, body: told.text };
+    const response = await api.inject(method as 'GET', path, body === '' ? {} : sent);
+    return { status: response.status, body: response.text };
   });
   return { api, url };
 }

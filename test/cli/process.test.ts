@@ -3,11 +3,11 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { fakeNode, run, runHere, takenPort, temporaryDirectory } from './running.ts';
+import { createTemporaryDirectory, occupyPort, runCliInProcess, runCliProcess, startFakeNode } from './running.ts';
 
 const VERSION = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')).version;
 
-describe('the process', () => {
+describe('the xcron process', () => {
   const calls: readonly (readonly [readonly string[], number, RegExp])[] = [
     [['--version'], 0, new RegExp(`^${VERSION}$`)],
     [['--help'], 0, /First steps:[\s\S]*Exit codes:/],
@@ -33,35 +33,39 @@ describe('the process', () => {
     [['store', 'check', '--data-dir', tmpdir()], 0, /no log was ever written here/],
     [['store', 'truncate', '--data-dir', 'none'], 1, /nothing was changed/],
   ];
-  /** One call for each exit code. In all of them the process ends in the same way. */
-  const asProcess = ['--version', 'sevre', 'task list --server http://127.0.0.1:1'];
-  for (const [args, code, said] of calls) {
-    test(`xcron ${args.join(' ')} → ${code}`, async (t) => {
-      const ran = asProcess.includes(args.join(' ')) ? await run(t, args) : await runHere(args);
-      assert.equal(ran.code, code, ran.err);
-      assert.match(code === 0 ? ran.out : ran.err, said);
-      assert.doesNotMatch(ran.out + ran.err, /sesame|node:internal|\n {4}at /);
+  /** One case per exit code runs as a real process. All other cases exit through the same code path. */
+  const spawnedCases = ['--version', 'sevre', 'task list --server http://127.0.0.1:1'];
+  for (const [args, code, expected] of calls) {
+    test(`xcron ${args.join(' ')} exits with ${code} and prints the expected message`, async (t) => {
+      const result = spawnedCases.includes(args.join(' ')) ? await runCliProcess(t, args) : await runCliInProcess(args);
+      assert.equal(result.code, code, result.err);
+      assert.match(code === 0 ? result.out : result.err, expected);
+      assert.doesNotMatch(result.out + result.err, /sesame|node:internal|\n {4}at /);
     });
   }
 
-  test('starts without what only a node needs', async (t) => {
+  test('client commands do not load the packages that only a node needs', async (t) => {
     // This command loads everything that `--help` loads, and more.
-    const { url } = await fakeNode(t, () => ({ status: 502 }));
-    const { err } = await run(t, ['task', 'import', '/dev/null', '--url', 'u', '--dry-run', '--server', url], {
-      environment: { NODE_DEBUG: 'esm,module' },
-      fromSources: true,
-    });
-    assert.ok(err.includes('node_modules/commander'), 'the trace names what is loaded');
+    const { url } = await startFakeNode(t, () => ({ status: 502 }));
+    const { err } = await runCliProcess(
+      t,
+      ['task', 'import', '/dev/null', '--url', 'u', '--dry-run', '--server', url],
+      {
+        environment: { NODE_DEBUG: 'esm,module' },
+        fromSources: true,
+      },
+    );
+    assert.ok(err.includes('node_modules/commander'), 'the module trace lists the loaded packages');
     for (const heavy of ['fastify', 'better-sqlite3', 'xstate', 'pino'])
       assert.ok(!err.includes(`node_modules/${heavy}`), heavy);
   });
 
-  test('--print-config reads all sources of the directory it runs in', async (t) => {
-    const directory = temporaryDirectory(t);
+  test('serve --print-config shows settings from flags, the environment, xcron.toml and the defaults', async (t) => {
+    const directory = createTemporaryDirectory(t);
     writeFileSync(join(directory, 'xcron.toml'), '# mine\ncluster = "demo"\nhttp_port = 1\n');
     const environment = { XCRON_HTTP_PORT: '2', XCRON_API_TOKEN: 'sesame', XCRON_PORT: 'x' };
-    const ran = await run(t, ['serve', '--print-config', '--node-id', 'n9'], { directory, environment });
-    assert.equal(ran.code, 0);
+    const result = await runCliProcess(t, ['serve', '--print-config', '--node-id', 'n9'], { directory, environment });
+    assert.equal(result.code, 0);
     for (const line of [
       /^node_id +n9 +--node-id$/m,
       /^cluster +demo +\.\/xcron\.toml:2$/m,
@@ -69,33 +73,35 @@ describe('the process', () => {
       /^api_token +\(set, not shown\) +XCRON_API_TOKEN$/m,
       /^log_level +info +default$/m,
     ]) {
-      assert.match(ran.out, line);
+      assert.match(result.out, line);
     }
-    assert.match(ran.err, /^xcron: warning: these variables are not settings and are ignored: XCRON_PORT/);
+    assert.match(result.err, /^xcron: warning: these variables are not settings and are ignored: XCRON_PORT/);
   });
 });
 
 describe('xcron doctor', () => {
-  test('a machine that will do: 0, and nothing left behind', async (t) => {
-    const directory = temporaryDirectory(t);
-    const ran = await run(t, ['doctor', '--http-port', '0'], { directory });
-    assert.equal(ran.code, 0, ran.out);
-    for (const what of ['Node', 'SQLite', 'data directory', 'clock', 'port'])
-      assert.match(ran.out, new RegExp(`^(ok|warning) +${what} `, 'm'));
+  test('xcron doctor exits with 0 on a suitable machine and leaves no files behind', async (t) => {
+    const directory = createTemporaryDirectory(t);
+    const result = await runCliProcess(t, ['doctor', '--http-port', '0'], { directory });
+    assert.equal(result.code, 0, result.out);
+    for (const check of ['Node', 'SQLite', 'data directory', 'clock', 'port'])
+      assert.match(result.out, new RegExp(`^(ok|warning) +${check} `, 'm'));
     assert.deepEqual(readdirSync(directory), []);
   });
-  test('a port in use: 2; a directory that is none: 74', async (t) => {
-    const directory = temporaryDirectory(t);
-    const port = String(await takenPort(t));
-    const busy = await run(t, ['doctor', '--http-port', port], { directory });
+  test('xcron doctor exits with 2 for a busy port or a mistyped path, and with 74 if the directory is a file', async (t) => {
+    const directory = createTemporaryDirectory(t);
+    const port = String(await occupyPort(t));
+    const busy = await runCliProcess(t, ['doctor', '--http-port', port], { directory });
     assert.equal(busy.code, 2);
     assert.match(busy.out, /^failed +port .* in use/m);
     mkdirSync(join(directory, 'x'));
     writeFileSync(join(directory, 'x', 'd'), '');
-    const none = await run(t, ['doctor', '--http-port', '0', '--data-dir', 'x/d/e'], { directory });
+    const none = await runCliProcess(t, ['doctor', '--http-port', '0', '--data-dir', 'x/d/e'], { directory });
     assert.equal(none.code, 74);
     assert.match(none.out, /^failed +data directory .* is a file/m);
-    const mistaken = await run(t, ['doctor', '--http-port', '0', '--data-dir', 'x # the big disk'], { directory });
+    const mistaken = await runCliProcess(t, ['doctor', '--http-port', '0', '--data-dir', 'x # the big disk'], {
+      directory,
+    });
     assert.equal(mistaken.code, 2);
     assert.match(mistaken.out, /^failed +data directory .* contains a comment/m);
   });

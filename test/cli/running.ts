@@ -12,96 +12,96 @@ import type { ExitCode } from '../../src/cli/action.ts';
 import { commandLine } from '../../src/cli/launch/build.mjs';
 import { runCommandLine } from '../../src/cli/program.ts';
 
-export const MAIN = commandLine(fileURLToPath(new URL('../..', import.meta.url)));
-const SOURCES = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url));
-/** The launcher sets this too. Without it, a start spends most of its time on compiling. */
-const COMPILED = fileURLToPath(new URL('../../node_modules/.cache/compiled', import.meta.url));
+export const CLI_ENTRY = commandLine(fileURLToPath(new URL('../..', import.meta.url)));
+const CLI_SOURCE_ENTRY = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url));
+/** The launcher sets this too. Without the compile cache, startup is dominated by compilation. */
+const COMPILE_CACHE_DIR = fileURLToPath(new URL('../../node_modules/.cache/compiled', import.meta.url));
 
-export interface Ran {
+export interface CliResult {
   readonly code: ExitCode | number | null;
   readonly out: string;
   readonly err: string;
 }
 
-/** Runs the command line in this process: the same code, but without the 300 ms of starting one. */
-export async function runHere(
+/** Runs the CLI in the test process, which exercises the same code without the 300 ms of spawning a process. */
+export async function runCliInProcess(
   args: readonly string[],
   environment: Readonly<Record<string, string>> = {},
-): Promise<Ran> {
+): Promise<CliResult> {
   const out: string[] = [];
   const err: string[] = [];
   const terminal = {
     out: (line: string) => out.push(line),
     err: (line: string) => err.push(line),
     errIsTty: false,
-    unread: new AbortController().signal,
+    stdoutClosed: new AbortController().signal,
   };
   const code = await runCommandLine(args, { terminal, environment });
   return { code, out: out.join('\n'), err: err.join('\n') };
 }
 
-export interface Running {
+export interface CliProcess {
   out(): string;
   err(): string;
-  readonly ended: Promise<Ran>;
+  readonly exited: Promise<CliResult>;
   kill(signal: NodeJS.Signals): void;
-  /** Closes the pipe that takes its output, as `| head` does when it has enough. */
-  readNoMore(): void;
-  /** Resolves when the output matches, and rejects if the process ends before that. */
-  until(stream: 'out' | 'err', pattern: RegExp): Promise<RegExpExecArray>;
+  /** Closes the stdout pipe of the process, as `| head` does once it has read enough. */
+  closeStdout(): void;
+  /** Resolves when the output matches, and rejects if the process exits first. */
+  waitForOutput(stream: 'out' | 'err', pattern: RegExp): Promise<RegExpExecArray>;
 }
 
-/** Starts the command line as a process of its own, as people do. It is killed when the test ends. */
-export function start(
+/** Spawns the CLI as a child process, as a user would. The process is killed when the test ends. */
+export function spawnCli(
   context: TestContext,
   args: readonly string[],
   options: {
     readonly environment?: Readonly<Record<string, string>>;
     readonly directory?: string;
     readonly stdin?: string;
-    /** For tests that look at the modules themselves, which the bundle no longer has. */
+    /** Runs the sources instead of the bundle, for tests that inspect which modules are loaded. */
     readonly fromSources?: boolean;
   } = {},
-): Running {
-  const child = spawn(process.execPath, [options.fromSources === true ? SOURCES : MAIN, ...args], {
+): CliProcess {
+  const child = spawn(process.execPath, [options.fromSources === true ? CLI_SOURCE_ENTRY : CLI_ENTRY, ...args], {
     cwd: options.directory ?? tmpdir(),
-    env: { PATH: process.env.PATH ?? '', NODE_COMPILE_CACHE: COMPILED, ...options.environment },
+    env: { PATH: process.env.PATH ?? '', NODE_COMPILE_CACHE: COMPILE_CACHE_DIR, ...options.environment },
     stdio: ['pipe', 'pipe', 'pipe'],
   });
   child.stdin.end(options.stdin ?? '');
   const text = { out: '', err: '' };
-  const lookers = new Set<() => void>();
-  const hear = (stream: 'out' | 'err') => (chunk: Buffer) => {
+  const waiters = new Set<() => void>();
+  const collect = (stream: 'out' | 'err') => (chunk: Buffer) => {
     text[stream] += chunk.toString('utf8');
-    for (const look of lookers) look();
+    for (const check of waiters) check();
   };
-  child.stdout.on('data', hear('out'));
-  child.stderr.on('data', hear('err'));
-  const ended = new Promise<Ran>((resolve) => {
+  child.stdout.on('data', collect('out'));
+  child.stderr.on('data', collect('err'));
+  const exited = new Promise<CliResult>((resolve) => {
     child.once('close', (code) => resolve({ code, out: text.out.trimEnd(), err: text.err.trimEnd() }));
   });
   context.after(async () => {
     child.kill('SIGKILL');
-    await ended;
+    await exited;
   });
   return {
     out: () => text.out,
     err: () => text.err,
-    ended,
+    exited,
     kill: (signal) => void child.kill(signal),
-    readNoMore: () => void child.stdout.destroy(),
-    until(stream, pattern) {
+    closeStdout: () => void child.stdout.destroy(),
+    waitForOutput(stream, pattern) {
       return new Promise((resolve, reject) => {
-        const look = (): void => {
+        const check = (): void => {
           const found = pattern.exec(text[stream]);
           if (found !== null) {
-            lookers.delete(look);
+            waiters.delete(check);
             resolve(found);
           }
         };
-        lookers.add(look);
-        look();
-        void ended.then(({ code, out, err }) =>
+        waiters.add(check);
+        check();
+        void exited.then(({ code, out, err }) =>
           reject(new Error(`ended with ${code} before ${pattern}:\n${out}\n${err}`)),
         );
       });
@@ -109,56 +109,58 @@ export function start(
   };
 }
 
-export const run = (
+export const runCliProcess = (
   context: TestContext,
-  ...rest: Parameters<typeof start> extends [unknown, ...infer R] ? R : never
-) => start(context, ...rest).ended;
+  ...rest: Parameters<typeof spawnCli> extends [unknown, ...infer R] ? R : never
+) => spawnCli(context, ...rest).exited;
 
-export function temporaryDirectory(context: TestContext): string {
+export function createTemporaryDirectory(context: TestContext): string {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-cli-'));
   context.after(() => removeOwn(directory));
   return directory;
 }
 
-export async function takenPort(t: TestContext): Promise<number> {
+export async function occupyPort(t: TestContext): Promise<number> {
   const server = createServer((request) => request.destroy());
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   t.after(() => server.close());
   return (server.address() as AddressInfo).port;
 }
 
-export interface Asked {
+export interface RecordedRequest {
   readonly method: string;
   readonly url: string;
   readonly headers: IncomingMessage['headers'];
   readonly body: string;
 }
 
-export interface FakeAnswer {
+export interface FakeResponse {
   readonly status: number;
   readonly body?: string;
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** A stand-in for a node: it gives the answers that the test wants, and remembers the requests. */
-export async function fakeNode(
+/** Starts a fake node that returns the responses that the test specifies, and records the requests. */
+export async function startFakeNode(
   context: TestContext,
-  answer: (asked: Asked) => FakeAnswer | null | Promise<FakeAnswer | null>,
-  /** Key and certificate of a proxy in front of the node. */
+  respond: (recorded: RecordedRequest) => FakeResponse | null | Promise<FakeResponse | null>,
+  /** A TLS key and certificate, to simulate an HTTPS proxy in front of the node. */
   tls?: { readonly key: string; readonly cert: string },
 ) {
-  const requests: Asked[] = [];
-  const take: RequestListener = async (request, response) => {
+  const requests: RecordedRequest[] = [];
+  const handleRequest: RequestListener = async (request, response) => {
     let body = '';
     for await (const chunk of request.setEncoding('utf8')) body += chunk;
-    const asked = { method: request.method ?? '', url: request.url ?? '', headers: request.headers, body };
-    requests.push(asked);
-    const given = await answer(asked);
-    if (given === null) request.socket.destroy();
+    const recorded = { method: request.method ?? '', url: request.url ?? '', headers: request.headers, body };
+    requests.push(recorded);
+    const fakeResponse = await respond(recorded);
+    if (fakeResponse === null) request.socket.destroy();
     else
-      response.writeHead(given.status, { 'content-type': 'application/json', ...given.headers }).end(given.body ?? '');
+      response
+        .writeHead(fakeResponse.status, { 'content-type': 'application/json', ...fakeResponse.headers })
+        .end(fakeResponse.body ?? '');
   };
-  const server = tls === undefined ? createServer(take) : createTlsServer(tls, take);
+  const server = tls === undefined ? createServer(handleRequest) : createTlsServer(tls, handleRequest);
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   context.after(() => {
     server.closeAllConnections();
@@ -168,13 +170,18 @@ export async function fakeNode(
   return { url: tls === undefined ? `http://127.0.0.1:${port}` : `https://localhost:${port}`, port, requests };
 }
 
-export const problem = (status: number, code: string, detail: string, errors: readonly unknown[] = []): FakeAnswer => ({
+export const problemResponse = (
+  status: number,
+  code: string,
+  detail: string,
+  errors: readonly unknown[] = [],
+): FakeResponse => ({
   status,
   body: JSON.stringify({ type: `urn:xcron:error:${code}`, title: `title of ${code}`, status, code, detail, errors }),
   headers: { 'content-type': 'application/problem+json' },
 });
 
-export const aTask = (fields: Readonly<Record<string, unknown>> = {}): string =>
+export const sampleTaskJson = (fields: Readonly<Record<string, unknown>> = {}): string =>
   JSON.stringify({
     id: '289057701458138645',
     name: 'report',

@@ -1,44 +1,50 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { aTask, fakeNode, problem, runHere } from './running.ts';
+import { problemResponse, runCliInProcess, sampleTaskJson, startFakeNode } from './running.ts';
 
-const AWAY = 'http://127.0.0.1:1';
-const isTask = () => ({ status: 200, body: `{"items":[],${aTask().slice(1)}` });
+const UNREACHABLE_URL = 'http://127.0.0.1:1';
+const taskResponse = () => ({ status: 200, body: `{"items":[],${sampleTaskJson().slice(1)}` });
 
-test('commands ask the next node if one is away, and say so if all are', async (t) => {
-  const node = await fakeNode(t, isTask);
-  const asked = { XCRON_SERVER: `${AWAY}, ${node.url}/` };
+test('the CLI fails over to the next node if one is unreachable, and exits with 3 if all are', async (t) => {
+  const node = await startFakeNode(t, taskResponse);
+  const environment = { XCRON_SERVER: `${UNREACHABLE_URL}, ${node.url}/` };
   for (const args of [
     ['task', 'list'],
     ['task', 'pause', '1'],
   ])
-    assert.equal((await runHere(args, asked)).code, 0);
+    assert.equal((await runCliInProcess(args, environment)).code, 0);
   assert.deepEqual(
     node.requests.map(({ url }) => url),
     ['/v1/tasks?limit=50', '/livez', '/v1/tasks/1/pause'],
   );
-  const { code, err } = await runHere(['task', 'get', '1', '--server', `${AWAY},http://127.0.0.1:2`]);
+  const { code, err } = await runCliInProcess([
+    'task',
+    'get',
+    '1',
+    '--server',
+    `${UNREACHABLE_URL},http://127.0.0.1:2`,
+  ]);
   assert.equal(code, 3);
   assert.match(err, /no node answers at http:\/\/127\.0\.0\.1:1 or http:\/\/127\.0\.0\.1:2 \(/);
 });
 
-test('while one node is away and the other has no leader, a command tries again', async (t) => {
-  const node = await fakeNode(t, ({ url }) =>
-    url !== '/livez' && node.requests.length < 3 ? problem(503, 'no_leader', 'nobody leads') : isTask(),
+test('the CLI retries while one node is unreachable and the other has no leader', async (t) => {
+  const node = await startFakeNode(t, ({ url }) =>
+    url !== '/livez' && node.requests.length < 3 ? problemResponse(503, 'no_leader', 'nobody leads') : taskResponse(),
   );
-  const { code, err } = await runHere(['task', 'skip', '1', '--server', `${node.url},${AWAY}`]);
+  const { code, err } = await runCliInProcess(['task', 'skip', '1', '--server', `${node.url},${UNREACHABLE_URL}`]);
   assert.deepEqual([code, err], [0, '']);
 });
 
-test('a write that may have been done is not sent to another node', async (t) => {
-  const silent = await fakeNode(t, ({ url }) => (url === '/livez' ? { status: 200 } : null));
-  const node = await fakeNode(t, isTask);
-  const { code } = await runHere(['task', 'pause', '1', '--server', `${silent.url},${node.url}`]);
+test('the CLI does not resend a write with an unknown outcome to another node', async (t) => {
+  const unresponsive = await startFakeNode(t, ({ url }) => (url === '/livez' ? { status: 200 } : null));
+  const node = await startFakeNode(t, taskResponse);
+  const { code } = await runCliInProcess(['task', 'pause', '1', '--server', `${unresponsive.url},${node.url}`]);
   assert.deepEqual([code, node.requests.length], [4, 0]);
 });
 
-test('each of several addresses is checked', async () => {
-  const { code, err } = await runHere(['task', 'get', '1', '--server', `${AWAY},localhost:8000`]);
+test('the CLI validates every URL in --server', async () => {
+  const { code, err } = await runCliInProcess(['task', 'get', '1', '--server', `${UNREACHABLE_URL},localhost:8000`]);
   assert.equal(code, 2);
   assert.match(err, /--server is "localhost:8000"/);
 });

@@ -4,14 +4,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
-import { storageTrouble } from '../../src/cli/serve/storage-failure.ts';
+import { diagnoseStorageError } from '../../src/cli/serve/storage-failure.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
 import { createTaskOn, startReadyNode } from '../node/running-node.ts';
-import { runHere } from './running.ts';
+import { runCliInProcess } from './running.ts';
 
 /**
- * A directory is too damaged for a node to start. These tests run the commands that the message advises, one after the
- * other.
+ * Each test corrupts a data directory so that a node cannot start, and then runs the commands that the error message
+ * recommends, in order.
  */
 
 const NAMES = ['first', 'second', 'third'];
@@ -23,23 +23,23 @@ const overwrite = (file: string, bytes: number): void => {
 };
 
 /**
- * `starts`: the node repairs the damage itself. `mended`: after the advised commands it starts again with all tasks.
- * `rescued`: only the last command helps.
+ * The last column is the expected outcome. `starts`: the node repairs the corruption itself. `repaired`: after the
+ * recommended commands, the node starts with all tasks. `rescued`: only rescue and restore recover the tasks.
  */
-const DAMAGES: readonly (readonly [
+const CORRUPTION_CASES: readonly (readonly [
   what: string,
   compacted: boolean,
   damage: (paths: Paths, at: string) => void,
   end: string,
 ])[] = [
   ['no identity', false, (_, at) => remove(join(at, 'identity'), join(at, 'identity.copy')), 'rescued'],
-  ['no guard', false, ({ guard }) => remove(guard), 'mended'],
-  ['a damaged guard', false, ({ guard }) => overwrite(guard, 4_608), 'mended'],
-  ['no log', false, ({ log }) => remove(log), 'mended'],
+  ['no guard', false, ({ guard }) => remove(guard), 'repaired'],
+  ['a damaged guard', false, ({ guard }) => overwrite(guard, 4_608), 'repaired'],
+  ['no log', false, ({ log }) => remove(log), 'repaired'],
   ['neither log nor guard', true, ({ log, guard }) => remove(log, guard), 'rescued'],
   ['a log without its first page', true, ({ log }) => overwrite(log, 4_096), 'starts'],
   ['a state without its first page', false, ({ state }) => overwrite(state, 4_096), 'starts'],
-  ['no state, and a compacted log', true, ({ state }) => remove(state), 'mended'],
+  ['no state, and a compacted log', true, ({ state }) => remove(state), 'repaired'],
   ['neither state nor log', true, ({ state, log }) => remove(state, log), 'rescued'],
 ];
 
@@ -47,7 +47,7 @@ const remove = (...files: readonly string[]): void => {
   for (const file of files) rmSync(file);
 };
 
-describe('advice about a damaged directory', () => {
+describe('recovery advice for a corrupt data directory', () => {
   let root: string;
   before(async () => {
     root = mkdtempSync(join(tmpdir(), 'xcron-advice-'));
@@ -60,8 +60,8 @@ describe('advice about a damaged directory', () => {
   });
   after(() => removeOwn(root));
 
-  /** The message with which the node refuses to start. Null if it starts and has all tasks. */
-  async function refusal(directory: string): Promise<string | null> {
+  /** Returns the error with which the node refuses to start, or null if it starts and has all tasks. */
+  async function startupError(directory: string): Promise<string | null> {
     try {
       const node = await startReadyNode(directory);
       const tasks = await node.listTasks({}, null, 10, 'stale');
@@ -73,50 +73,50 @@ describe('advice about a damaged directory', () => {
       );
       return null;
     } catch (error) {
-      const trouble = storageTrouble(error, directory);
-      if (trouble === null) throw error;
-      return `${trouble.message}\n${trouble.remedy}`;
+      const diagnosis = diagnoseStorageError(error, directory);
+      if (diagnosis === null) throw error;
+      return `${diagnosis.message}\n${diagnosis.remedy}`;
     }
   }
 
-  const commandsIn = (text: string): readonly string[] =>
+  const extractCommands = (text: string): readonly string[] =>
     [...text.matchAll(/[`'"]xcron ([^`'"]+)[`'"]/g)].map(([, command = '']) => command);
 
-  for (const [what, compacted, damage, end] of DAMAGES) {
-    test(`${what}${compacted ? ', after a compaction' : ''}: ${end}`, async () => {
+  for (const [what, compacted, damage, end] of CORRUPTION_CASES) {
+    test(`the recovery advice for a directory with ${what}${compacted ? ', after a compaction' : ''} works (${end})`, async () => {
       const directory = join(root, what.replaceAll(/\W+/g, '-'));
       cpSync(join(root, compacted ? 'compacted' : 'whole'), directory, { recursive: true });
       damage(groupPaths(directory), directory);
-      const said = await refusal(directory);
-      if (end === 'starts') return assert.equal(said, null);
-      assert.ok(said !== null, 'it starts');
-      const waiting = [...commandsIn(said)];
-      const [rescue] = waiting.splice(
-        waiting.findIndex((command) => command.startsWith('store rescue FILE ')),
+      const message = await startupError(directory);
+      if (end === 'starts') return assert.equal(message, null);
+      assert.ok(message !== null, 'the node started despite the corruption');
+      const pendingCommands = [...extractCommands(message)];
+      const [rescue] = pendingCommands.splice(
+        pendingCommands.findIndex((command) => command.startsWith('store rescue FILE ')),
         1,
       );
       const file = `${directory}.saved`;
-      const saved = await runHere((rescue ?? '').replace('FILE', file).split(' '));
-      assert.match(saved.out, /: 3 tasks/, `${said}\n${saved.out}${saved.err}`);
-      const followed = new Set<string>();
-      let text = said;
-      for (let command = waiting.shift(); command !== undefined; command = waiting.shift()) {
-        if (followed.has(command) || /FILE|^store restore/.test(command)) continue;
-        followed.add(command);
+      const saved = await runCliInProcess((rescue ?? '').replace('FILE', file).split(' '));
+      assert.match(saved.out, /: 3 tasks/, `${message}\n${saved.out}${saved.err}`);
+      const executed = new Set<string>();
+      let text = message;
+      for (let command = pendingCommands.shift(); command !== undefined; command = pendingCommands.shift()) {
+        if (executed.has(command) || /FILE|^store restore/.test(command)) continue;
+        executed.add(command);
         assert.match(command, / --data-dir /, text);
-        const ran = await runHere(command.split(' '));
-        text += `\n$ xcron ${command}\n${ran.out}\n${ran.err}`;
-        assert.notEqual(ran.code, 2, text);
-        waiting.push(...commandsIn(`${ran.out}\n${ran.err}`));
+        const result = await runCliInProcess(command.split(' '));
+        text += `\n$ xcron ${command}\n${result.out}\n${result.err}`;
+        assert.notEqual(result.code, 2, text);
+        pendingCommands.push(...extractCommands(`${result.out}\n${result.err}`));
       }
-      const still = await refusal(directory);
-      if (end === 'mended') assert.equal(still, null, text);
+      const remainingError = await startupError(directory);
+      if (end === 'repaired') assert.equal(remainingError, null, text);
       else {
-        assert.notEqual(still, null, text);
+        assert.notEqual(remainingError, null, text);
         const restored = `${directory}.restored`;
-        const put = await runHere(['store', 'restore', file, '--data-dir', restored]);
-        assert.equal(put.code, 0, put.err);
-        assert.equal(await refusal(restored), null);
+        const restoreResult = await runCliInProcess(['store', 'restore', file, '--data-dir', restored]);
+        assert.equal(restoreResult.code, 0, restoreResult.err);
+        assert.equal(await startupError(restored), null);
       }
     });
   }

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createTestServer } from '../http/serving.ts';
-import { runHere } from './running.ts';
+import { runCliInProcess } from './running.ts';
 
-test('a token is created, used, listed and revoked from the command line', async (t) => {
+test('xcron token creates, lists and revokes a token, and the node enforces its role', async (t) => {
   const { http } = createTestServer({ token: 'the-token-of-the-node' });
   const { port } = await http.listen('127.0.0.1', 0);
   t.after(() => http.close());
   const run = (token: string, ...args: readonly string[]) =>
-    runHere([...args, '--server', `http://127.0.0.1:${port}`], { XCRON_API_TOKEN: token });
+    runCliInProcess([...args, '--server', `http://127.0.0.1:${port}`], { XCRON_API_TOKEN: token });
   const admin = (...args: readonly string[]) => run('the-token-of-the-node', 'token', ...args);
 
   const created = await admin(
@@ -37,12 +37,12 @@ test('a token is created, used, listed and revoked from the command line', async
   assert.match((await admin('create', 'x', '--role', 'viewer', '--expires', 'soon')).err, /expires_at/);
 });
 
-test('a token for a program that gets callbacks says which', async (t) => {
+test('xcron token create requires valid --receive names for the receiver role, and for no other', async (t) => {
   const { http } = createTestServer({ token: 'the-token-of-the-node' });
   const { port } = await http.listen('127.0.0.1', 0);
   t.after(() => http.close());
   const run = (token: string, ...args: readonly string[]) =>
-    runHere(['token', ...args, '--server', `http://127.0.0.1:${port}`], { XCRON_API_TOKEN: token });
+    runCliInProcess(['token', ...args, '--server', `http://127.0.0.1:${port}`], { XCRON_API_TOKEN: token });
   const create = (...args: readonly string[]) => run('the-token-of-the-node', 'create', 'worker', ...args);
   const { out, err } = await create('--role', 'receiver', '--receive', 'billing', 'mail');
   assert.equal(err, '');
@@ -52,12 +52,12 @@ test('a token for a program that gets callbacks says which', async (t) => {
   assert.match((await create('--role', 'receiver', '--receive', 'Billing')).err, /receivers/);
 });
 
-test('a node that asks nobody for a token says that a new one restricts nobody', async (t) => {
+test('xcron token create warns that the token restricts nothing if the node has no authentication', async (t) => {
   const { http } = createTestServer();
   const { port } = await http.listen('127.0.0.1', 0);
   t.after(() => http.close());
   const args = ['token', 'create', 'ci', '--role', 'viewer', '--server', `http://127.0.0.1:${port}`];
-  const created = await runHere(args);
+  const created = await runCliInProcess(args);
   assert.match(created.out, /^xcron_/);
   assert.match(created.err, /restricts nobody yet/);
 });

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { connect, type Task, type Xcron, XcronError } from '../../src/client/client.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { fakeNode, problem } from '../cli/running.ts';
+import { problemResponse, startFakeNode } from '../cli/running.ts';
 import { JOB_ACCEPTED, responseOutcome } from '../tasks/scenario.ts';
 import { connected } from './connected.ts';
 
@@ -39,7 +39,7 @@ test('each namespace has its own keys, and a list without one names that of each
 
 test('a wrong namespace is refused at once, and a node that knows none says so', async (t) => {
   for (const namespace of ['', '..', 'a/b', 'bär']) assert.throws(() => connect({ namespace }), /is not a namespace/);
-  const old = await fakeNode(t, () => problem(404, 'route_not_found', 'this path does not exist'));
+  const old = await startFakeNode(t, () => problemResponse(404, 'route_not_found', 'this path does not exist'));
   await assert.rejects(connect({ url: old.url, namespace: 'mail' }).get({ key: 'a' }), /knows no namespaces/);
 });
 
@@ -126,7 +126,7 @@ test('a call that counts twice is repeated only if nobody took the first one', a
   const nextOf = (first: string) => connect({ url: [first, node.url] });
   assert.equal((await nextOf(`http://127.0.0.1:${port}`).skip(task.id)).next_at, '2027-01-01T02:00:00.000Z');
   // This one may have done it, and only its answer was lost.
-  const silent = await fakeNode(t, ({ url }) => (url === '/livez' ? { status: 200 } : null));
+  const silent = await startFakeNode(t, ({ url }) => (url === '/livez' ? { status: 200 } : null));
   const asked = node.requests.length;
   for (const call of [
     () => nextOf(silent.url).skip(task.id),

@@ -1,13 +1,13 @@
 import type { TestContext } from 'node:test';
 import { connect } from '../../src/client/client.ts';
-import { fakeNode } from '../cli/running.ts';
+import { startFakeNode } from '../cli/running.ts';
 import { createTestServer } from '../http/serving.ts';
 
 /** Connects the client to the real API. The node refuses the first `unwell` requests. */
 export async function connected(t: TestContext, unwell = 0) {
   const api = createTestServer();
   let refused = 0;
-  const node = await fakeNode(t, async ({ method, url, headers, body }) => {
+  const node = await startFakeNode(t, async ({ method, url, headers, body }) => {
     if (refused < unwell) {
       refused += 1;
       return { status: 503, body: '{"code":"no_leader","status":503,"detail":"nobody leads"}' };

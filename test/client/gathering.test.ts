@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { connect, type NewTask, XcronError } from '../../src/client/client.ts';
-import { fakeNode, problem } from '../cli/running.ts';
+import { problemResponse, startFakeNode } from '../cli/running.ts';
 import { connected } from './connected.ts';
 
 const task = (more: Partial<NewTask> = {}): NewTask => ({
@@ -54,8 +54,8 @@ test('hundreds of tasks are created with as many requests as a node takes', asyn
 
 test('older nodes, which know no keys for the tasks of a bulk request, get single requests', async (t) => {
   const { node } = await connected(t);
-  const old = await fakeNode(t, async ({ method, url, headers, body }) => {
-    if (url.endsWith('/bulk')) return problem(400, 'validation_failed', 'must not have idempotency_keys');
+  const old = await startFakeNode(t, async ({ method, url, headers, body }) => {
+    if (url.endsWith('/bulk')) return problemResponse(400, 'validation_failed', 'must not have idempotency_keys');
     const sent = { 'content-type': 'application/json', 'idempotency-key': String(headers['idempotency-key']) };
     const told = await fetch(`${node.url}${url}`, { method, headers: sent, body });
     return { status: told.status, body: await told.text() };

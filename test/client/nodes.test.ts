@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { connect, XcronError } from '../../src/client/client.ts';
-import { fakeNode, problem } from '../cli/running.ts';
+import { problemResponse, startFakeNode } from '../cli/running.ts';
 
 /** Takes connections and requests, and says nothing, as a stopped process does. */
 async function frozenNode(t: TestContext) {
@@ -37,7 +37,7 @@ function hurry(t: TestContext): void {
 
 test('a frozen node costs the first call a few seconds, and the next ones nothing', async (t) => {
   const frozen = await frozenNode(t);
-  const well = await fakeNode(t, isTask);
+  const well = await startFakeNode(t, isTask);
   const xcron = connect({ url: [frozen.url, well.url] });
   hurry(t);
   assert.equal((await xcron.get('1'))?.id, '1');
@@ -48,7 +48,7 @@ test('a frozen node costs the first call a few seconds, and the next ones nothin
 
 test('a call that must not be done twice goes to a node that is awake', async (t) => {
   const frozen = await frozenNode(t);
-  const well = await fakeNode(t, isTask);
+  const well = await startFakeNode(t, isTask);
   hurry(t);
   await connect({ url: [frozen.url, well.url] }).skip('1');
   assert.deepEqual(frozen.asked, ['GET /livez']);
@@ -60,7 +60,7 @@ test('a call that must not be done twice goes to a node that is awake', async (t
 
 test('a slow answer still counts after the next node was asked', async (t) => {
   const frozen = await frozenNode(t);
-  const slow = await fakeNode(t, async () => {
+  const slow = await startFakeNode(t, async () => {
     await frozen.whenAsked(1);
     return isTask();
   });
@@ -71,8 +71,8 @@ test('a slow answer still counts after the next node was asked', async (t) => {
 
 test('while one node is frozen and no other leads, these are asked again', async (t) => {
   const frozen = await frozenNode(t);
-  const voting = await fakeNode(t, () =>
-    voting.requests.length < 3 ? problem(503, 'no_leader', 'nobody leads') : isTask(),
+  const voting = await startFakeNode(t, () =>
+    voting.requests.length < 3 ? problemResponse(503, 'no_leader', 'nobody leads') : isTask(),
   );
   hurry(t);
   assert.equal((await connect({ url: [frozen.url, voting.url] }).get('1'))?.id, '1');
@@ -86,7 +86,7 @@ test('a signal ends a call at once, and that of the client ends all that try aga
   await frozen.whenAsked(1);
   one.abort(new Error('no longer needed'));
   await assert.rejects(read, /no longer needed/);
-  const away = await fakeNode(t, () => problem(503, 'stopping', 'it stops'));
+  const away = await startFakeNode(t, () => problemResponse(503, 'stopping', 'it stops'));
   const xcron = connect({ url: away.url, closing: closing.signal });
   const waiting = xcron.get('1');
   while (away.requests.length === 0) await new Promise((turned) => setImmediate(turned));

@@ -12,7 +12,7 @@ import { addNotifications } from '../../src/tasks/notice.ts';
 import { decideOutcome } from '../../src/tasks/outcome.ts';
 import { buildBacklogNotification, buildOutageNotification } from '../../src/tasks/target-notice.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { temporaryDirectory } from '../cli/running.ts';
+import { createTemporaryDirectory } from '../cli/running.ts';
 import { responseOutcome, Scenario } from '../tasks/scenario.ts';
 
 /** The types of the client are written by hand. These are theirs, and what /openapi.json has instead. */
@@ -137,7 +137,7 @@ test('the types of the client are those of the API', async (t) => {
   };
   for (const [name, body] of Object.entries(notices)) lines.push(`check<C.${name} & C.Notice>(${body});`);
 
-  const folder = temporaryDirectory(t);
+  const folder = createTemporaryDirectory(t);
   const types = fileURLToPath(new URL('../../src/client/types.ts', import.meta.url));
   writeFileSync(
     join(folder, 'compared.ts'),

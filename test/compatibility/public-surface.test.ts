@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { buildProgram } from '../../src/cli/program.ts';
-import { SETTING_NAMES, variableOf } from '../../src/cli/serve/settings.ts';
+import { envVariableOf, SETTING_NAMES } from '../../src/cli/serve/settings.ts';
 import { ADMIN_OPERATIONS } from '../../src/control/verbs.ts';
 import { ERROR_CATALOGUE, ERROR_CODES } from '../../src/http/answers/error-catalogue.ts';
 import { API_ROUTES } from '../../src/http/routes/api-operations.ts';
@@ -48,7 +48,7 @@ test('routes, commands, flags, settings, metrics, error codes and package export
     ...listRoutes(),
     ...ADMIN_OPERATIONS.map(({ name }) => `operation ${name}`),
     ...listCommands(buildProgram(async () => {}, { out() {}, err() {} })),
-    ...SETTING_NAMES.map((name) => `setting ${variableOf(name)}`),
+    ...SETTING_NAMES.map((name) => `setting ${envVariableOf(name)}`),
     ...listMetrics(),
     ...ERROR_CODES.map((code) => `error ${code} ${ERROR_CATALOGUE[code].status} ${ERROR_CATALOGUE[code].number}`),
     ...listPackageExports(),

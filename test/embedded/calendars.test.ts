@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { runHere, temporaryDirectory } from '../cli/running.ts';
+import { createTemporaryDirectory, runCliInProcess } from '../cli/running.ts';
 import { nodeThatIsOff } from './node-that-is-off.ts';
 
 const setDays = (url: string, ...days: readonly string[]) =>
@@ -14,10 +14,10 @@ const setDays = (url: string, ...days: readonly string[]) =>
 
 test('when a calendar changes, the next runs of its tasks move, and what is put off is looked at again', async (t) => {
   const { clock, target, client, url, put, offUntil } = await nodeThatIsOff(t, '2027-03-01T12:00:00Z');
-  const file = join(temporaryDirectory(t), 'off.txt');
+  const file = join(createTemporaryDirectory(t), 'off.txt');
   const calendar = async (verb: string, name: string, days?: string) => {
     if (days !== undefined) writeFileSync(file, days);
-    const { code, out, err } = await runHere([
+    const { code, out, err } = await runCliInProcess([
       ...['calendar', verb, name, '--server', url()],
       ...(days === undefined ? [] : [file]),
     ]);

@@ -10,7 +10,7 @@ import { describe, test } from 'node:test';
 import { parse } from 'yaml';
 import { EXIT } from '../../src/cli/action.ts';
 import { nodeFlags } from '../../src/cli/launch/runtime.mjs';
-import { SETTING_NAMES, SETTINGS, variableOf } from '../../src/cli/serve/settings.ts';
+import { envVariableOf, SETTING_NAMES, SETTINGS } from '../../src/cli/serve/settings.ts';
 import { FINAL_RESULTS_TIMEOUT_MS, STOP_TIMEOUT_MS } from '../../src/node/limits.ts';
 import { createSelfSigned } from '../dispatch/self-signed.ts';
 import { ROOT, readProjectFile } from '../house/project-files.ts';
@@ -21,7 +21,7 @@ import { judged } from './judged-settings.ts';
  * needs to stop.
  */
 const FLAGS = nodeFlags(['serve']);
-const SECRETS = SETTING_NAMES.filter((name) => 'secret' in SETTINGS[name]).map(variableOf);
+const SECRETS = SETTING_NAMES.filter((name) => 'secret' in SETTINGS[name]).map(envVariableOf);
 
 interface Service {
   readonly image: string;

@@ -4,145 +4,145 @@ import { closeSync, openSync, readdirSync, readFileSync, statSync, truncateSync,
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { Unreadable } from '../../src/original/byte-source.ts';
-import { operationsOf, userOf, versionOf } from '../../src/original/original-directory.ts';
-import { type OriginalTask, taskOf } from '../../src/original/original-task.ts';
-import { emptySurvey, fateOf, survey } from '../../src/original/survey.ts';
-import { temporaryDirectory } from '../cli/running.ts';
-import { originalLog, writeEarlySnapshot, writeOriginal } from './original-log.ts';
+import { LegacyFormatError } from '../../src/original/byte-source.ts';
+import { findLockingProcess, readLegacyRecords, readLogVersion } from '../../src/original/original-directory.ts';
+import { type LegacyTask, parseLegacyTask } from '../../src/original/original-task.ts';
+import { classifyLegacyTask, createLegacyScan, scanRecord } from '../../src/original/survey.ts';
+import { createTemporaryDirectory } from '../cli/running.ts';
+import { encodeLegacyLog, writeEarlySnapshot, writeLegacyLog } from './original-log.ts';
 
 const FIXTURE = fileURLToPath(new URL('../fixtures/original-directory.tgz', import.meta.url));
 const DAY = 86_400_000;
-/** A minute after the original of the fixture was stopped. */
+/** One minute after the original xcron that wrote the fixture was stopped. */
 const STOPPED = Date.parse('2026-12-21T09:35:00Z');
 
-/** The directory of a real original xcron that was restarted once, and made snapshots. */
-function unpacked(t: TestContext): string {
-  const directory = temporaryDirectory(t);
+/** Unpacks the data directory of a real original xcron that was restarted once and took snapshots. */
+function unpackFixture(t: TestContext): string {
+  const directory = createTemporaryDirectory(t);
   assert.equal(spawnSync('tar', ['-xzf', FIXTURE, '-C', directory]).status, 0);
   return directory;
 }
 
-/** What becomes of each task, by the path of its URL. */
-function fates(directory: string, nowMs: number) {
-  const all = emptySurvey();
-  const tasks = new Map<string, OriginalTask>();
-  for (const found of operationsOf(directory)) {
-    survey(all, found);
-    const task = found.kind === 'operation' ? taskOf(found) : null;
+/** Returns the migration status of each task, keyed by the path of its URL. */
+function classifyTasks(directory: string, nowMs: number) {
+  const scan = createLegacyScan();
+  const tasks = new Map<string, LegacyTask>();
+  for (const found of readLegacyRecords(directory)) {
+    scanRecord(scan, found);
+    const task = found.kind === 'operation' ? parseLegacyTask(found) : null;
     if (task !== null && task.text !== '') tasks.set(task.taskId, task);
   }
   const named = [...tasks.values()].map((task) => [
     new URL(JSON.parse(task.text).callback.url).pathname.slice(1),
-    fateOf(task, all, nowMs, 7 * DAY),
+    classifyLegacyTask(task, scan, nowMs, 7 * DAY),
   ]);
-  return { damage: all.damage, fates: Object.fromEntries(named) };
+  return { corruption: scan.corruption, fates: Object.fromEntries(named) };
 }
 
-describe('the directory of the original xcron', () => {
+describe('the original xcron’s data directory', () => {
   const waiting = ['year-2100', 'no-body', 'more-1', 'more-2', 'more-3', 'more-4', 'more-5', 'more-6', 'last'];
   const waits = Object.fromEntries(waiting.map((name) => [name, 'waits']));
 
-  test('tells of each task whether it waits, was called, or was forgotten', (t) => {
-    const directory = unpacked(t);
+  test('the legacy scan classifies each task as waiting, started, finished, missed or too old', (t) => {
+    const directory = unpackFixture(t);
     const expected = { ...waits, missed: 'waits', called: null, failed: 'begun', forgotten: 'missed' };
-    assert.deepEqual(fates(directory, STOPPED), { damage: null, fates: expected });
+    assert.deepEqual(classifyTasks(directory, STOPPED), { corruption: null, fates: expected });
     const later = { ...expected, missed: 'old', failed: 'old', forgotten: 'old' };
-    assert.deepEqual(fates(directory, STOPPED + 8 * DAY), { damage: null, fates: later });
+    assert.deepEqual(classifyTasks(directory, STOPPED + 8 * DAY), { corruption: null, fates: later });
   });
 
-  test('whose newest snapshot is half written is read from the one before, and that is said', (t) => {
-    const directory = unpacked(t);
+  test('the legacy scan falls back to the previous snapshot and reports it if the newest is truncated', (t) => {
+    const directory = unpackFixture(t);
     const [, newest = ''] = readdirSync(join(directory, 'snapshots')).sort();
     truncateSync(join(directory, 'snapshots', newest, 'state.bin'), 2_000);
-    const { damage, fates: found } = fates(directory, STOPPED);
-    assert.equal(damage, 'the newest snapshot is not whole');
-    // Whether it was called may stand in what is missing.
+    const { corruption, fates: found } = classifyTasks(directory, STOPPED);
+    assert.equal(corruption, 'the newest snapshot is not whole');
+    // The missing data may have recorded that the task already ran.
     assert.deepEqual([found.last, found.missed], ['waits', 'missed']);
   });
 
-  test('whose log is cut off anywhere never shows a task that is not there, and says so', (t) => {
-    const whole = readFileSync(join(unpacked(t), 'raft.db'));
-    const directory = temporaryDirectory(t);
+  test('a truncated legacy log never yields an unknown task, and missing tasks are reported as corruption', (t) => {
+    const content = readFileSync(join(unpackFixture(t), 'raft.db'));
+    const directory = createTemporaryDirectory(t);
     const log = join(directory, 'raft.db');
-    writeFileSync(log, whole);
-    const known = fates(directory, STOPPED).fates;
-    for (let length = 0; length < whole.length; length += 1_777) {
-      writeFileSync(log, whole.subarray(0, length));
+    writeFileSync(log, content);
+    const known = classifyTasks(directory, STOPPED).fates;
+    for (let length = 0; length < content.length; length += 1_777) {
+      writeFileSync(log, content.subarray(0, length));
       try {
-        const { damage, fates: found } = fates(directory, STOPPED);
-        const isLess = Object.keys(found).length < Object.keys(known).length;
-        assert.ok(!isLess || damage !== null, `nothing is said at ${length}`);
+        const { corruption, fates: found } = classifyTasks(directory, STOPPED);
+        const hasFewerTasks = Object.keys(found).length < Object.keys(known).length;
+        assert.ok(!hasFewerTasks || corruption !== null, `no corruption is reported at ${length}`);
         for (const name of Object.keys(found)) assert.ok(name in known);
       } catch (error) {
-        assert.ok(error instanceof Unreadable, `${length}: ${error}`);
+        assert.ok(error instanceof LegacyFormatError, `${length}: ${error}`);
       }
     }
   });
 
-  test('with any byte changed is read, or refused in words', (t) => {
-    const directory = temporaryDirectory(t);
-    const log = originalLog([['set', '1', '{"task_id":"1","state":1,"create_time":1,"format":"4102444800"}']]);
+  test('a legacy log with any flipped byte is either read or rejected with a format error', (t) => {
+    const directory = createTemporaryDirectory(t);
+    const log = encodeLegacyLog([['set', '1', '{"task_id":"1","state":1,"create_time":1,"format":"4102444800"}']]);
     for (let at = 0; at < log.length; at += 1) {
       if (log[at] === 0 && log[at - 1] === 0 && log[at + 1] === 0) continue;
       const changed = Buffer.from(log);
       changed.writeUInt8((changed[at] ?? 0) ^ 0xff, at);
       writeFileSync(join(directory, 'raft.db'), changed);
       try {
-        for (const found of operationsOf(directory)) survey(emptySurvey(), found);
+        for (const found of readLegacyRecords(directory)) scanRecord(createLegacyScan(), found);
       } catch (error) {
-        assert.ok(error instanceof Unreadable, `${at}: ${error}`);
+        assert.ok(error instanceof LegacyFormatError, `${at}: ${error}`);
       }
     }
   });
 
-  test('is in use by whoever has locked its log, and not a file with the same number on another disk', (t) => {
-    const directory = temporaryDirectory(t);
-    const log = writeOriginal(directory, []);
+  test('the lock check finds the process that has the legacy log open, and ignores an inode collision', (t) => {
+    const directory = createTemporaryDirectory(t);
+    const log = writeLegacyLog(directory, []);
     const locks = `1: FLOCK  ADVISORY  WRITE ${process.pid} 08:01:${statSync(log).ino} 0 EOF\n`;
-    assert.equal(userOf(directory, locks), null);
+    assert.equal(findLockingProcess(directory, locks), null);
     const handle = openSync(log, 'r');
     t.after(() => closeSync(handle));
-    assert.equal(userOf(directory, locks), process.pid);
+    assert.equal(findLockingProcess(directory, locks), process.pid);
   });
 
-  test('has another version after each write', (t) => {
-    const directory = unpacked(t);
-    const version = versionOf(directory);
-    writeOriginal(directory, []);
-    assert.notEqual(versionOf(directory), version);
+  test('the legacy log version changes after a write', (t) => {
+    const directory = unpackFixture(t);
+    const version = readLogVersion(directory);
+    writeLegacyLog(directory, []);
+    assert.notEqual(readLogVersion(directory), version);
   });
 
-  test('of an early version is read as well', (t) => {
-    const directory = temporaryDirectory(t);
-    writeOriginal(directory, []);
+  test('the legacy scan reads the snapshot format of early versions', (t) => {
+    const directory = createTemporaryDirectory(t);
+    writeLegacyLog(directory, []);
     writeEarlySnapshot(directory, [
       { id: '1', dueAt: STOPPED + DAY, url: 'http://a/later' },
       { id: '2', dueAt: STOPPED - DAY, url: 'http://a/over', state: 3 },
     ]);
-    assert.deepEqual(fates(directory, STOPPED), { damage: null, fates: { later: 'waits', over: null } });
+    assert.deepEqual(classifyTasks(directory, STOPPED), { corruption: null, fates: { later: 'waits', over: null } });
   });
 
-  test('an entry whose id the original cannot have given is damage, and no task', (t) => {
-    const directory = temporaryDirectory(t);
+  test('a legacy record with an impossible task id is reported as corruption', (t) => {
+    const directory = createTemporaryDirectory(t);
     for (const id of ['', 'a\u0000b', '1'.repeat(300)]) {
-      writeOriginal(directory, [{ id, dueAt: STOPPED + DAY }]);
-      assert.deepEqual(fates(directory, STOPPED), { damage: 'an entry is not a task', fates: {} });
+      writeLegacyLog(directory, [{ id, dueAt: STOPPED + DAY }]);
+      assert.deepEqual(classifyTasks(directory, STOPPED), { corruption: 'an entry is not a task', fates: {} });
     }
   });
 
-  test('a deleted task is over, whatever comes after', (t) => {
-    const directory = temporaryDirectory(t);
+  test('a deleted legacy task stays finished, regardless of later records', (t) => {
+    const directory = createTemporaryDirectory(t);
     const task = '{"task_id":"1","state":0,"create_time":1,"format":"4102444800","callback":{"url":"http://a/x"}}';
     const late = JSON.stringify({ state: 2, data: Buffer.from(task).toString('base64') });
     writeFileSync(
       join(directory, 'raft.db'),
-      originalLog([
+      encodeLegacyLog([
         ['set', '1', task],
         ['delete', '1', ''],
         ['queue', 'k', late],
       ]),
     );
-    assert.deepEqual(fates(directory, STOPPED), { damage: null, fates: { x: null } });
+    assert.deepEqual(classifyTasks(directory, STOPPED), { corruption: null, fates: { x: null } });
   });
 });

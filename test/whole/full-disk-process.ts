@@ -1,4 +1,4 @@
-import { configurationOf } from '../../src/cli/serve/configuration.ts';
+import { loadConfigurationOrReport } from '../../src/cli/serve/configuration.ts';
 import { runNode } from '../../src/cli/serve/run-node.ts';
 import { openProcessTerminal } from '../../src/cli/terminal.ts';
 import { runInside } from '../../src/embedded/run-inside.ts';
@@ -16,7 +16,7 @@ if (where === 'inside') {
 
 async function runAlone(): Promise<void> {
   const terminal = openProcessTerminal();
-  const configuration = configurationOf({ httpPort: '0', dataDir }, {}, terminal);
+  const configuration = loadConfigurationOrReport({ httpPort: '0', dataDir }, {}, terminal);
   if (configuration !== null)
     process.exitCode = await runNode(configuration.values, null, terminal, prewarm(), LOOK_EVERY_MS);
 }

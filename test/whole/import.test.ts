@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { startNode } from '../../src/embedded/embedded.ts';
 import { schedulePlanner } from '../../src/node/due/schedule-planner.ts';
-import { runHere } from '../cli/running.ts';
+import { runCliInProcess } from '../cli/running.ts';
 import { readJson } from './client.ts';
 
 /** Imports a crontab of the kind that people have into a real node, with the command line. */
@@ -26,7 +26,7 @@ for (const { timezone, from, next } of expected.tables) {
     const node = await startNode();
     try {
       const flags = ['--url', 'http://127.0.0.1:9/', '--timezone', timezone, '--server', node.url];
-      const { code, out, err } = await runHere(['task', 'import', crontab, ...flags]);
+      const { code, out, err } = await runCliInProcess(['task', 'import', crontab, ...flags]);
       assert.equal(code, 1, out + err);
       assert.match(out + err, /@reboot/);
       assert.match(out + err, /not a time|no time/);

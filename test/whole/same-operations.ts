@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { runHere } from '../cli/running.ts';
+import { runCliInProcess } from '../cli/running.ts';
 import { connectOperator, type OperatorClient } from '../control/offering.ts';
 import type { NatsCluster } from './nats-cluster.ts';
 import { until } from './serving.ts';
@@ -46,7 +46,7 @@ const byCommand: Door = async (verb, { node = 'n1', level, on, node_id, task_id,
   const given = Object.entries(flags).flatMap(([name, value]) => [`--${name}`, String(value)]);
   const server = ['--server', cluster.node(String(node)).url];
   const words = ['cluster', verb, ...(argument === undefined ? [] : [String(argument)]), ...given, ...server];
-  const { code } = await runHere(words);
+  const { code } = await runCliInProcess(words);
   return code === 0 ? 'done' : code === 1 ? 'refused' : `exit ${code}`;
 };
 

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
-import { runHere, temporaryDirectory } from '../cli/running.ts';
+import { createTemporaryDirectory, runCliInProcess } from '../cli/running.ts';
 import { readJson, YEARLY } from './client.ts';
 import { EVERY_FIELD } from './every-field.ts';
 import { openClusterHere } from './nats-cluster.ts';
@@ -108,11 +108,11 @@ test('each field of a task is the same after a change, a restart, on another mem
   await cluster.start('n2');
   await compareOnOther('restarted', keys);
 
-  const exported = await runHere(['export', '--server', url]);
-  const file = join(temporaryDirectory(t), 'tasks.yaml');
+  const exported = await runCliInProcess(['export', '--server', url]);
+  const file = join(createTemporaryDirectory(t), 'tasks.yaml');
   writeFileSync(file, exported.out);
   for (const key of keys) await send('DELETE', `${url}/v1/tasks/key:${key}`, undefined);
-  const applied = await runHere(['apply', file, '--server', url]);
+  const applied = await runCliInProcess(['apply', file, '--server', url]);
   assert.match(applied.out, /^3 created/m, exported.err + applied.err);
   await compareOnOther('exported and applied', keys);
 });

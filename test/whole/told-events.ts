@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { runHere, start } from '../cli/running.ts';
+import { runCliInProcess, spawnCli } from '../cli/running.ts';
 import { connectOperator, type OperatorClient } from '../control/offering.ts';
 import { createTask, readJson, YEARLY } from './client.ts';
 import type { NatsCluster } from './nats-cluster.ts';
@@ -67,7 +67,14 @@ export function toldEvents(given: () => NatsCluster): void {
       async () => (await urlsSeenBy(followed)).every((url) => url !== null),
       async () => JSON.stringify(await urlsSeenBy(followed)),
     );
-    const following = start(t, ['events', '--kind', 'TaskCreated', '--json', '--server', cluster.node(followed).url]);
+    const following = spawnCli(t, [
+      'events',
+      '--kind',
+      'TaskCreated',
+      '--json',
+      '--server',
+      cluster.node(followed).url,
+    ]);
     const mine = (): readonly Told[] => toldIn(following.out());
     const created: string[] = [];
     const create = async (nodeId: string): Promise<void> => {
@@ -128,7 +135,7 @@ export function toldEvents(given: () => NatsCluster): void {
 
     assert.equal((await createdSeenBy([leader, other])) - createdBefore, created.length);
     following.kill('SIGINT');
-    assert.equal((await following.ended).code, 0);
+    assert.equal((await following.exited).code, 0);
   });
 
   test('what cannot be followed is said, with the exit code of its kind', async (t) => {
@@ -139,12 +146,14 @@ export function toldEvents(given: () => NatsCluster): void {
       [['--server', 'http://127.0.0.1:9'], 3, /no node answers/],
       [['--after', 'x', '--oldest'], 2, /give only one of them/],
     ] as const) {
-      const ran = await runHere(['events', ...args]);
+      const ran = await runCliInProcess(['events', ...args]);
       assert.equal(ran.code, code, ran.err);
       assert.match(ran.err, said);
     }
-    const oldest = start(t, ['events', '--oldest', '--server', server]);
-    await oldest.until('out', /^\S+Z {2}TaskCreated {9}\d+ {2}next_at=\S+$/m);
-    await oldest.until('out', /^- {23} {2}TermStarted {9}- {19}term=\d+$/m).catch(() => assert.fail(oldest.out()));
+    const oldest = spawnCli(t, ['events', '--oldest', '--server', server]);
+    await oldest.waitForOutput('out', /^\S+Z {2}TaskCreated {9}\d+ {2}next_at=\S+$/m);
+    await oldest
+      .waitForOutput('out', /^- {23} {2}TermStarted {9}- {19}term=\d+$/m)
+      .catch(() => assert.fail(oldest.out()));
   });
 }

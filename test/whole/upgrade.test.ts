@@ -14,7 +14,7 @@ import type { NodeEvents } from '../../src/node/node-parts.ts';
 import { readIdentity } from '../../src/store/data-directory.ts';
 import { STORE_FORMAT, storeFormatFor } from '../../src/store/store-format.ts';
 import { ENTRY_VERSION, FIRST_RELEASED_ENTRY_VERSION, NAMESPACES_LEVEL } from '../../src/tasks/entry-version.ts';
-import { runHere } from '../cli/running.ts';
+import { runCliInProcess } from '../cli/running.ts';
 import { createTestServer } from '../http/serving.ts';
 import { collectFailures } from '../node/ignored-events.ts';
 import { createShiftableClock, startReadyNode } from '../node/running-node.ts';
@@ -56,7 +56,7 @@ describe('data of an earlier version', () => {
     }
     const backup = `${into}.backup`;
     writeFileSync(backup, gunzipSync(readFileSync(join(FIXTURES, name))));
-    const { code, err } = await runHere(['store', 'restore', backup, '--data-dir', into]);
+    const { code, err } = await runCliInProcess(['store', 'restore', backup, '--data-dir', into]);
     assert.equal(code, 0, err);
   }
 
@@ -64,7 +64,7 @@ describe('data of an earlier version', () => {
     test(`${name}: its tasks are there, what was cut off goes on, and it writes what is new`, async () => {
       const dataDirectory = join(directory, name);
       await unpack(name, dataDirectory);
-      assert.equal((await runHere(['store', 'check', '--data-dir', dataDirectory])).code, 0);
+      assert.equal((await runCliInProcess(['store', 'check', '--data-dir', dataDirectory])).code, 0);
       const version = Number(/\d+/.exec(name)?.[0]);
       assert.equal(readIdentity(dataDirectory)?.format, storeFormatFor({ members: [], featureLevel: version }));
       const node = await startReadyNode(dataDirectory);
@@ -116,7 +116,7 @@ describe('data of an earlier version', () => {
         await node.stop();
       }
       // Right after a restore, there is nothing to compare the state with.
-      const { out } = await runHere(['verify-state', '--data-dir', dataDirectory]);
+      const { out } = await runCliInProcess(['verify-state', '--data-dir', dataDirectory]);
       assert.match(out, /: the same\.|every row of the state is as it was written/);
     });
   }
@@ -197,7 +197,7 @@ describe('a cluster that is upgraded node by node', () => {
   const setLimit = async (): Promise<string> => {
     const [first] = cluster.nodes.values();
     const limit = ['cluster', 'set-limit', 'mail', '--concurrency', '1'];
-    const { code, err } = await runHere([...limit, '--server', first?.url ?? '']);
+    const { code, err } = await runCliInProcess([...limit, '--server', first?.url ?? '']);
     return code === 0 ? 'done' : err;
   };
 

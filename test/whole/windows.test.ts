@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { temporaryDirectory } from '../cli/running.ts';
+import { createTemporaryDirectory } from '../cli/running.ts';
 import { createTask } from './client.ts';
 import { serve, until } from './serving.ts';
 import { openSink } from './sink.ts';
@@ -10,7 +10,7 @@ const AS_WINDOWS = { NODE_OPTIONS: `--import ${new URL('./windows-process.ts', i
 test('a node calls its targets and keeps its tasks where the system answers as Windows does', async (t) => {
   const sink = await openSink();
   t.after(() => sink.close());
-  const directory = temporaryDirectory(t);
+  const directory = createTemporaryDirectory(t);
   const node = await serve(directory, { environment: AS_WINDOWS });
   t.after(() => node.kill('SIGKILL'));
   const { taskId } = await createTask(node.url, { schedule: '* * * * * *', callback: { url: `${sink.url}/` } });

@@ -1,11 +1,11 @@
 import { type Command, Option } from 'commander';
-import type { Run } from '../action.ts';
-import { withTaskServerOptions } from '../client/server-options.ts';
+import type { ActionRunner } from '../action.ts';
+import { addTaskServerOptions } from '../client/server-options.ts';
 import type { ApplyOptions } from './apply.ts';
 import type { ExportOptions } from './export.ts';
 
-export function addApplyCommands(program: Command, run: Run): void {
-  withTaskServerOptions(program.command('apply'))
+export function addApplyCommands(program: Command, run: ActionRunner): void {
+  addTaskServerOptions(program.command('apply'))
     .description('create and change tasks until they match files in YAML, JSON or TOML')
     .argument('<FILE...>', 'files with tasks; - reads standard input')
     .option('--dry-run', 'only say what would change')
@@ -30,15 +30,15 @@ A file is a list of tasks. Each has a "key", which identifies it when the file i
 "defaults" next to "tasks" holds fields that all tasks share, and "namespace" says the same as --namespace. If one task is refused, nothing is changed.`,
     )
     .action((files: readonly string[], options: ApplyOptions) =>
-      run(async (asked) => (await import('./apply.ts')).apply(files, options, asked)),
+      run(async (context) => (await import('./apply.ts')).applyTaskFiles(files, options, context)),
     );
 
-  withTaskServerOptions(program.command('export'))
+  addTaskServerOptions(program.command('export'))
     .description('print the tasks of a node as a file for "xcron apply"')
     .option('--set <NAME>', 'only tasks of this set')
     .option('--tag <TAG>', 'only tasks with this tag')
     .addOption(new Option('--format <FORMAT>', 'format of the file').choices(['yaml', 'json', 'toml']).default('yaml'))
     .action((options: ExportOptions) =>
-      run(async (asked) => (await import('./export.ts')).exportTasks(options, asked)),
+      run(async (context) => (await import('./export.ts')).exportTasks(options, context)),
     );
 }

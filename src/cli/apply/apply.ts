@@ -1,12 +1,24 @@
-import { type Asked, EXIT, type ExitCode } from '../action.ts';
-import { readTextBounded } from '../bounded-text.ts';
-import { inNamespace, openClient, type ServerOptions, sayFailure, sayNode } from '../client/server-options.ts';
+import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { readTextFileWithLimit } from '../bounded-text.ts';
+import {
+  formatNamespaceFlag,
+  openClient,
+  printFailure,
+  printTargetNode,
+  type ServerOptions,
+} from '../client/server-options.ts';
 import { taskPath } from '../client/task-requests.ts';
-import { printable } from '../terminal.ts';
-import { bothSides } from './both-sides.ts';
-import { leftElsewhere, ownerOf, readNode, renamedTasks, sendAll } from './on-node.ts';
-import { type Applied, sayOutcome, sayProblems } from './outcome.ts';
-import { type FileTask, readTaskFile } from './task-files.ts';
+import { toPrintable } from '../terminal.ts';
+import { diffTaskFields } from './both-sides.ts';
+import {
+  detectRenamedTasks,
+  fetchRemoteState,
+  findOwningSet,
+  findTasksInOtherNamespaces,
+  sendTaskBatches,
+} from './on-node.ts';
+import { type AppliedChange, printApplyErrors, printApplyOutcome } from './outcome.ts';
+import { type FileTask, parseTaskFile } from './task-files.ts';
 
 export interface ApplyOptions extends ServerOptions {
   readonly set?: string;
@@ -16,79 +28,83 @@ export interface ApplyOptions extends ServerOptions {
   readonly json?: true;
 }
 
-/** Room for 100,000 tasks of about half a kilobyte each. */
+/** Large enough for 100,000 tasks of about half a kilobyte each. */
 const FILE_BYTES_MAX = 64 * 1_024 * 1_024;
 
 /**
- * `xcron apply`: makes the tasks of the node match the files. All tasks are first sent as a dry run, so a file with one
- * bad task changes nothing. Then only the tasks that differ are sent.
+ * `xcron apply`: reconciles the tasks on the node with the files. All tasks are first sent as a dry run, so one invalid
+ * task prevents all changes. Then only the tasks that differ are sent.
  */
-export async function apply(files: readonly string[], options: ApplyOptions, asked: Asked): Promise<ExitCode> {
-  const { terminal } = asked;
-  const { dryRun: isDryRun = false, prune: isPruning = false, keepForeign: isKeeping = false } = options;
+export async function applyTaskFiles(
+  files: readonly string[],
+  options: ApplyOptions,
+  context: CommandContext,
+): Promise<ExitCode> {
+  const { terminal } = context;
+  const { dryRun: isDryRun = false, prune: isPruning = false, keepForeign: keepsForeign = false } = options;
   const { tasks, namespace, sets, problems } = await readFiles(files, options);
-  const client = openClient({ ...options, namespace }, asked);
+  const client = openClient({ ...options, namespace }, context);
   if (client === null) return EXIT.usage;
-  if (problems.length > 0) return sayProblems(problems, options, terminal);
+  if (problems.length > 0) return printApplyErrors(problems, options, terminal);
   if (isPruning && sets.size === 0) {
     terminal.err(
       'xcron: --prune cancels tasks that are no longer in their set, so it needs a set: give --set NAME, or "set" in the file',
     );
     return EXIT.usage;
   }
-  sayNode(terminal, client);
+  printTargetNode(terminal, client);
 
-  const tried = await sendAll(client, tasks, { dryRun: true, terminal });
-  if (!tried.ok) return sayFailure(terminal, tried);
-  if (tried.refusals.length > 0) return sayProblems(tried.refusals, options, terminal);
-  const changed = tried.changes.filter(({ result }) => result === 'changed');
-  // A task that somebody else owns lacks the tag of this set.
-  const looked = changed.filter((change) => isDryRun || change.changed.includes('tags'));
-  const wanted = new Set(looked.map(({ task }) => task.key));
-  const onNode = await readNode(client, new Set(tasks.map(({ key }) => key)), wanted, sets);
-  if (!onNode.ok) return sayFailure(terminal, onNode);
-  const created = tried.changes.filter(({ result }) => result === 'created');
-  const elsewhere = await leftElsewhere(client, created, sets);
-  if (!elsewhere.ok) return sayFailure(terminal, elsewhere);
-  // Without --prune, a task that these files lack may still stand in another file of the set.
-  const old = isPruning ? onNode.unlisted : [];
-  const found = await renamedTasks(client, created, old, terminal);
-  if (!found.ok) return sayFailure(terminal, found);
-  const { renamed } = found;
+  const dryRunResult = await sendTaskBatches(client, tasks, { dryRun: true, terminal });
+  if (!dryRunResult.ok) return printFailure(terminal, dryRunResult);
+  if (dryRunResult.refusals.length > 0) return printApplyErrors(dryRunResult.refusals, options, terminal);
+  const changed = dryRunResult.changes.filter(({ result }) => result === 'changed');
+  // Ownership can only differ if the tags differ, because a task with another owner lacks the tag of this set.
+  const toFetch = changed.filter((change) => isDryRun || change.changed.includes('tags'));
+  const wanted = new Set(toFetch.map(({ task }) => task.key));
+  const remote = await fetchRemoteState(client, new Set(tasks.map(({ key }) => key)), wanted, sets);
+  if (!remote.ok) return printFailure(terminal, remote);
+  const created = dryRunResult.changes.filter(({ result }) => result === 'created');
+  const elsewhere = await findTasksInOtherNamespaces(client, created, sets);
+  if (!elsewhere.ok) return printFailure(terminal, elsewhere);
+  // Without --prune, a task that is missing from these files may still be defined in another file of the set.
+  const renameCandidates = isPruning ? remote.unlisted : [];
+  const renameResult = await detectRenamedTasks(client, created, renameCandidates, terminal);
+  if (!renameResult.ok) return printFailure(terminal, renameResult);
+  const { renamed } = renameResult;
 
-  const isRenamed = new Set(renamed.map(({ to }) => to));
-  const differing = tried.changes
-    .filter((change) => change.result !== 'unchanged' && !isRenamed.has(change))
-    .map((change): Applied => {
-      const present = onNode.present.get(change.task.key);
+  const renameTargets = new Set(renamed.map(({ to }) => to));
+  const differing = dryRunResult.changes
+    .filter((change) => change.result !== 'unchanged' && !renameTargets.has(change))
+    .map((change): AppliedChange => {
+      const present = remote.present.get(change.task.key);
       if (present === undefined) return change;
-      const owner = ownerOf(change.task, present, sets);
-      if (isKeeping && owner !== undefined) return { task: change.task, result: 'kept', changed: [], owner };
-      return { ...change, owner, fields: isDryRun ? bothSides(change.changed, present, change.task.json) : [] };
+      const owner = findOwningSet(change.task, present, sets);
+      if (keepsForeign && owner !== undefined) return { task: change.task, result: 'kept', changed: [], owner };
+      return { ...change, owner, fields: isDryRun ? diffTaskFields(change.changed, present, change.task.json) : [] };
     });
   const changes = differing.filter(({ result }) => result !== 'kept');
-  const others = onNode.unlisted.filter((task) => !renamed.some(({ from }) => from === task));
-  const gone = isPruning ? others : [];
+  const unlistedTasks = remote.unlisted.filter((task) => !renamed.some(({ from }) => from === task));
+  const toCancel = isPruning ? unlistedTasks : [];
   if (!isDryRun) {
     for (const { from, to } of renamed) {
       const body = JSON.stringify({ key: to.task.key });
-      const answer = await client.send({ method: 'PATCH', path: taskPath(from.id), body });
-      if (!answer.ok) return sayFailure(terminal, answer, `task ${printable(from.key)}`);
+      const response = await client.send({ method: 'PATCH', path: taskPath(from.id), body });
+      if (!response.ok) return printFailure(terminal, response, `task ${toPrintable(from.key)}`);
     }
-    const done = await sendAll(
+    const applyResult = await sendTaskBatches(
       client,
       changes.map(({ task }) => task),
       { dryRun: false, terminal },
     );
-    if (!done.ok) return sayFailure(terminal, done);
-    // Somebody may have changed something on the node since the dry run.
-    if (done.refusals.length > 0) {
-      const outcome = `${done.changes.length} of ${changes.length} changes were made, and no task was cancelled; run it again`;
-      return sayProblems(done.refusals, options, terminal, outcome);
+    if (!applyResult.ok) return printFailure(terminal, applyResult);
+    // Another client may have changed the tasks on the node since the dry run.
+    if (applyResult.refusals.length > 0) {
+      const outcome = `${applyResult.changes.length} of ${changes.length} changes were made, and no task was cancelled; run it again`;
+      return printApplyErrors(applyResult.refusals, options, terminal, outcome);
     }
-    for (const { id } of gone) {
-      const answer = await client.send({ method: 'DELETE', path: taskPath(id) });
-      if (!answer.ok) return sayFailure(terminal, answer, `task ${printable(id)}`);
+    for (const { id } of toCancel) {
+      const response = await client.send({ method: 'DELETE', path: taskPath(id) });
+      if (!response.ok) return printFailure(terminal, response, `task ${toPrintable(id)}`);
     }
   }
   const withNewKey = renamed.map(({ from, to }) => ({ ...to, result: 'changed', changed: [`key (was ${from.key})`] }));
@@ -98,52 +114,54 @@ export async function apply(files: readonly string[], options: ApplyOptions, ask
     isDryRun,
     changes: [...withNewKey, ...differing],
     unchanged: tasks.length - renamed.length - differing.length,
-    over: tried.changes.flatMap(({ task, isOver }) => (isOver === true ? [task] : [])),
-    cancelled: gone,
-    unlisted: isPruning ? [] : others,
+    over: dryRunResult.changes.flatMap(({ task, isPurged }) => (isPurged === true ? [task] : [])),
+    cancelled: toCancel,
+    unlisted: isPruning ? [] : unlistedTasks,
     elsewhere: elsewhere.tasks,
   };
-  sayOutcome(outcome, options, terminal);
+  printApplyOutcome(outcome, options, terminal);
   return EXIT.done;
 }
 
-interface Files {
+interface LoadedTaskFiles {
   readonly tasks: readonly FileTask[];
   readonly namespace: string | null;
   readonly sets: ReadonlySet<string>;
   readonly problems: readonly string[];
 }
 
-async function readFiles(files: readonly string[], { set, namespace = null }: ApplyOptions): Promise<Files> {
+async function readFiles(files: readonly string[], { set, namespace = null }: ApplyOptions): Promise<LoadedTaskFiles> {
   const tasks = new Map<string, FileTask>();
   const sets = new Set<string>();
   const problems: string[] = [];
   const namespaces = new Map<string | null, string>(namespace === null ? [] : [[namespace, '--namespace']]);
   for (const file of files) {
-    const text = await readTextBounded(file, FILE_BYTES_MAX);
+    const text = await readTextFileWithLimit(file, FILE_BYTES_MAX);
     if (!text.ok) {
       problems.push(text.error);
       continue;
     }
-    const read = readTaskFile(file, text.value, set ?? null);
+    const read = parseTaskFile(file, text.value, set ?? null);
     if (!read.ok) {
       problems.push(...read.error);
       continue;
     }
-    const own = read.value.namespace ?? namespace;
-    const name = file === '-' ? 'standard input' : printable(file);
-    if (!namespaces.has(own)) namespaces.set(own, name);
-    // An empty file usually means that the program that writes it failed. With --prune, it would cancel every task of
-    // the set.
+    const fileNamespace = read.value.namespace ?? namespace;
+    const name = file === '-' ? 'standard input' : toPrintable(file);
+    if (!namespaces.has(fileNamespace)) namespaces.set(fileNamespace, name);
+    // An empty file usually means that the program that generates it failed. With --prune, it would cancel every task
+    // of the set.
     if (read.value.tasks.length === 0)
       problems.push(
-        `${name}: there are no tasks in it. To cancel a whole set, use "xcron task cancel --tag set:NAME${inNamespace({ namespace: own })}"`,
+        `${name}: there are no tasks in it. To cancel a whole set, use "xcron task cancel --tag set:NAME${formatNamespaceFlag({ namespace: fileNamespace })}"`,
       );
     if (read.value.set !== null) sets.add(read.value.set);
     for (const task of read.value.tasks) {
       const other = tasks.get(task.key);
       if (other !== undefined)
-        problems.push(`${task.where('/key')}: the key "${printable(task.key)}" is also used at ${other.where('/key')}`);
+        problems.push(
+          `${task.locate('/key')}: the key "${toPrintable(task.key)}" is also used at ${other.locate('/key')}`,
+        );
       tasks.set(task.key, task);
     }
   }

@@ -1,63 +1,72 @@
 import { rawJsonAt } from '../../http/requests/json-body.ts';
 import { minifyJson } from '../../tasks/callback-text.ts';
-import { DEFAULTS } from './export.ts';
-import { type Fields, isFields } from './task-files.ts';
+import { TASK_FIELD_DEFAULTS } from './export.ts';
+import { isJsonObject, type JsonFields } from './task-files.ts';
 
-/** A field as it is on the node, and as it will be. */
-export interface BothSides {
+/** The current value of a field on the node, and its value after the change. */
+export interface FieldDiff {
   readonly field: string;
   readonly before: string;
   readonly after: string;
 }
 
-/** Compares the parts of the fields that the node found to differ. Both tasks are JSON. */
-export function bothSides(changed: readonly string[], beforeJson: string, afterJson: string): readonly BothSides[] {
-  const [before, after] = [partsOf(beforeJson, changed), partsOf(afterJson, changed)];
+/**
+ * Computes a detailed diff of the top-level fields that the node reported as changed. Both tasks are given as JSON
+ * text.
+ */
+export function diffTaskFields(
+  changed: readonly string[],
+  beforeJson: string,
+  afterJson: string,
+): readonly FieldDiff[] {
+  const [before, after] = [flattenFields(beforeJson, changed), flattenFields(afterJson, changed)];
   return [...new Set([...before.keys(), ...after.keys()])].flatMap((field) => {
-    const [one, other] = [before.get(field) ?? NONE, after.get(field) ?? NONE];
-    if (one === other) return [];
-    // Headers may hold secrets (I11).
-    if (!field.includes('.headers.')) return [{ field, ...cutBoth(one, other) }];
-    return [{ field, before: one === NONE ? NONE : '(a value)', after: other === NONE ? NONE : '(another value)' }];
+    const [oldValue, newValue] = [before.get(field) ?? NONE, after.get(field) ?? NONE];
+    if (oldValue === newValue) return [];
+    // Header values are redacted, because they may contain secrets (I11).
+    if (!field.includes('.headers.')) return [{ field, ...truncateAroundDifference(oldValue, newValue) }];
+    return [
+      { field, before: oldValue === NONE ? NONE : '(a value)', after: newValue === NONE ? NONE : '(another value)' },
+    ];
   });
 }
 
 const NONE = '-';
 
-/** Each part by its path, such as `callback.url`. */
-function partsOf(json: string, changed: readonly string[]): ReadonlyMap<string, string> {
-  const parts = new Map<string, string>();
+/** Flattens the changed fields into a map from a dotted path, such as `callback.url`, to its value. */
+function flattenFields(json: string, changed: readonly string[]): ReadonlyMap<string, string> {
+  const values = new Map<string, string>();
   const add = (path: string, value: unknown): void => {
-    if (isFields(value)) for (const [name, inner] of Object.entries(value)) add(`${path}.${name}`, inner);
-    else if (Array.isArray(value)) parts.set(path, value.toSorted().join(', ') || NONE);
-    else if (value !== null) parts.set(path, String(value));
+    if (isJsonObject(value)) for (const [name, inner] of Object.entries(value)) add(`${path}.${name}`, inner);
+    else if (Array.isArray(value)) values.set(path, value.toSorted().join(', ') || NONE);
+    else if (value !== null) values.set(path, String(value));
   };
-  const task = JSON.parse(json) as Fields;
-  const { body: _, ...request } = isFields(task.callback) ? task.callback : {};
-  const whole: Fields = {
-    ...DEFAULTS,
+  const task = JSON.parse(json) as JsonFields;
+  const { body: _, ...request } = isJsonObject(task.callback) ? task.callback : {};
+  const withDefaults: JsonFields = {
+    ...TASK_FIELD_DEFAULTS,
     ...task,
-    retry: { ...(DEFAULTS.retry as object), ...(task.retry as object | undefined) },
-    callback: { method: DEFAULTS.method, ...request },
+    retry: { ...(TASK_FIELD_DEFAULTS.retry as object), ...(task.retry as object | undefined) },
+    callback: { method: TASK_FIELD_DEFAULTS.method, ...request },
   };
-  for (const field of changed) add(field, whole[field] ?? null);
+  for (const field of changed) add(field, withDefaults[field] ?? null);
   const body = rawJsonAt(json, ['callback', 'body']);
-  if (body !== null && changed.includes('callback')) parts.set('callback.body', minifyJson(body));
-  return parts;
+  if (body !== null && changed.includes('callback')) values.set('callback.body', minifyJson(body));
+  return values;
 }
 
-const CHARS_SHOWN = 60;
-const CHARS_BEFORE = 20;
+const SHOWN_CHARS_MAX = 60;
+const CONTEXT_CHARS = 20;
 
-/** Cuts two long texts so that the place where they begin to differ can be seen. */
-function cutBoth(before: string, after: string): { readonly before: string; readonly after: string } {
-  let same = 0;
-  while (before[same] !== undefined && before[same] === after[same]) same += 1;
-  const isLong = Math.max(before.length, after.length) > CHARS_SHOWN;
-  const from = isLong && same > CHARS_BEFORE ? same - CHARS_BEFORE : 0;
-  const cut = (text: string): string => {
-    const end = from + CHARS_SHOWN;
+/** Truncates two long strings so that their first difference remains visible. */
+function truncateAroundDifference(before: string, after: string): { readonly before: string; readonly after: string } {
+  let commonLength = 0;
+  while (before[commonLength] !== undefined && before[commonLength] === after[commonLength]) commonLength += 1;
+  const isLong = Math.max(before.length, after.length) > SHOWN_CHARS_MAX;
+  const from = isLong && commonLength > CONTEXT_CHARS ? commonLength - CONTEXT_CHARS : 0;
+  const truncate = (text: string): string => {
+    const end = from + SHOWN_CHARS_MAX;
     return `${from > 0 ? '…' : ''}${text.slice(from, end).toWellFormed()}${text.length > end ? '…' : ''}`;
   };
-  return { before: cut(before), after: cut(after) };
+  return { before: truncate(before), after: truncate(after) };
 }

@@ -1,13 +1,16 @@
-import { member } from '../client/task-answer.ts';
-import { printable, shortened } from '../terminal.ts';
+import { getField } from '../client/task-answer.ts';
+import { toPrintable, truncateText } from '../terminal.ts';
 
-const CHARS_SHOWN = 200;
+const SHOWN_CHARS_MAX = 200;
 
-/** Names the kind of a Kubernetes manifest, and says what to do with it. Null for anything else. */
-export function manifestInWords(manifest: unknown): string | null {
-  const kind = member(manifest, 'kind');
-  if (typeof member(manifest, 'apiVersion') !== 'string' || typeof kind !== 'string') return null;
+/**
+ * Returns an error message that names the kind of a Kubernetes manifest and suggests what to do with it. Returns null
+ * if the value is not a manifest.
+ */
+export function describeKubernetesManifest(manifest: unknown): string | null {
+  const kind = getField(manifest, 'kind');
+  if (typeof getField(manifest, 'apiVersion') !== 'string' || typeof kind !== 'string') return null;
   return kind === 'CronJob'
     ? 'this is a CronJob of Kubernetes: "xcron task import" makes a task of it'
-    : `this is a ${printable(shortened(kind, CHARS_SHOWN))} of Kubernetes, and no task: remove it from the file`;
+    : `this is a ${toPrintable(truncateText(kind, SHOWN_CHARS_MAX))} of Kubernetes, and no task: remove it from the file`;
 }

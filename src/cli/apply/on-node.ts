@@ -1,45 +1,45 @@
-import { type ApiClient, createApiClient, type Failure } from '../client/api-client.ts';
+import { type ApiClient, type ApiFailure, createApiClient } from '../client/api-client.ts';
 import { setsOf, tagOfSet } from '../client/sets.ts';
-import { member, readPage, text } from '../client/task-answer.ts';
-import { eachKey, eachTask, LIVING } from '../client/task-requests.ts';
-import { printable, showProgress, type Terminal } from '../terminal.ts';
+import { getField, getText, readPage } from '../client/task-answer.ts';
+import { ACTIVE_TASK_STATES, forEachTask, forEachTaskByKey } from '../client/task-requests.ts';
+import { showProgress, type Terminal, toPrintable } from '../terminal.ts';
 import type { FileTask } from './task-files.ts';
 
-/** A scheduled or paused task of a node. */
-export interface NodeTask {
+/** A scheduled or paused task that exists on the node. */
+export interface RemoteTask {
   readonly id: string;
   readonly key: string;
   readonly url: string;
 }
 
-interface OnNode {
+interface RemoteState {
   readonly ok: true;
-  /** Tasks of the sets that are not in the files. */
-  readonly unlisted: readonly NodeTask[];
-  /** The tasks that would change, as JSON, by their keys. */
+  /** Tasks that belong to the sets but are not in the files. */
+  readonly unlisted: readonly RemoteTask[];
+  /** The current JSON of the tasks that would change, by key. */
   readonly present: ReadonlyMap<string, string>;
 }
 
-/** Reads the sets of the files, and tasks with the keys in `wanted` wherever they are. */
-export async function readNode(
+/** Fetches the tasks of the given sets, and the tasks whose keys are in `wanted` regardless of their set. */
+export async function fetchRemoteState(
   client: ApiClient,
   keys: ReadonlySet<string>,
   wanted: ReadonlySet<string>,
   sets: ReadonlySet<string>,
-): Promise<OnNode | Failure> {
-  const unlisted: NodeTask[] = [];
+): Promise<RemoteState | ApiFailure> {
+  const unlisted: RemoteTask[] = [];
   const present = new Map<string, string>();
   for (const set of sets)
-    for (const state of LIVING) {
-      const failure = await eachTask(client, { tag: tagOfSet(set), state }, (task, json) => {
-        const key = text(task, 'key');
+    for (const state of ACTIVE_TASK_STATES) {
+      const failure = await forEachTask(client, { tag: tagOfSet(set), state }, (task, json) => {
+        const key = getText(task, 'key');
         if (wanted.has(key)) present.set(key, json());
-        if (!keys.has(key)) unlisted.push(nodeTask(task));
+        if (!keys.has(key)) unlisted.push(toRemoteTask(task));
       });
       if (failure !== null) return failure;
     }
-  const elsewhere = [...wanted].filter((key) => !present.has(key));
-  const failure = await eachKey(client, elsewhere, (key, task) => {
+  const missingKeys = [...wanted].filter((key) => !present.has(key));
+  const failure = await forEachTaskByKey(client, missingKeys, (key, task) => {
     if (task !== null) present.set(key, task.text);
   });
   if (failure !== null) return failure;
@@ -47,170 +47,186 @@ export async function readNode(
 }
 
 /**
- * The tasks that a file leaves behind when it gets another namespace: they are in the same sets, and have keys that are
- * new here.
+ * Finds the tasks that are left behind when a file moves to another namespace: they belong to the same sets, and have
+ * keys that are new in this namespace.
  */
-export async function leftElsewhere(
+export async function findTasksInOtherNamespaces(
   client: ApiClient,
-  created: readonly Change[],
+  created: readonly TaskChange[],
   sets: ReadonlySet<string>,
-): Promise<{ readonly ok: true; readonly tasks: readonly NodeTask[] } | Failure> {
+): Promise<{ readonly ok: true; readonly tasks: readonly RemoteTask[] } | ApiFailure> {
   const keys = new Set(created.map(({ task }) => task.key));
-  const tasks: NodeTask[] = [];
-  const take = (task: unknown): void => {
-    if (keys.has(text(task, 'key')) && text(task, 'namespace') !== (client.namespace ?? '')) tasks.push(nodeTask(task));
+  const tasks: RemoteTask[] = [];
+  const collect = (task: unknown): void => {
+    if (keys.has(getText(task, 'key')) && getText(task, 'namespace') !== (client.namespace ?? ''))
+      tasks.push(toRemoteTask(task));
   };
-  const everywhere = createApiClient({ ...client, namespace: null });
+  const unscopedClient = createApiClient({ ...client, namespace: null });
   for (const set of keys.size === 0 ? [] : sets)
-    for (const state of LIVING) {
-      const failure = await eachTask(everywhere, { tag: tagOfSet(set), state }, take, take);
+    for (const state of ACTIVE_TASK_STATES) {
+      const failure = await forEachTask(unscopedClient, { tag: tagOfSet(set), state }, collect, collect);
       if (failure !== null) return failure;
     }
   return { ok: true, tasks };
 }
 
-const nodeTask = (task: unknown): NodeTask => ({
-  id: text(task, 'id'),
-  key: text(task, 'key'),
-  url: text(member(task, 'callback'), 'url'),
+const toRemoteTask = (task: unknown): RemoteTask => ({
+  id: getText(task, 'id'),
+  key: getText(task, 'key'),
+  url: getText(getField(task, 'callback'), 'url'),
 });
 
 /**
- * The set that a task belongs to now, if neither the task in the file nor another file has it. Null if it belongs to
- * none: somebody made it by hand, or an application registers it. Undefined if nobody else owns it.
+ * Returns the set that currently owns a task, if that set appears neither in the task's definition nor in any of the
+ * files. Returns null if the task belongs to no set, because it was created manually or registered by an application.
+ * Returns undefined if the task has no other owner.
  */
-export function ownerOf(task: FileTask, presentJson: string, sets: ReadonlySet<string>): string | null | undefined {
-  const [own, held] = [setsOf(JSON.parse(task.json)), setsOf(JSON.parse(presentJson))];
-  if (held.some((set) => sets.has(set) || own.includes(set))) return undefined;
-  return held[0] ?? (own.length === 0 ? undefined : null);
+export function findOwningSet(
+  task: FileTask,
+  presentJson: string,
+  sets: ReadonlySet<string>,
+): string | null | undefined {
+  const [fileSets, remoteSets] = [setsOf(JSON.parse(task.json)), setsOf(JSON.parse(presentJson))];
+  if (remoteSets.some((set) => sets.has(set) || fileSets.includes(set))) return undefined;
+  return remoteSets[0] ?? (fileSets.length === 0 ? undefined : null);
 }
 
-interface Renamed {
-  readonly from: NodeTask;
-  readonly to: Change;
+interface RenamedTask {
+  readonly from: RemoteTask;
+  readonly to: TaskChange;
 }
-
-/** The number of new tasks that are compared with unlisted ones, and the number of unlisted ones for each. */
-const COMPARED_MAX = 100;
-const ALIKE_MAX = 100;
 
 /**
- * The new tasks that are old ones under another key. If they were created, both would run, or the old one would be
- * cancelled together with a run that is being tried again. The node compares them, in a dry run under the old key.
+ * Limits of rename detection: the number of new tasks that are compared, and the number of unlisted candidates for
+ * each.
  */
-export async function renamedTasks(
+const NEW_TASKS_COMPARED_MAX = 100;
+const RENAME_CANDIDATES_MAX = 100;
+
+/**
+ * Detects new tasks that are existing tasks under a different key. If such a task were created, either both would run,
+ * or the old one would be cancelled along with a run that is being retried. The node does the comparison, in a dry run
+ * under the old key.
+ */
+export async function detectRenamedTasks(
   client: ApiClient,
-  created: readonly Change[],
-  unlisted: readonly NodeTask[],
+  created: readonly TaskChange[],
+  unlisted: readonly RemoteTask[],
   terminal: Terminal,
-): Promise<{ readonly ok: true; readonly renamed: readonly Renamed[] } | Failure> {
-  const renamed: Renamed[] = [];
-  const left = new Set(unlisted.filter(({ key }) => key !== ''));
-  for (const to of created.slice(0, COMPARED_MAX)) {
+): Promise<{ readonly ok: true; readonly renamed: readonly RenamedTask[] } | ApiFailure> {
+  const renamed: RenamedTask[] = [];
+  const unmatched = new Set(unlisted.filter(({ key }) => key !== ''));
+  for (const to of created.slice(0, NEW_TASKS_COMPARED_MAX)) {
     const { url, withKey } = to.task;
-    const alike = [...left].filter((one) => one.url === url).slice(0, ALIKE_MAX);
-    if (alike.length === 0) continue;
-    const asked = alike.map(({ key }) => ({ ...to.task, key, json: withKey(key) }));
-    const tried = await sendAll(client, asked, { dryRun: true, terminal });
-    if (!tried.ok) return tried;
-    const same = tried.changes.find(({ result }) => result === 'unchanged')?.task.key;
-    const from = alike.find(({ key }) => key === same);
+    const candidates = [...unmatched].filter((one) => one.url === url).slice(0, RENAME_CANDIDATES_MAX);
+    if (candidates.length === 0) continue;
+    const probes = candidates.map(({ key }) => ({ ...to.task, key, json: withKey(key) }));
+    const dryRunResult = await sendTaskBatches(client, probes, { dryRun: true, terminal });
+    if (!dryRunResult.ok) return dryRunResult;
+    const matchingKey = dryRunResult.changes.find(({ result }) => result === 'unchanged')?.task.key;
+    const from = candidates.find(({ key }) => key === matchingKey);
     if (from === undefined) continue;
-    left.delete(from);
+    unmatched.delete(from);
     renamed.push({ from, to });
   }
   return { ok: true, renamed };
 }
 
-/** The result for one task, or in a dry run the expected one. */
-export interface Change {
+/** The result of applying one task, or the predicted result in a dry run. */
+export interface TaskChange {
   readonly task: FileTask;
   readonly result: string;
   /** Names of the fields that differ. */
   readonly changed: readonly string[];
-  /** The task is unchanged because it was over so long ago that the node does not keep it. */
-  readonly isOver?: boolean;
+  /** The task counts as unchanged because it finished so long ago that the node no longer retains it. */
+  readonly isPurged?: boolean;
 }
 
-interface Sent {
+interface BulkSendResult {
   readonly ok: true;
-  readonly changes: readonly Change[];
-  /** One line for each problem, with its place in the file. */
+  readonly changes: readonly TaskChange[];
+  /** One line per validation error, with its location in the file. */
   readonly refusals: readonly string[];
 }
 
-/** Limits of one request: the most tasks that a node accepts at once, and an amount of text that it parses quickly. */
-const TASKS_AT_ONCE = 1_000;
-const BYTES_AT_ONCE = 1_024 * 1_024;
+/**
+ * Limits of one bulk request: the maximum number of tasks that a node accepts, and a body size that it parses quickly.
+ */
+const BATCH_TASKS_MAX = 1_000;
+const BATCH_BYTES_MAX = 1_024 * 1_024;
 
 /**
- * Sends the tasks in batches. It is safe to send them again after a failure: the node reports tasks that it already has
- * as unchanged.
+ * Sends the tasks in batches. Resending after a failure is safe, because the node reports tasks that it already has as
+ * unchanged.
  */
-export async function sendAll(
+export async function sendTaskBatches(
   client: ApiClient,
   tasks: readonly FileTask[],
   { dryRun, terminal }: { readonly dryRun: boolean; readonly terminal: Terminal },
-): Promise<Sent | Failure> {
-  const changes: Change[] = [];
+): Promise<BulkSendResult | ApiFailure> {
+  const changes: TaskChange[] = [];
   const refusals: string[] = [];
-  const what = dryRun ? 'tasks compared' : 'tasks applied';
-  const endProgress = showProgress(terminal, () => ({
+  const label = dryRun ? 'tasks compared' : 'tasks applied';
+  const stopProgress = showProgress(terminal, () => ({
     done: changes.length + refusals.length,
     total: tasks.length,
-    what,
+    label,
   }));
   try {
-    for (const batch of batches(tasks)) {
+    for (const batch of splitIntoBatches(tasks)) {
       const body = `{"dry_run":${dryRun},"tasks":[${batch.map(({ json }) => json).join(',')}]}`;
-      const answer = await client.send({ method: 'POST', path: '/v1/tasks/bulk', body, tells: 'items' });
-      if (!answer.ok) return answer;
-      const { items } = readPage(answer.json);
+      const response = await client.send({ method: 'POST', path: '/v1/tasks/bulk', body, expectedField: 'items' });
+      if (!response.ok) return response;
+      const { items } = readPage(response.json);
       for (const [at, task] of batch.entries()) {
         const item = items[at];
-        const result = text(item, 'result');
-        if (result === 'refused') refusals.push(...refusalsOf(task, member(item, 'error')));
+        const result = getText(item, 'result');
+        if (result === 'refused') refusals.push(...formatTaskErrors(task, getField(item, 'error')));
         else
           changes.push({
             task,
             result,
-            changed: textsOf(member(item, 'changed')),
-            isOver: member(item, 'over') === true,
+            changed: toStringArray(getField(item, 'changed')),
+            isPurged: getField(item, 'over') === true,
           });
       }
     }
   } finally {
-    endProgress();
+    stopProgress();
   }
   return { ok: true, changes, refusals };
 }
 
-function* batches(tasks: readonly FileTask[]): Generator<readonly FileTask[]> {
+function* splitIntoBatches(tasks: readonly FileTask[]): Generator<readonly FileTask[]> {
   let batch: FileTask[] = [];
   let bytes = 0;
   for (const task of tasks) {
-    const more = Buffer.byteLength(task.json);
-    if (batch.length === TASKS_AT_ONCE || (batch.length > 0 && bytes + more > BYTES_AT_ONCE)) {
+    const taskBytes = Buffer.byteLength(task.json);
+    if (batch.length === BATCH_TASKS_MAX || (batch.length > 0 && bytes + taskBytes > BATCH_BYTES_MAX)) {
       yield batch;
       batch = [];
       bytes = 0;
     }
     batch.push(task);
-    bytes += more;
+    bytes += taskBytes;
   }
   if (batch.length > 0) yield batch;
 }
 
-/** The node names a wrong field by its JSON Pointer. The message shows the line of the file where that field is. */
-function refusalsOf(task: FileTask, error: unknown): string[] {
-  const listed = member(error, 'errors');
-  const errors = Array.isArray(listed) && listed.length > 0 ? listed : [{ path: '', message: text(error, 'detail') }];
+/**
+ * Formats the validation errors of a task. The node identifies an invalid field by a JSON Pointer, which is mapped to a
+ * line of the file.
+ */
+function formatTaskErrors(task: FileTask, error: unknown): string[] {
+  const reported = getField(error, 'errors');
+  const errors =
+    Array.isArray(reported) && reported.length > 0 ? reported : [{ path: '', message: getText(error, 'detail') }];
   return errors.map((one) => {
-    const path = text(one, 'path');
+    const path = getText(one, 'path');
     const field = path.slice(1).replaceAll('/', '.');
-    return `${task.where(path)}: ${field === '' ? '' : `${printable(field)}: `}${printable(text(one, 'message'))}`;
+    return `${task.locate(path)}: ${field === '' ? '' : `${toPrintable(field)}: `}${toPrintable(getText(one, 'message'))}`;
   });
 }
 
-const textsOf = (value: unknown): readonly string[] =>
+const toStringArray = (value: unknown): readonly string[] =>
   Array.isArray(value) ? value.filter((one): one is string => typeof one === 'string') : [];

@@ -9,29 +9,29 @@ import { parseSchedule } from '../../schedule/parse.ts';
 import { normalizeScheduleText } from '../../schedule/plain-text.ts';
 import { isRelativeSchedule } from '../../schedule/relative.ts';
 import { tagOfSet } from '../client/sets.ts';
-import { plainToml, tomlHint } from '../spelling.ts';
-import { printable } from '../terminal.ts';
-import { jsonFault, readValue, readYamlText } from '../yaml-text.ts';
-import { manifestInWords } from './kubernetes.ts';
-import { withoutFences } from './pasted-yaml.ts';
+import { normalizeToml, tomlErrorHint } from '../spelling.ts';
+import { toPrintable } from '../terminal.ts';
+import { describeJsonError, documentToValue, parseYamlText } from '../yaml-text.ts';
+import { describeKubernetesManifest } from './kubernetes.ts';
+import { stripCodeFences } from './pasted-yaml.ts';
 
-/** One task of a file, ready to be sent. */
+/** A task read from a task file, ready to be sent to the node. */
 export interface FileTask {
   readonly key: string;
   /** The body of the create request, as JSON text. */
   readonly json: string;
-  /** The same body with another key. */
+  /** Returns the same request body with a different key. */
   readonly withKey: (key: string) => string;
-  /** The URL of its callback; empty if there is none. */
+  /** The callback URL, or an empty string if there is none. */
   readonly url: string;
-  /** The place of the task, such as `tasks.yaml:12`, or of the field that the JSON Pointer names. */
-  readonly where: (pointer?: string) => string;
+  /** Returns the location of the task, such as `tasks.yaml:12`, or of the field that a JSON Pointer identifies. */
+  readonly locate: (pointer?: string) => string;
 }
 
 interface TaskFile {
-  /** Null if the file names none. */
+  /** The namespace of the tasks, or null if the file specifies none. */
   readonly namespace: string | null;
-  /** The set that the tasks belong to; null if they belong to none. */
+  /** The set that the tasks belong to, or null if they belong to no set. */
   readonly set: string | null;
   readonly tasks: readonly FileTask[];
 }
@@ -39,165 +39,175 @@ interface TaskFile {
 const TOP_FIELDS = ['namespace', 'set', 'defaults', 'tasks'];
 
 /**
- * Reads the tasks of a file in YAML, JSON or TOML. The file is a list of tasks, or an object with the list in `tasks`
- * and optionally `namespace`, `set` and `defaults`. A file with a single task may be just that task. Each problem is
- * one line that begins with its place. `givenSet` takes precedence over the `set` in the file.
+ * Parses a task file in YAML, JSON or TOML. The file is a list of tasks, a single task, or an object with the list in
+ * `tasks` and optional `namespace`, `set` and `defaults` fields. Each error is one line that starts with its location.
+ * `givenSet` overrides the `set` in the file.
  */
-export function readTaskFile(
+export function parseTaskFile(
   file: string,
-  given: string,
+  source: string,
   givenSet: string | null,
 ): Result<TaskFile, readonly string[]> {
-  const text = withoutFences(given);
-  const name = file === '-' ? 'standard input' : printable(file);
+  const text = stripCodeFences(source);
+  const name = file === '-' ? 'standard input' : toPrintable(file);
   const undecoded = text.indexOf(UNDECODED);
   if (undecoded >= 0) {
     const line = text.slice(0, undecoded).split('\n').length;
     return refused([`${name}:${line}: this is not UTF-8: save the file as UTF-8`]);
   }
-  const parsed = READERS[formatOf(file, text)](name, text);
+  const parsed = PARSERS[detectFormat(file, text)](name, text);
   if (!parsed.ok) return refused([parsed.error]);
   const { namespace = null, set = null, defaults = {}, ...unknown } = parsed.value.top;
   const problems = Object.keys(unknown).map(
-    (field) => `${name}: "${printable(field)}" is not known next to "tasks"; allowed: ${TOP_FIELDS.join(', ')}`,
+    (field) => `${name}: "${toPrintable(field)}" is not known next to "tasks"; allowed: ${TOP_FIELDS.join(', ')}`,
   );
   for (const [field, value] of Object.entries({ namespace, set }))
     if (value !== null && typeof value !== 'string') problems.push(`${name}: "${field}" must be text`);
-  const within = typeof namespace === 'string' ? namespace : null;
-  if (within !== null && !isNamespace(within)) problems.push(`${name}: "namespace" ${NAMESPACE_FORMAT_MESSAGE}`);
-  if (!isFields(defaults)) problems.push(`${name}: "defaults" must be an object with fields of a task`);
-  const inSet = givenSet ?? (typeof set === 'string' ? set : null);
+  const fileNamespace = typeof namespace === 'string' ? namespace : null;
+  if (fileNamespace !== null && !isNamespace(fileNamespace))
+    problems.push(`${name}: "namespace" ${NAMESPACE_FORMAT_MESSAGE}`);
+  if (!isJsonObject(defaults)) problems.push(`${name}: "defaults" must be an object with fields of a task`);
+  const effectiveSet = givenSet ?? (typeof set === 'string' ? set : null);
   const tasks: FileTask[] = [];
-  for (const task of parsed.value.tasks.flatMap(itemsOf)) {
-    const ready = readyTask(name, task, isFields(defaults) ? defaults : {}, inSet);
-    if (ready.ok) tasks.push(ready.value);
-    else problems.push(ready.error);
+  for (const task of parsed.value.tasks.flatMap(expandKubernetesList)) {
+    const prepared = prepareTask(name, task, isJsonObject(defaults) ? defaults : {}, effectiveSet);
+    if (prepared.ok) tasks.push(prepared.value);
+    else problems.push(prepared.error);
   }
-  return problems.length > 0 ? refused(problems) : ok({ namespace: within, set: inSet, tasks });
+  return problems.length > 0 ? refused(problems) : ok({ namespace: fileNamespace, set: effectiveSet, tasks });
 }
 
-const READERS = {
-  json: readJson,
-  toml: (name: string, text: string) => readToml(name, plainLineEnds(text)),
-  yaml: (name: string, text: string) => readYaml(name, plainLineEnds(text)),
+const PARSERS = {
+  json: parseJsonFile,
+  toml: (name: string, text: string) => parseTomlFile(name, plainLineEnds(text)),
+  yaml: (name: string, text: string) => parseYamlFile(name, plainLineEnds(text)),
 };
 
-/** Decides by the file's extension, and without a known extension by the first lines of the text. */
-function formatOf(file: string, text: string): keyof typeof READERS {
+/** Detects the format from the file extension, or from the first lines of the text if the extension is unknown. */
+function detectFormat(file: string, text: string): keyof typeof PARSERS {
   const [, extension = ''] = /\.(json|toml|ya?ml)$/i.exec(file) ?? [];
   if (extension !== '') return /^y/i.test(extension) ? 'yaml' : (extension.toLowerCase() as 'json' | 'toml');
   if (/^\s*(?:#.*\n\s*)*(?:\[\[?\s*\w+\s*\]|[\w-]+\s*=)/.test(text)) return 'toml';
   return /^\s*(?:\[\s*)?\{\s*"/.test(text) ? 'json' : 'yaml';
 }
 
-function readyTask(
+function prepareTask(
   name: string,
   { value, bodyText, lineOf }: ParsedTask,
-  defaults: Fields,
+  defaults: JsonFields,
   set: string | null,
 ): Result<FileTask, string> {
-  const where = (pointer = '') => `${name}:${lineOf(pointer.split('/').slice(1))}`;
-  if (!isFields(value))
-    return refused(`${where()}: a task must be an object with fields such as "key", "schedule" and "callback"`);
-  const manifest = manifestInWords(value);
-  if (manifest !== null) return refused(`${where()}: ${manifest}`);
-  const fields = merged(defaults, value);
+  const locate = (pointer = '') => `${name}:${lineOf(pointer.split('/').slice(1))}`;
+  if (!isJsonObject(value))
+    return refused(`${locate()}: a task must be an object with fields such as "key", "schedule" and "callback"`);
+  const manifest = describeKubernetesManifest(value);
+  if (manifest !== null) return refused(`${locate()}: ${manifest}`);
+  const fields = mergeDefaults(defaults, value);
   const { key } = fields;
   if (typeof key !== 'string' || key === '')
     return refused(
-      `${where('/key')}: the task needs a "key": a text that identifies it when the file is applied again`,
+      `${locate('/key')}: the task needs a "key": a text that identifies it when the file is applied again`,
     );
   if (typeof fields.schedule === 'string' && isRelativeSchedule(tokenize(normalizeScheduleText(fields.schedule))))
     return refused(
-      `${where('/schedule')}: "${printable(fields.schedule)}" counts from now, and a file is applied again and again: write an instant such as 2027-03-14T07:00:00Z`,
+      `${locate('/schedule')}: "${toPrintable(fields.schedule)}" counts from now, and a file is applied again and again: write an instant such as 2027-03-14T07:00:00Z`,
     );
   const body = bodyJsonOf(value, fields) ?? bodyText;
-  const fault = body === null || body === bodyText ? null : jsonFault(body);
-  if (fault !== null) return refused(`${where('/callback/body_json')}: callback.body_json must be JSON: ${fault.what}`);
+  const syntaxError = body === null || body === bodyText ? null : describeJsonError(body);
+  if (syntaxError !== null)
+    return refused(`${locate('/callback/body_json')}: callback.body_json must be JSON: ${syntaxError.message}`);
   const { tags = [] } = fields;
   const tagged =
     set !== null && Array.isArray(tags) ? { ...fields, tags: [...new Set([...tags, tagOfSet(set)])] } : fields;
-  const withKey = (other: string) => jsonOf({ ...tagged, key: other }, body);
+  const withKey = (other: string) => serializeTask({ ...tagged, key: other }, body);
   const { callback } = fields;
-  const url = isFields(callback) && typeof callback.url === 'string' ? callback.url : '';
-  return ok({ key, json: withKey(key), withKey, url, where });
+  const url = isJsonObject(callback) && typeof callback.url === 'string' ? callback.url : '';
+  return ok({ key, json: withKey(key), withKey, url, locate });
 }
 
-/** The instant after which a task has no more runs. Null if it has none, or is still to come. */
-export function endOf({ json }: FileTask): string | null {
-  const { schedule, timezone = 'UTC', ends_at: endsAt } = JSON.parse(json) as Fields;
+/**
+ * Returns the instant after which a task has no more runs, or null if the task has no end or the end is in the future.
+ */
+export function findPastEndTime({ json }: FileTask): string | null {
+  const { schedule, timezone = 'UTC', ends_at: endsAt } = JSON.parse(json) as JsonFields;
   const parsed = parseSchedule(String(schedule), { timezone: String(timezone), dst: 'once', nowMs: 0, seed: '' });
   const lastMs = parsed.ok && parsed.value.kind === 'once' ? parsed.value.atMs : Date.parse(String(endsAt));
   return lastMs < Date.now() ? new Date(lastMs).toISOString() : null;
 }
 
 /**
- * `callback`, its headers and `retry` are merged field by field, so a file can state the target or a header once for
- * all tasks.
+ * Merges the defaults into a task. `callback`, its headers and `retry` are merged field by field, so a file can specify
+ * the target or a header once for all tasks.
  */
-function merged(defaults: Fields, task: Fields): Fields {
+function mergeDefaults(defaults: JsonFields, task: JsonFields): JsonFields {
   const all: Record<string, unknown> = { ...defaults };
   for (const [field, value] of Object.entries(task)) {
     const common = all[field];
-    all[field] = field !== 'body' && isFields(common) && isFields(value) ? merged(common, value) : value;
+    all[field] = field !== 'body' && isJsonObject(common) && isJsonObject(value) ? mergeDefaults(common, value) : value;
   }
   return all;
 }
 
-/** `body_json` is for bodies that the format of the file cannot say. A `body` of the task itself takes precedence. */
-function bodyJsonOf({ callback: own }: Fields, { callback }: Fields): string | null {
-  const json = isFields(callback) && !(isFields(own) && 'body' in own) ? callback.body_json : undefined;
+/**
+ * Returns `body_json`, which holds a body that the file format cannot represent. A `body` on the task itself takes
+ * precedence.
+ */
+function bodyJsonOf({ callback: own }: JsonFields, { callback }: JsonFields): string | null {
+  const json = isJsonObject(callback) && !(isJsonObject(own) && 'body' in own) ? callback.body_json : undefined;
   return json === undefined ? null : String(json);
 }
 
-/** A body that is written as JSON is sent character for character, so that `1.0` and long numbers do not change. */
-function jsonOf(fields: Fields, bodyText: string | null): string {
-  const { callback, schedule, ...others } = fields;
-  // A file may give an instant in unix seconds as a number, but the API expects a text.
+/**
+ * Serializes a task as a create request. A body that is written as JSON is sent verbatim, so that `1.0` and long
+ * numbers are preserved.
+ */
+function serializeTask(fields: JsonFields, bodyText: string | null): string {
+  const { callback, schedule, ...rest } = fields;
+  // A file may give a Unix timestamp as a number, but the API expects a string.
   const isNumber = typeof schedule === 'number' || typeof schedule === 'bigint';
-  const task = textOf({ ...others, schedule: isNumber ? String(schedule) : schedule });
-  if (!isFields(callback)) return withMember(task, 'callback', textOf(callback ?? null));
+  const task = stringifyWithBigInt({ ...rest, schedule: isNumber ? String(schedule) : schedule });
+  if (!isJsonObject(callback)) return appendJsonMember(task, 'callback', stringifyWithBigInt(callback ?? null));
   const { body, body_json: _, ...request } = callback;
-  const written = bodyText ?? (body === undefined ? null : textOf(body));
-  return withMember(
+  const written = bodyText ?? (body === undefined ? null : stringifyWithBigInt(body));
+  return appendJsonMember(
     task,
     'callback',
-    written === null ? textOf(request) : withMember(textOf(request), 'body', written),
+    written === null ? stringifyWithBigInt(request) : appendJsonMember(stringifyWithBigInt(request), 'body', written),
   );
 }
 
-const withMember = (object: string, name: string, value: string): string =>
+const appendJsonMember = (object: string, name: string, value: string): string =>
   `${object.slice(0, -1)}${object === '{}' ? '' : ','}"${name}":${value}}`;
 
 /** Every Node version that xcron supports has `JSON.rawJSON`, but TypeScript's library does not declare it yet. */
 const { rawJSON } = JSON as unknown as { rawJSON: (text: string) => unknown };
 
-const textOf = (value: unknown): string =>
+const stringifyWithBigInt = (value: unknown): string =>
   JSON.stringify(value, (_, inner: unknown) => (typeof inner === 'bigint' ? rawJSON(String(inner)) : inner));
 
-export type Fields = Readonly<Record<string, unknown>>;
+export type JsonFields = Readonly<Record<string, unknown>>;
 
-export const isFields = (value: unknown): value is Fields =>
+export const isJsonObject = (value: unknown): value is JsonFields =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** The content of a file of tasks, in the same form for all formats. */
+/** The parsed content of a task file, independent of the file format. */
 interface ParsedFile {
-  /** The fields next to the list of tasks, such as `set` and `defaults`. */
-  readonly top: Fields;
+  /** The top-level fields other than `tasks`, such as `set` and `defaults`. */
+  readonly top: JsonFields;
   readonly tasks: readonly ParsedTask[];
 }
 
 interface ParsedTask {
   readonly value: unknown;
-  /** The callback's body exactly as it is written in the file, if it is written as JSON; otherwise null. */
+  /** The source text of the callback body if it is written as JSON, otherwise null. */
   readonly bodyText: string | null;
-  /** The line of a field, given the names that lead to it. An empty path gives the line of the task itself. */
+  /** Returns the line number of the field at a path. An empty path gives the line of the task itself. */
   readonly lineOf: (path: readonly string[]) => number;
 }
 
-/** `kubectl get -o yaml` prints several manifests as one, of the kind List. */
-function itemsOf(task: ParsedTask): readonly ParsedTask[] {
-  const { kind, items } = isFields(task.value) ? task.value : {};
+/** Expands a Kubernetes manifest of kind List, in which `kubectl get -o yaml` wraps multiple manifests. */
+function expandKubernetesList(task: ParsedTask): readonly ParsedTask[] {
+  const { kind, items } = isJsonObject(task.value) ? task.value : {};
   if (kind !== 'List' || !Array.isArray(items)) return [task];
   return items.map((value: unknown, at) => ({
     value,
@@ -206,21 +216,22 @@ function itemsOf(task: ParsedTask): readonly ParsedTask[] {
   }));
 }
 
-/** Reads tasks from TOML. Each task is a `[[tasks]]` table. */
-function readToml(name: string, text: string): Result<ParsedFile, string> {
+/** Parses a TOML task file. Each task is a `[[tasks]]` table. */
+function parseTomlFile(name: string, text: string): Result<ParsedFile, string> {
   const lines = text.split('\n');
   let table: Record<string, unknown>;
   try {
-    table = parseToml(plainToml(text), { integersAsBigInt: 'asNeeded' });
+    table = parseToml(normalizeToml(text), { integersAsBigInt: 'asNeeded' });
   } catch (error) {
     if (!(error instanceof TomlError))
       return refused(`${name}: ${error instanceof Error ? error.message : String(error)}`);
     const [message = ''] = error.message.split('\n');
-    return refused(`${name}:${error.line}: ${message}${tomlHint(lines[error.line - 1] ?? '')}`);
+    return refused(`${name}:${error.line}: ${message}${tomlErrorHint(lines[error.line - 1] ?? '')}`);
   }
-  const { tasks = [], ...top } = withTexts(table) as Record<string, unknown>;
+  const { tasks = [], ...top } = convertDatesToStrings(table) as Record<string, unknown>;
   if (!Array.isArray(tasks)) return refused(`${name}: write each task below a line [[tasks]]`);
-  // The parser keeps no line numbers. So a task is located by its heading, and a field by the line that assigns it.
+  // The TOML parser provides no line numbers, so a task is located by its table header, and a field by the line that
+  // assigns it.
   const headings = lines.flatMap((line, index) => (/^\s*\[\[\s*["']?tasks["']?\s*\]\]/.test(line) ? [index] : []));
   return ok({
     top,
@@ -233,54 +244,55 @@ function readToml(name: string, text: string): Result<ParsedFile, string> {
           .findIndex((line) => field !== undefined && line.trimStart().startsWith(field));
         return begin + Math.max(found, 0) + 1;
       };
-      return { value: withNullUrl(value), bodyText: null, lineOf };
+      return { value: convertEmptyOnFailure(value), bodyText: null, lineOf };
     }),
   });
 }
 
-/** TOML has no null. So `on_failure = {}` says that nothing is called. */
-const withNullUrl = (task: unknown): unknown =>
-  isFields(task) && isDeepStrictEqual(task.on_failure, {}) ? { ...task, on_failure: { url: null } } : task;
+/** TOML has no null, so `on_failure = {}` stands for a null URL, which disables the failure callback. */
+const convertEmptyOnFailure = (task: unknown): unknown =>
+  isJsonObject(task) && isDeepStrictEqual(task.on_failure, {}) ? { ...task, on_failure: { url: null } } : task;
 
-/** TOML has its own type for dates, but the API expects texts. */
-function withTexts(value: unknown): unknown {
+/** Converts TOML dates to ISO strings, which the API expects. */
+function convertDatesToStrings(value: unknown): unknown {
   if (value instanceof TomlDate) return value.toISOString();
-  if (Array.isArray(value)) return value.map(withTexts);
+  if (Array.isArray(value)) return value.map(convertDatesToStrings);
   if (typeof value !== 'object' || value === null) return value;
-  return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, withTexts(inner)]));
+  return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, convertDatesToStrings(inner)]));
 }
 
 /**
- * JSON is a part of YAML 1.2, whose reader knows the lines, and finds names that are used twice. But it would also take
- * what is nearly JSON, and read something else.
+ * Parses a JSON task file with the YAML parser, which provides line numbers and detects duplicate keys (JSON is a
+ * subset of YAML 1.2). The text is validated as JSON first, because the YAML parser accepts almost-valid JSON and gives
+ * it a different meaning.
  */
-function readJson(name: string, text: string): Result<ParsedFile, string> {
-  const fault = jsonFault(text);
-  // YAML's reader does not know the line ends of old Macs.
-  return fault === null
-    ? readYaml(name, text.replace(/\r(?!\n)/g, '\n'))
-    : refused(`${name}:${fault.line}:${fault.column}: this is not JSON: ${fault.what}`);
+function parseJsonFile(name: string, text: string): Result<ParsedFile, string> {
+  const syntaxError = describeJsonError(text);
+  // The YAML parser does not support the CR line endings of classic Mac OS.
+  return syntaxError === null
+    ? parseYamlFile(name, text.replace(/\r(?!\n)/g, '\n'))
+    : refused(`${name}:${syntaxError.line}:${syntaxError.column}: this is not JSON: ${syntaxError.message}`);
 }
 
-function readYaml(name: string, written: string): Result<ParsedFile, string> {
-  const read = readYamlText(written, { intAsBigInt: true });
-  if (!read.ok) return refused(`${name}:${read.error.line}: ${read.error.what}`);
+function parseYamlFile(name: string, source: string): Result<ParsedFile, string> {
+  const read = parseYamlText(source, { intAsBigInt: true });
+  if (!read.ok) return refused(`${name}:${read.error.line}: ${read.error.message}`);
   const { documents, text, lineAt } = read.value;
-  let top: Fields | null = null;
+  let top: JsonFields | null = null;
   const tasks: ParsedTask[] = [];
   const addTask = (node: unknown, value: unknown): void => {
     tasks.push({ value, bodyText: bodyTextOf(node, text), lineOf: (path) => lineAt(node, path) });
   };
   for (const document of documents) {
     const root = document.contents;
-    const value = readValue(document);
+    const value = documentToValue(document);
     if (!value.ok) return refused(`${name}: ${value.error}`);
     // A document separator at the beginning or end of a file creates an empty document.
     if (value.value === null) continue;
     const list = isMap(root) && root.has('tasks') ? root.get('tasks', true) : root;
-    const values = isFields(value.value) && list !== root ? value.value.tasks : value.value;
+    const values = isJsonObject(value.value) && list !== root ? value.value.tasks : value.value;
     if (list !== root) {
-      const own = withoutTasks(value.value as Fields);
+      const own = omitTasks(value.value as JsonFields);
       if (top !== null && !isDeepStrictEqual(top, own))
         return refused(
           `${name}:${lineAt(root)}: what stands next to "tasks" differs from the document before: use a file for each`,
@@ -294,13 +306,16 @@ function readYaml(name: string, written: string): Result<ParsedFile, string> {
   return ok({ top: top ?? {}, tasks });
 }
 
-const withoutTasks = ({ tasks: _, ...others }: Fields): Fields => others;
+const omitTasks = ({ tasks: _, ...rest }: JsonFields): JsonFields => rest;
 
-/** Null if the body is not written as JSON. The body is then converted from its parsed value. */
+/**
+ * Returns the source text of the callback body, or null if it is not written as JSON. In that case the body is
+ * serialized from its parsed value.
+ */
 function bodyTextOf(task: unknown, text: string): string | null {
   const callback = isMap(task) ? task.get('callback', true) : undefined;
   const body = isMap(callback) ? callback.get('body', true) : undefined;
   if (!isNode(body) || !body.range) return null;
   const written = text.slice(body.range[0], body.range[1]);
-  return jsonFault(written) === null ? written : null;
+  return describeJsonError(written) === null ? written : null;
 }

@@ -4,37 +4,42 @@ import { createNodes, urlsIn } from '../../client/nodes.ts';
 import { namespacedPath } from '../../http/namespaces.ts';
 import { parsedJson } from '../../parsed-json.ts';
 import { EXIT, type ExitCode } from '../action.ts';
-import { printable } from '../terminal.ts';
+import { toPrintable } from '../terminal.ts';
 
-/** The outcome of one request to a node: the answer, or the exit code and the reason. */
-export type Answer =
+/**
+ * The HTTP client of the CLI. It fails over between nodes when that is safe, and maps every failure to an exit code
+ * that distinguishes "not executed" from "outcome unknown".
+ */
+
+/** The result of one API request: the successful response, or a failure with its exit code and message. */
+export type ApiResponse =
   | {
       readonly ok: true;
       readonly status: number;
-      /** The answer as it was received. Printing `json` again would lose digits of long numbers. */
+      /** The raw response body. Re-serializing `json` would lose digits of long numbers. */
       readonly text: string;
       readonly json: unknown;
-      /** The node answered with the result of an earlier request that had the same Idempotency-Key. */
+      /** Whether the node replayed the result of an earlier request with the same Idempotency-Key. */
       readonly replayed: boolean;
     }
-  | Failure;
+  | ApiFailure;
 
-export interface Failure {
+export interface ApiFailure {
   readonly ok: false;
   readonly exit: ExitCode;
   readonly message: string;
-  /** The code of the error catalogue, if the node refused the request; otherwise null. */
+  /** The API error code if the node rejected the request, otherwise null. */
   readonly code: string | null;
   /**
-   * How long to wait before a retry, if one is safe: nothing was done, or the request carries an Idempotency-Key.
-   * Otherwise null.
+   * The delay before a retry, or null if a retry is not safe. A retry is safe if nothing was executed or the request
+   * carries an Idempotency-Key.
    */
   readonly retryAfterMs: number | null;
   /** The node does not accept this caller, so every other request would fail in the same way. */
-  readonly isAboutCaller: boolean;
+  readonly affectsAllRequests: boolean;
 }
 
-interface Received {
+interface ResponseHead {
   readonly statusCode: number;
   readonly headers: IncomingHttpHeaders;
 }
@@ -45,49 +50,54 @@ export interface ApiRequest {
   readonly body?: string;
   readonly headers?: Readonly<Record<string, string>>;
   /**
-   * A member that every answer of a node has. It tells a node apart from another server that answers 200 to everything.
+   * A field that every successful response to this request contains. It distinguishes an xcron node from another server
+   * that responds with 200 to everything.
    */
-  readonly tells?: string;
+  readonly expectedField?: string;
 }
 
 export interface ApiClient extends ClientOptions {
-  send(request: ApiRequest): Promise<Answer>;
-  /** Opens an endless answer to a GET request. Reading the body throws if the connection breaks. */
-  open(path: string, signal: AbortSignal): Promise<Opened>;
+  send(request: ApiRequest): Promise<ApiResponse>;
+  /** Opens a streaming GET response. Reading the body throws if the connection breaks. */
+  open(path: string, signal: AbortSignal): Promise<OpenedStream>;
 }
 
 interface ClientOptions {
-  /** The URL of a node, or of several, separated by commas. That of a client is the node that answered last. */
+  /** The URL of a node, or a comma-separated list of URLs. On an `ApiClient`, this is the node that responded last. */
   readonly server: string;
   readonly token: string | null;
-  /** Requests about tasks are for this namespace. With null, they are for tasks outside of namespaces, or for all. */
+  /** The namespace of task requests. With null, requests address the tasks without a namespace, or all tasks. */
   readonly namespace: string | null;
 }
 
-export type Opened = { readonly ok: true; readonly body: AsyncIterable<Uint8Array> } | Failure;
+export type OpenedStream = { readonly ok: true; readonly body: AsyncIterable<Uint8Array> } | ApiFailure;
 
 export const DEFAULT_SERVER = 'http://127.0.0.1:8000';
-/** Longer than the node's own deadline for a write, so that the node's answer arrives before this timeout. */
-const REQUEST_MS_MAX = 30_000;
-/** Three heartbeats of an event stream. A stream that is silent for longer is considered dead. */
-const SILENT_MS_MAX = 30_000;
-/** Room for a page of 1,000 tasks with bodies of 64 KiB. */
-const ANSWER_BYTES_MAX = 128 * 1_024 * 1_024;
+/** Longer than the node's own write deadline, so that the node's response arrives before this timeout. */
+const REQUEST_TIMEOUT_MS = 30_000;
+/** Three heartbeat intervals of an event stream. A stream that is idle for longer is considered dead. */
+const STREAM_IDLE_TIMEOUT_MS = 30_000;
+/** Large enough for a page of 1,000 tasks with 64 KiB bodies. */
+const RESPONSE_BYTES_MAX = 128 * 1_024 * 1_024;
 
 export function createApiClient({ server: given, token, namespace }: ClientOptions): ApiClient {
   const servers = urlsIn(given);
   const nodes = createNodes(servers);
   let current = servers[0] ?? '';
   const authorization: Readonly<Record<string, string>> = token === null ? {} : { authorization: `Bearer ${token}` };
-  const within = (path: string): string => (namespace === null ? path : namespacedPath(namespace, path));
-  const explained = (answer: Answer, path: string, server: string): Answer =>
-    answer.ok || answer.code !== 'route_not_found' || within(path) === path
-      ? answer
-      : { ...answer, message: `the node at ${server} knows no namespaces: its xcron is too old`, isAboutCaller: true };
-  const notConnected = (server: string, isWrite: boolean, error: unknown): Failure =>
+  const toNamespacedPath = (path: string): string => (namespace === null ? path : namespacedPath(namespace, path));
+  const explainMissingRoute = (result: ApiResponse, path: string, server: string): ApiResponse =>
+    result.ok || result.code !== 'route_not_found' || toNamespacedPath(path) === path
+      ? result
+      : {
+          ...result,
+          message: `the node at ${server} knows no namespaces: its xcron is too old`,
+          affectsAllRequests: true,
+        };
+  const toConnectionFailure = (server: string, isWrite: boolean, error: unknown): ApiFailure =>
     connectionFailure({ server, servers }, isWrite, error);
 
-  async function sendTo(server: string, request: ApiRequest, signal: AbortSignal): Promise<Answer> {
+  async function sendTo(server: string, request: ApiRequest, signal: AbortSignal): Promise<ApiResponse> {
     const isWrite = request.method !== 'GET';
     const headers = {
       accept: 'application/json, application/problem+json',
@@ -96,22 +106,28 @@ export function createApiClient({ server: given, token, namespace }: ClientOptio
       ...request.headers,
     };
     try {
-      // undici is loaded with the first request. It handles three times as many requests a second as fetch, which
-      // matters for an import of 100,000 lines. It also follows no redirects: a node never redirects, and the token
-      // must not reach another server.
+      // undici is loaded lazily, on the first request. It has three times the throughput of fetch, which matters for an
+      // import of 100,000 lines. It also does not follow redirects: a node never redirects, and the token must not leak
+      // to another server.
       const { request: call } = await import('undici');
-      const response = await call(`${server}${within(request.path)}`, {
+      const response = await call(`${server}${toNamespacedPath(request.path)}`, {
         method: request.method,
         headers,
         body: request.body ?? null,
-        headersTimeout: REQUEST_MS_MAX,
-        bodyTimeout: REQUEST_MS_MAX,
+        headersTimeout: REQUEST_TIMEOUT_MS,
+        bodyTimeout: REQUEST_TIMEOUT_MS,
         signal,
       });
-      const answer = judge(server, isWrite, response, await readBounded(response.body), request.tells);
-      return explained(answer, request.path, server);
+      const result = interpretResponse(
+        server,
+        isWrite,
+        response,
+        await readBodyWithLimit(response.body),
+        request.expectedField,
+      );
+      return explainMissingRoute(result, request.path, server);
     } catch (error) {
-      return notConnected(server, isWrite, error);
+      return toConnectionFailure(server, isWrite, error);
     }
   }
 
@@ -122,17 +138,17 @@ export function createApiClient({ server: given, token, namespace }: ClientOptio
     token,
     namespace,
     async send(request) {
-      const isRepeatable = isRepeatableByItself(request);
-      let failure: Failure | null = null;
-      return nodes.ask<Answer>(async (server, signal) => {
-        const answer = await sendTo(server, request, signal);
-        if (answer.ok || !mayGoOn(answer, isRepeatable)) {
+      const isIdempotent = isIdempotentRequest(request);
+      let failure: ApiFailure | null = null;
+      return nodes.ask<ApiResponse>(async (server, signal) => {
+        const result = await sendTo(server, request, signal);
+        if (result.ok || !canFailOver(result, isIdempotent)) {
           current = server;
-          return { answer, goesOn: false };
+          return { answer: result, goesOn: false };
         }
-        if (failure === null || weightOf(answer) >= weightOf(failure)) failure = answer;
+        if (failure === null || failurePriority(result) >= failurePriority(failure)) failure = result;
         return { answer: failure, goesOn: true };
-      }, isRepeatable);
+      }, isIdempotent);
     },
     async open(path, signal) {
       const server = await nodes.awake(signal);
@@ -140,106 +156,120 @@ export function createApiClient({ server: given, token, namespace }: ClientOptio
       try {
         const { request: call } = await import('undici');
         const headers = { accept: 'text/event-stream, application/problem+json', ...authorization };
-        const times = { headersTimeout: REQUEST_MS_MAX, bodyTimeout: SILENT_MS_MAX };
-        const response = await call(`${server}${within(path)}`, { headers, signal, ...times });
+        const timeouts = { headersTimeout: REQUEST_TIMEOUT_MS, bodyTimeout: STREAM_IDLE_TIMEOUT_MS };
+        const response = await call(`${server}${toNamespacedPath(path)}`, { headers, signal, ...timeouts });
         const isStream = /^text\/event-stream/.test(String(response.headers['content-type']));
         if (response.statusCode === 200 && isStream) return { ok: true, body: response.body };
-        const answer = explained(judge(server, false, response, await readBounded(response.body)), path, server);
-        return answer.ok
-          ? failed(EXIT.unavailable, `the server at ${server} offers no events; ${WHERE_TO_LOOK}`)
-          : answer;
+        const result = explainMissingRoute(
+          interpretResponse(server, false, response, await readBodyWithLimit(response.body)),
+          path,
+          server,
+        );
+        return result.ok
+          ? createFailure(EXIT.unavailable, `the server at ${server} offers no events; ${SERVER_HINT}`)
+          : result;
       } catch (error) {
-        return notConnected(server, false, error);
+        return toConnectionFailure(server, false, error);
       }
     },
   };
 }
 
-/** Whether nothing more happens if two nodes get the same request. */
-const isRepeatableByItself = ({ method, headers = {} }: ApiRequest): boolean =>
+/** Whether the request has no additional effect if two nodes receive it. */
+const isIdempotentRequest = ({ method, headers = {} }: ApiRequest): boolean =>
   method === 'GET' ||
   Object.keys(headers).some((name) => name.toLowerCase() === 'idempotency-key') ||
   (method === 'PUT' && !Object.keys(headers).some((name) => /^if-/i.test(name)));
 
-/** Whether another node may be asked: nothing was done, or it may be done twice. */
-const mayGoOn = ({ exit }: Failure, isRepeatable: boolean): boolean =>
-  exit === EXIT.unavailable || (exit === EXIT.unknown && isRepeatable);
+/** Whether the request may be sent to another node: either it was not executed, or it is idempotent. */
+const canFailOver = ({ exit }: ApiFailure, isIdempotent: boolean): boolean =>
+  exit === EXIT.unavailable || (exit === EXIT.unknown && isIdempotent);
 
-/** If all nodes fail, one that may have done it says most, and then one that will soon do it. */
-const weightOf = ({ exit, retryAfterMs }: Failure): number =>
+/** Ranks failures to choose the one to report if all nodes fail: first an unknown outcome, then a retryable failure. */
+const failurePriority = ({ exit, retryAfterMs }: ApiFailure): number =>
   exit === EXIT.unknown ? 2 : retryAfterMs !== null ? 1 : 0;
 
-async function readBounded(body: AsyncIterable<Buffer>): Promise<string> {
+async function readBodyWithLimit(body: AsyncIterable<Buffer>): Promise<string> {
   const decoder = new TextDecoder();
   let text = '';
   let bytes = 0;
   for await (const chunk of body) {
     bytes += chunk.length;
-    if (bytes > ANSWER_BYTES_MAX) throw new Error(`the answer is longer than ${ANSWER_BYTES_MAX} bytes`);
+    if (bytes > RESPONSE_BYTES_MAX) throw new Error(`the answer is longer than ${RESPONSE_BYTES_MAX} bytes`);
     text += decoder.decode(chunk, { stream: true });
   }
   return text + decoder.decode();
 }
 
-function judge(server: string, isWrite: boolean, response: Received, text: string, told?: string): Answer {
+function interpretResponse(
+  server: string,
+  isWrite: boolean,
+  response: ResponseHead,
+  text: string,
+  expectedField?: string,
+): ApiResponse {
   const status = response.statusCode;
   const json = parsedJson(text);
-  if (status >= 200 && status < 300 && isOfNode(response, json, told))
+  if (status >= 200 && status < 300 && isNodeResponse(response, json, expectedField))
     return { ok: true, status, text, json, replayed: response.headers['idempotent-replayed'] === 'true' };
   const problem = readProblem(json);
   if (problem === null) {
-    // A proxy in front of the node may report in its own format that the node is down.
+    // A proxy in front of the node may report that the node is down in its own error format.
     if (status === 502 || status === 503)
-      return failed(EXIT.unavailable, `${server} answers ${status}: there is no node behind this proxy`);
-    if (status === 504 && isWrite) return failed(EXIT.unknown, unknownInWords(`${server} answers 504`));
-    return failed(
+      return createFailure(EXIT.unavailable, `${server} answers ${status}: there is no node behind this proxy`);
+    if (status === 504 && isWrite) return createFailure(EXIT.unknown, formatUnknownOutcome(`${server} answers 504`));
+    return createFailure(
       EXIT.unavailable,
-      `the server at ${server} (status ${status}) is not an xcron node; ${WHERE_TO_LOOK}`,
+      `the server at ${server} (status ${status}) is not an xcron node; ${SERVER_HINT}`,
     );
   }
-  const words = problemInWords(problem);
+  const message = formatProblem(problem);
   if (status === 401) {
-    return { ...failed(EXIT.refused, `${words}\n${TOKEN_HINT}`), isAboutCaller: true };
+    return { ...createFailure(EXIT.refused, `${message}\n${TOKEN_HINT}`), affectsAllRequests: true };
   }
-  if (status === 403) return { ...failed(EXIT.refused, words), isAboutCaller: true };
-  if (status === 503) return failed(EXIT.unavailable, words, retryAfterMs(response));
-  if (status === 504) return failed(EXIT.unknown, isWrite ? unknownInWords(words) : words, 0);
-  if (status >= 500) return failed(isWrite ? EXIT.unknown : EXIT.unavailable, words);
-  return { ...failed(EXIT.refused, words, status === 429 ? retryAfterMs(response) : null), code: problem.code };
+  if (status === 403) return { ...createFailure(EXIT.refused, message), affectsAllRequests: true };
+  if (status === 503) return createFailure(EXIT.unavailable, message, retryAfterMs(response));
+  if (status === 504) return createFailure(EXIT.unknown, isWrite ? formatUnknownOutcome(message) : message, 0);
+  if (status >= 500) return createFailure(isWrite ? EXIT.unknown : EXIT.unavailable, message);
+  return {
+    ...createFailure(EXIT.refused, message, status === 429 ? retryAfterMs(response) : null),
+    code: problem.code,
+  };
 }
 
 /**
- * A node answers with a JSON object that has members. Other servers, such as "xcron listen", answer with an empty one.
+ * Whether a response comes from an xcron node, which responds with a non-empty JSON object. Other servers, such as
+ * "xcron listen", respond with an empty object.
  */
-function isOfNode({ headers }: Received, json: unknown, told: string | undefined): boolean {
+function isNodeResponse({ headers }: ResponseHead, json: unknown, expectedField: string | undefined): boolean {
   if (!/^application\/json\b/.test(headers['content-type'] ?? '')) return false;
   if (typeof json !== 'object' || json === null || Array.isArray(json)) return false;
-  return told === undefined ? Object.keys(json).length > 0 : Object.hasOwn(json, told);
+  return expectedField === undefined ? Object.keys(json).length > 0 : Object.hasOwn(json, expectedField);
 }
 
-const failed = (exit: ExitCode, message: string, retry: number | null = null): Failure => ({
+const createFailure = (exit: ExitCode, message: string, retry: number | null = null): ApiFailure => ({
   ok: false,
   exit,
   message,
   code: null,
   retryAfterMs: retry,
-  isAboutCaller: false,
+  affectsAllRequests: false,
 });
 
-const WHERE_TO_LOOK = 'give the address of a node with --server URL or XCRON_SERVER';
+const SERVER_HINT = 'give the address of a node with --server URL or XCRON_SERVER';
 const TOKEN_HINT = 'Put the API token of this node into XCRON_API_TOKEN, or give --api-token-file FILE.';
 const RETRY_AFTER_DEFAULT_MS = 500;
 
-function retryAfterMs(response: Received): number {
+function retryAfterMs(response: ResponseHead): number {
   const seconds = response.headers['retry-after'];
   return typeof seconds === 'string' && /^\d{1,4}$/.test(seconds) ? Number(seconds) * 1_000 : RETRY_AFTER_DEFAULT_MS;
 }
 
-const unknownInWords = (what: string): string =>
+const formatUnknownOutcome = (what: string): string =>
   `${what}\nIt may have been done: look with "xcron task list" before you repeat it.`;
 
-/** Errors that happen before there is a connection, so the node cannot have done anything. */
-const NOT_CONNECTED = new Set([
+/** Errors that occur before a connection is established, so the node cannot have executed the request. */
+const CONNECT_ERROR_CODES = new Set([
   'ECONNREFUSED',
   'ENOTFOUND',
   'EAI_AGAIN',
@@ -248,53 +278,53 @@ const NOT_CONNECTED = new Set([
   'EADDRNOTAVAIL',
   'UND_ERR_CONNECT_TIMEOUT',
 ]);
-/** The server was not trusted, so nothing was sent. */
-const IS_CERTIFICATE = /CERT|VERIFY_LEAF_SIGNATURE/;
+/** Matches TLS verification errors. The server was not trusted, so the request was not sent. */
+const CERTIFICATE_ERROR_CODE = /CERT|VERIFY_LEAF_SIGNATURE/;
 
-/** A sentence without its end, or nothing. */
-function hintFor(code: string, server: string): string {
+/** Returns advice for a connection error, as a sentence without the final period, or an empty string. */
+function connectionHint(code: string, server: string): string {
   if (code === 'ECONNREFUSED') return 'Start one with "xcron serve" (in a clone: npm start)';
-  if (IS_CERTIFICATE.test(code))
+  if (CERTIFICATE_ERROR_CODE.test(code))
     return 'If you trust this server, put the file of the authority that signed its certificate into NODE_EXTRA_CA_CERTS';
   const isClosed = code === 'UND_ERR_SOCKET' || code === 'ECONNRESET';
   return isClosed && server.startsWith('http:') ? 'If the node speaks HTTPS, write https:// in its address' : '';
 }
 
-interface Asked {
+interface RequestedServers {
   readonly server: string;
-  /** All that are asked one after the other. */
+  /** All servers that the client tries, in order. */
   readonly servers: readonly string[];
 }
 
-function connectionFailure({ server, servers }: Asked, isWrite: boolean, error: unknown): Failure {
-  const { code, words } = causeOf(error);
-  const hint = hintFor(code, server);
-  if (NOT_CONNECTED.has(code) || IS_CERTIFICATE.test(code) || !isWrite) {
-    const look = hint === '' ? `G${WHERE_TO_LOOK.slice(1)}` : `${hint}, or ${WHERE_TO_LOOK}`;
-    return failed(EXIT.unavailable, `no node answers at ${servers.join(' or ')} (${words}). ${look}.`);
+function connectionFailure({ server, servers }: RequestedServers, isWrite: boolean, error: unknown): ApiFailure {
+  const { code, reason } = causeOf(error);
+  const hint = connectionHint(code, server);
+  if (CONNECT_ERROR_CODES.has(code) || CERTIFICATE_ERROR_CODE.test(code) || !isWrite) {
+    const advice = hint === '' ? `G${SERVER_HINT.slice(1)}` : `${hint}, or ${SERVER_HINT}`;
+    return createFailure(EXIT.unavailable, `no node answers at ${servers.join(' or ')} (${reason}). ${advice}.`);
   }
-  const said = `${server} gave no answer (${words}).${hint === '' ? '' : ` ${hint}.`}`;
-  return { ...failed(EXIT.unknown, unknownInWords(said)), retryAfterMs: 0 };
+  const message = `${server} gave no answer (${reason}).${hint === '' ? '' : ` ${hint}.`}`;
+  return { ...createFailure(EXIT.unknown, formatUnknownOutcome(message)), retryAfterMs: 0 };
 }
 
-function causeOf(error: unknown): { readonly code: string; readonly words: string } {
-  if (!(error instanceof Error)) return { code: '', words: String(error) };
-  // If a name has several addresses, each of them fails with its own error.
+function causeOf(error: unknown): { readonly code: string; readonly reason: string } {
+  if (!(error instanceof Error)) return { code: '', reason: String(error) };
+  // If a host name resolves to several addresses, each address fails with its own error.
   const cause: unknown = error instanceof AggregateError ? error.errors[0] : error;
-  if (!(cause instanceof Error)) return { code: '', words: error.message };
+  if (!(cause instanceof Error)) return { code: '', reason: error.message };
   const code = 'code' in cause && typeof cause.code === 'string' ? cause.code : '';
-  return { code, words: code === 'ECONNREFUSED' ? 'connection refused' : cause.message };
+  return { code, reason: code === 'ECONNREFUSED' ? 'connection refused' : cause.message };
 }
 
-/** A problem (RFC 9457) with the members that the API fills in. */
-export interface Problem {
+/** An RFC 9457 problem details object, with the members that the API sets. */
+export interface ProblemDetails {
   readonly title: string;
   readonly code: string;
   readonly detail: string;
   readonly errors: readonly { readonly path: string; readonly message: string }[];
 }
 
-function readProblem(json: unknown): Problem | null {
+function readProblem(json: unknown): ProblemDetails | null {
   if (!isRecord(json) || typeof json.title !== 'string') return null;
   const text = (key: string): string => (typeof json[key] === 'string' ? json[key] : '');
   const listed: readonly unknown[] = Array.isArray(json.errors) ? json.errors : [];
@@ -308,57 +338,58 @@ function readProblem(json: unknown): Problem | null {
 const isRecord = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** The detail, then one line for each wrong field. Nothing is repeated. */
-function problemInWords({ title, detail, errors }: Problem): string {
-  const parts = errors.map((error) => `${pointerInWords(error.path)}${printable(error.message)}`);
-  const isSaidByParts = errors.length > 0 && errors.every((error) => detail.includes(error.message));
-  if (isSaidByParts && errors.length === 1) return parts.join('');
-  const summary = printable(isSaidByParts || detail === '' ? title : detail);
-  return [summary, ...parts.map((part) => `  ${part}`)].join('\n');
+/** Formats a problem as its detail followed by one line per invalid field, without repeating a message. */
+function formatProblem({ title, detail, errors }: ProblemDetails): string {
+  const fieldErrors = errors.map((error) => `${formatJsonPointer(error.path)}${toPrintable(error.message)}`);
+  const isDetailRedundant = errors.length > 0 && errors.every((error) => detail.includes(error.message));
+  if (isDetailRedundant && errors.length === 1) return fieldErrors.join('');
+  const summary = toPrintable(isDetailRedundant || detail === '' ? title : detail);
+  return [summary, ...fieldErrors.map((line) => `  ${line}`)].join('\n');
 }
 
-/** Turns `/callback/headers/0` (RFC 6901) into `callback.headers[0]: `. */
-function pointerInWords(path: string): string {
+/** Formats the JSON Pointer `/callback/headers/0` (RFC 6901) as `callback.headers[0]: `. */
+function formatJsonPointer(path: string): string {
   if (path === '') return '';
   const tokens = path
     .split('/')
     .slice(1)
     .map((token) => token.replaceAll('~1', '/').replaceAll('~0', '~'));
-  const words = tokens.map((token, position) =>
-    /^\d+$/.test(token) ? `[${token}]` : `${position === 0 ? '' : '.'}${printable(token)}`,
+  const segments = tokens.map((token, position) =>
+    /^\d+$/.test(token) ? `[${token}]` : `${position === 0 ? '' : '.'}${toPrintable(token)}`,
   );
-  return `${words.join('')}: `;
+  return `${segments.join('')}: `;
 }
 
 /**
- * A client for another node of the cluster, at the URL that a node reported. Null if that URL must not be used: a
- * request that was made through https, with its token, must not continue unencrypted.
+ * Creates a client for another node of the cluster, at the URL that a node reported. Returns null if the URL is unsafe:
+ * a request that was made over HTTPS, including its token, must not be downgraded to HTTP.
  */
-export function clientOfAnother(named: ApiClient, httpUrl: string): ApiClient | null {
-  const [from, to] = [URL.parse(named.server)?.protocol, URL.parse(httpUrl)?.protocol];
-  const isFit = to === 'https:' || (to === 'http:' && from === 'http:');
-  return isFit ? createApiClient({ ...named, server: httpUrl }) : null;
+export function createPeerClient(client: ApiClient, httpUrl: string): ApiClient | null {
+  const [from, to] = [URL.parse(client.server)?.protocol, URL.parse(httpUrl)?.protocol];
+  const isAllowed = to === 'https:' || (to === 'http:' && from === 'http:');
+  return isAllowed ? createApiClient({ ...client, server: httpUrl }) : null;
 }
 
-const TRIES_MAX = 6;
+const ATTEMPTS_MAX = 6;
 const RETRY_AFTER_MS_MAX = 5_000;
-const FIRST_PAUSE_MS = 50;
+const INITIAL_BACKOFF_MS = 50;
 
 /**
- * Repeats a request while the node is busy and during an election. `isRepeatable` says that it does no harm if an earlier
- * try was carried out without an answer. `isMaybeDone` says that this may have happened.
+ * Sends a request, and retries with exponential backoff while the node is busy or an election is in progress.
+ * `isIdempotent` states that a retry is harmless if an earlier attempt was executed but its response was lost.
+ * `mayHaveExecuted` reports that this may have happened.
  */
 export async function sendWithRetries(
   client: ApiClient,
   request: ApiRequest,
-  isRepeatable = true,
-): Promise<{ readonly answer: Answer; readonly isMaybeDone: boolean }> {
-  let isMaybeDone = false;
-  for (let tries = 1; ; tries += 1) {
-    const answer = await client.send(request);
-    if (answer.ok || answer.retryAfterMs === null || tries === TRIES_MAX) return { answer, isMaybeDone };
-    if (answer.exit === EXIT.unknown && !isRepeatable) return { answer, isMaybeDone: true };
-    isMaybeDone ||= answer.exit === EXIT.unknown;
-    await delay(Math.min(RETRY_AFTER_MS_MAX, Math.max(answer.retryAfterMs, FIRST_PAUSE_MS * 2 ** (tries - 1))));
+  isIdempotent = true,
+): Promise<{ readonly response: ApiResponse; readonly mayHaveExecuted: boolean }> {
+  let mayHaveExecuted = false;
+  for (let attempt = 1; ; attempt += 1) {
+    const response = await client.send(request);
+    if (response.ok || response.retryAfterMs === null || attempt === ATTEMPTS_MAX) return { response, mayHaveExecuted };
+    if (response.exit === EXIT.unknown && !isIdempotent) return { response, mayHaveExecuted: true };
+    mayHaveExecuted ||= response.exit === EXIT.unknown;
+    await delay(Math.min(RETRY_AFTER_MS_MAX, Math.max(response.retryAfterMs, INITIAL_BACKOFF_MS * 2 ** (attempt - 1))));
   }
 }

@@ -1,17 +1,25 @@
-/** Enough requests to use every fsync of the node fully, and few enough to leave room for other clients. */
-const REQUESTS_AT_ONCE = 64;
+/**
+ * Enough concurrent requests to fill each fsync batch of the node, and few enough to leave capacity for other clients.
+ */
+const REQUEST_CONCURRENCY = 64;
 
-/** Works on all items, many at once. After a failure no further ones are begun, and it is returned. */
-export async function inParallel<T, F>(items: Iterable<T>, work: (item: T) => Promise<F | null>): Promise<F | null> {
-  const left = [...items].values();
+/**
+ * Processes all items with bounded concurrency. After the first failure, no further item is started and that failure is
+ * returned.
+ */
+export async function forEachConcurrently<T, F>(
+  items: Iterable<T>,
+  work: (item: T) => Promise<F | null>,
+): Promise<F | null> {
+  const remaining = [...items].values();
   let failure: F | null = null;
   const worker = async (): Promise<void> => {
-    for (const item of left) {
+    for (const item of remaining) {
       const failed = await work(item);
       failure ??= failed;
       if (failure !== null) return;
     }
   };
-  await Promise.all(Array.from({ length: REQUESTS_AT_ONCE }, worker));
+  await Promise.all(Array.from({ length: REQUEST_CONCURRENCY }, worker));
   return failure;
 }

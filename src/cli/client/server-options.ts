@@ -3,20 +3,22 @@ import { type Command, Option } from 'commander';
 import { urlsIn } from '../../client/nodes.ts';
 import { decodeText } from '../../decoded-text.ts';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../http/namespaces.ts';
-import { type Asked, EXIT, type ExitCode } from '../action.ts';
+import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
 import { SETTINGS } from '../serve/settings.ts';
-import { printable, type Terminal } from '../terminal.ts';
-import { type ApiClient, createApiClient, DEFAULT_SERVER, type Failure } from './api-client.ts';
+import { type Terminal, toPrintable } from '../terminal.ts';
+import { type ApiClient, type ApiFailure, createApiClient, DEFAULT_SERVER } from './api-client.ts';
 
 export interface ServerOptions {
   readonly server?: string;
   readonly apiTokenFile?: string;
-  /** Null stands for XCRON_NAMESPACE. Commands that are not about tasks leave it out. */
+  /**
+   * The namespace option. Null means that XCRON_NAMESPACE applies. Undefined for commands that do not operate on tasks.
+   */
   readonly namespace?: string | null;
 }
 
-/** Adds the options of every command that talks to a node. */
-export function withServerOptions(command: Command): Command {
+/** Adds the options shared by all commands that connect to a node. */
+export function addServerOptions(command: Command): Command {
   return command
     .addOption(
       new Option(
@@ -27,18 +29,21 @@ export function withServerOptions(command: Command): Command {
     .addOption(new Option('--api-token-file <FILE>', 'file that holds the API token (or XCRON_API_TOKEN)'));
 }
 
-/** The same for commands about tasks. */
-export const withTaskServerOptions = (command: Command): Command =>
-  withServerOptions(command).addOption(
+/** Adds the server options and `--namespace` to a command that operates on tasks. */
+export const addTaskServerOptions = (command: Command): Command =>
+  addServerOptions(command).addOption(
     new Option('--namespace <NAME>', 'the namespace of the tasks').default(null, 'XCRON_NAMESPACE'),
   );
 
-/** The option for the namespace, in a command that somebody is told to run. */
-export const inNamespace = ({ namespace }: Pick<ApiClient, 'namespace'>): string =>
+/** Formats the `--namespace` flag for a command that a message suggests to the user. */
+export const formatNamespaceFlag = ({ namespace }: Pick<ApiClient, 'namespace'>): string =>
   namespace === null ? '' : ` --namespace ${namespace}`;
 
-/** A variable may name another node or namespace than somebody thinks. */
-export const sayNode = (terminal: Terminal, { server, namespace }: ApiClient): void =>
+/**
+ * Prints the node and namespace in use, because an environment variable may select different ones than the user
+ * expects.
+ */
+export const printTargetNode = (terminal: Terminal, { server, namespace }: ApiClient): void =>
   terminal.err(`xcron: the node is ${server}${namespace === null ? '' : `, and the namespace ${namespace}`}`);
 
 function isPlainUrl(text: string): boolean {
@@ -47,40 +52,43 @@ function isPlainUrl(text: string): boolean {
   return url.search === '' && url.hash === '' && url.username === '' && url.password === '';
 }
 
-/** Null if an option is wrong. The problem has then been printed, and the command ends with EXIT.usage. */
-export function openClient(options: ServerOptions, { terminal, environment }: Asked): ApiClient | null {
+/**
+ * Creates the API client from the options and the environment. If an option is invalid, prints the error and returns
+ * null; the command then exits with EXIT.usage.
+ */
+export function openClient(options: ServerOptions, { terminal, environment }: CommandContext): ApiClient | null {
   const given = options.server ?? (environment.XCRON_SERVER || undefined);
   const server = given ?? DEFAULT_SERVER;
-  const from = options.server === undefined ? 'XCRON_SERVER' : '--server';
-  const unusable = urlsIn(server).find((one) => !isPlainUrl(one));
-  if (unusable !== undefined) {
+  const source = options.server === undefined ? 'XCRON_SERVER' : '--server';
+  const invalidUrl = urlsIn(server).find((one) => !isPlainUrl(one));
+  if (invalidUrl !== undefined) {
     // The part before an @ may contain a password (I11).
-    const shown = unusable.includes('@') ? '(not shown)' : `"${printable(unusable)}"`;
+    const shown = invalidUrl.includes('@') ? '(not shown)' : `"${toPrintable(invalidUrl)}"`;
     terminal.err(
-      `xcron: ${from} is ${shown}; allowed: a URL such as ${DEFAULT_SERVER}, without user, query or fragment`,
+      `xcron: ${source} is ${shown}; allowed: a URL such as ${DEFAULT_SERVER}, without user, query or fragment`,
     );
     return null;
   }
   const namespace = options.namespace === null ? environment.XCRON_NAMESPACE || null : (options.namespace ?? null);
   if (namespace !== null && !isNamespace(namespace)) {
-    const named = options.namespace === null ? 'XCRON_NAMESPACE' : '--namespace';
-    terminal.err(`xcron: ${named} is "${printable(namespace)}", and ${NAMESPACE_FORMAT_MESSAGE}`);
+    const namespaceSource = options.namespace === null ? 'XCRON_NAMESPACE' : '--namespace';
+    terminal.err(`xcron: ${namespaceSource} is "${toPrintable(namespace)}", and ${NAMESPACE_FORMAT_MESSAGE}`);
     return null;
   }
   const token = readToken(options, environment);
-  sayOtherNames(terminal, environment, given === undefined, token.problem === null && token.value === null);
+  warnAboutIgnoredVariables(terminal, environment, given === undefined, token.problem === null && token.value === null);
   if (token.problem === null) return createApiClient({ server, token: token.value, namespace });
   terminal.err(`xcron: ${token.problem}`);
   return null;
 }
 
 /**
- * Programs often call these variables XCRON_URL and XCRON_TOKEN. Commands do not follow them, because one that worked on
- * a local node until now would suddenly reach another one.
+ * Warns if XCRON_URL or XCRON_TOKEN is set. Applications often use these names, but the CLI ignores them: otherwise a
+ * command that has always used a local node would suddenly reach a different one.
  */
-function sayOtherNames(
+function warnAboutIgnoredVariables(
   terminal: Terminal,
-  { XCRON_URL, XCRON_TOKEN }: Asked['environment'],
+  { XCRON_URL, XCRON_TOKEN }: CommandContext['environment'],
   hasNoServer: boolean,
   hasNoToken: boolean,
 ): void {
@@ -90,32 +98,32 @@ function sayOtherNames(
     terminal.err('xcron: XCRON_TOKEN is set, but commands read XCRON_API_TOKEN: this one sends no token');
 }
 
-type Token = { readonly problem: null; readonly value: string | null } | { readonly problem: string };
+type TokenResult = { readonly problem: null; readonly value: string | null } | { readonly problem: string };
 
-function readToken(options: ServerOptions, environment: Asked['environment']): Token {
+function readToken(options: ServerOptions, environment: CommandContext['environment']): TokenResult {
   const file = options.apiTokenFile ?? (environment.XCRON_API_TOKEN ? undefined : environment.XCRON_API_TOKEN_FILE);
   try {
     const text = file ? decodeText(readFileSync(file)).trim() : environment.XCRON_API_TOKEN || null;
     if (text === null) return { problem: null, value: null };
     const token = SETTINGS.apiToken.read(text);
     if (token !== null) return { problem: null, value: token };
-    const from = file ? printable(file) : 'XCRON_API_TOKEN';
-    return { problem: `${from} holds no token; allowed: ${SETTINGS.apiToken.allowed}` };
+    const source = file ? toPrintable(file) : 'XCRON_API_TOKEN';
+    return { problem: `${source} holds no token; allowed: ${SETTINGS.apiToken.allowed}` };
   } catch (error) {
     return {
-      problem: `the token file cannot be read: ${error instanceof Error ? printable(error.message) : 'unknown'}`,
+      problem: `the token file cannot be read: ${error instanceof Error ? toPrintable(error.message) : 'unknown'}`,
     };
   }
 }
 
-/** Prints the reason of a failure and returns its exit code. */
-export function sayFailure(terminal: Terminal, failure: Failure, about = ''): ExitCode {
+/** Prints the message of a failure and returns its exit code. */
+export function printFailure(terminal: Terminal, failure: ApiFailure, subject = ''): ExitCode {
   const [first = '', ...rest] = failure.message.split('\n');
-  for (const line of [`xcron: ${about === '' ? '' : `${about}: `}${first}`, ...rest]) terminal.err(line);
+  for (const line of [`xcron: ${subject === '' ? '' : `${subject}: `}${first}`, ...rest]) terminal.err(line);
   return failure.exit;
 }
 
-export function sayUsage(terminal: Terminal, message: string): ExitCode {
+export function printUsageError(terminal: Terminal, message: string): ExitCode {
   terminal.err(`xcron: ${message}`);
   return EXIT.usage;
 }

@@ -1,17 +1,17 @@
-import { member } from './task-answer.ts';
+import { getField } from './task-answer.ts';
 
 /**
- * A set is what a file of tasks or a crontab has made. Every task of it carries this tag, so that the set can be listed.
- * A task can belong to several sets if the same line stands in several crontabs.
+ * Returns the tag that marks the tasks of a set, by which the set can be listed. A set consists of the tasks created
+ * from a task file or a crontab. A task belongs to several sets if the same line appears in several crontabs.
  */
 export const tagOfSet = (set: string): string => `${PREFIX}${set}`;
 const PREFIX = 'set:';
 
 export const isSetTag = (tag: string): boolean => tag.startsWith(PREFIX);
 
-/** The tags of a task in an answer, or in a request. */
+/** Returns the tags of a task in a response or a request. */
 export function tagsOf(task: unknown): readonly string[] {
-  const tags = member(task, 'tags');
+  const tags = getField(task, 'tags');
   return Array.isArray(tags) ? tags.filter((tag) => typeof tag === 'string') : [];
 }
 

@@ -1,8 +1,8 @@
 /**
- * The part of the API's answers that the command line reads. Every field may be missing, because the node may be older
- * or newer than this command.
+ * The fields of a task response that the CLI reads. Any field may be missing, because the node may be older or newer
+ * than the CLI.
  */
-export interface TaskAnswer {
+export interface TaskView {
   readonly id: string;
   readonly namespace: string;
   readonly key: string;
@@ -11,127 +11,129 @@ export interface TaskAnswer {
   readonly schedule: string;
   readonly timezone: string;
   readonly nextAt: string;
-  readonly lastRun: LastRunAnswer;
+  readonly lastRun: LastRunView;
   readonly method: string;
   readonly url: string;
   readonly tags: string;
   readonly version: string;
   readonly createdAt: string;
-  /** The remaining ranges of backfills. */
+  /** The backfill ranges that remain to be run. */
   readonly backfills: string;
 }
 
-/** All fields are empty before the first run. */
-export interface LastRunAnswer {
+/** The last run of a task. All fields are empty before the first run. */
+export interface LastRunView {
   readonly state: string;
   readonly at: string;
-  /** The HTTP status, or the reason why there was no answer. */
-  readonly answer: string;
+  /** The HTTP status, or the error if there was no response. */
+  readonly response: string;
   readonly attempts: string;
 }
 
-export interface ExecutionAnswer {
+export interface ExecutionView {
   readonly id: string;
   readonly run: string;
   readonly trigger: string;
   readonly scheduledAt: string;
   readonly state: string;
-  readonly attempts: readonly AttemptAnswer[];
+  readonly attempts: readonly AttemptView[];
 }
 
-export interface AttemptAnswer {
+export interface AttemptView {
   readonly number: string;
   readonly result: string;
   readonly node: string;
   readonly startedAt: string;
   readonly durationMs: string;
-  /** The HTTP status with the beginning of a failed response, or the reason why there was no answer. */
-  readonly answer: string;
+  /** The HTTP status with an excerpt of a failed response, or the error if there was no response. */
+  readonly response: string;
 }
 
-export interface Page {
+export interface ResponsePage {
   readonly items: readonly unknown[];
   readonly nextCursor: string | null;
 }
 
-export function readPage(json: unknown): Page {
-  const items = member(json, 'items');
-  const cursor = member(json, 'next_cursor');
+export function readPage(json: unknown): ResponsePage {
+  const items = getField(json, 'items');
+  const cursor = getField(json, 'next_cursor');
   return { items: Array.isArray(items) ? items : [], nextCursor: typeof cursor === 'string' ? cursor : null };
 }
 
-export function readTask(json: unknown): TaskAnswer {
-  const callback = member(json, 'callback');
-  const tags = member(json, 'tags');
+export function readTask(json: unknown): TaskView {
+  const callback = getField(json, 'callback');
+  const tags = getField(json, 'tags');
   return {
-    id: text(json, 'id'),
-    namespace: text(json, 'namespace'),
-    key: text(json, 'key'),
-    name: text(json, 'name'),
-    state: text(json, 'state'),
-    schedule: text(json, 'schedule'),
-    timezone: text(json, 'timezone'),
-    nextAt: text(json, 'next_at'),
-    lastRun: readLastRun(member(json, 'last_run')),
-    method: text(callback, 'method'),
-    url: text(callback, 'url'),
+    id: getText(json, 'id'),
+    namespace: getText(json, 'namespace'),
+    key: getText(json, 'key'),
+    name: getText(json, 'name'),
+    state: getText(json, 'state'),
+    schedule: getText(json, 'schedule'),
+    timezone: getText(json, 'timezone'),
+    nextAt: getText(json, 'next_at'),
+    lastRun: readLastRun(getField(json, 'last_run')),
+    method: getText(callback, 'method'),
+    url: getText(callback, 'url'),
     tags: Array.isArray(tags) ? tags.filter((tag) => typeof tag === 'string').join(', ') : '',
-    version: text(json, 'version'),
-    createdAt: text(json, 'created_at'),
-    backfills: readBackfills(member(json, 'backfills')),
+    version: getText(json, 'version'),
+    createdAt: getText(json, 'created_at'),
+    backfills: readBackfills(getField(json, 'backfills')),
   };
 }
 
 const readBackfills = (json: unknown): string =>
-  (Array.isArray(json) ? json : []).map((one) => `${text(one, 'next')} to ${text(one, 'through')}`).join(', ');
+  (Array.isArray(json) ? json : []).map((one) => `${getText(one, 'next')} to ${getText(one, 'through')}`).join(', ');
 
-const readLastRun = (json: unknown): LastRunAnswer => ({
-  state: text(json, 'state'),
-  at: text(json, 'ended_at') || text(json, 'scheduled_at'),
-  answer: text(json, 'status') || text(json, 'error'),
-  attempts: text(json, 'attempts'),
+const readLastRun = (json: unknown): LastRunView => ({
+  state: getText(json, 'state'),
+  at: getText(json, 'ended_at') || getText(json, 'scheduled_at'),
+  response: getText(json, 'status') || getText(json, 'error'),
+  attempts: getText(json, 'attempts'),
 });
 
-export function readExecution(json: unknown): ExecutionAnswer {
-  const attempts = member(json, 'attempts');
+export function readExecution(json: unknown): ExecutionView {
+  const attempts = getField(json, 'attempts');
   return {
-    id: text(json, 'id'),
-    run: text(json, 'run'),
-    trigger: text(json, 'trigger'),
-    scheduledAt: text(json, 'scheduled_at'),
-    state: text(json, 'state'),
+    id: getText(json, 'id'),
+    run: getText(json, 'run'),
+    trigger: getText(json, 'trigger'),
+    scheduledAt: getText(json, 'scheduled_at'),
+    state: getText(json, 'state'),
     attempts: Array.isArray(attempts) ? attempts.map(readAttempt) : [],
   };
 }
 
-function readAttempt(json: unknown): AttemptAnswer {
-  const startedAt = text(json, 'started_at');
-  const tookMs = Date.parse(text(json, 'ended_at')) - Date.parse(startedAt);
-  const status = text(json, 'status');
+function readAttempt(json: unknown): AttemptView {
+  const startedAt = getText(json, 'started_at');
+  const tookMs = Date.parse(getText(json, 'ended_at')) - Date.parse(startedAt);
+  const status = getText(json, 'status');
   return {
-    number: text(json, 'number'),
-    result: text(json, 'result'),
-    node: text(json, 'node_id'),
+    number: getText(json, 'number'),
+    result: getText(json, 'result'),
+    node: getText(json, 'node_id'),
     startedAt,
     durationMs: Number.isNaN(tookMs) ? '' : `${tookMs} ms`,
-    answer: reportOf(json) || (status === '' ? text(json, 'error') : `${status} ${text(json, 'excerpt')}`.trim()),
+    response:
+      formatProgressReport(json) ||
+      (status === '' ? getText(json, 'error') : `${status} ${getText(json, 'excerpt')}`.trim()),
   };
 }
 
-/** The reports of the target so far, while it works on the run. */
-function reportOf(attempt: unknown): string {
-  const report = text(attempt, 'result') === 'open' ? member(attempt, 'report') : null;
-  const progress = text(report, 'progress');
-  return `${progress === '' ? '' : `${progress} %`} ${text(report, 'message')}`.trim();
+/** Formats the progress that the target has reported for an attempt that is still in progress. */
+function formatProgressReport(attempt: unknown): string {
+  const report = getText(attempt, 'result') === 'open' ? getField(attempt, 'report') : null;
+  const progress = getText(report, 'progress');
+  return `${progress === '' ? '' : `${progress} %`} ${getText(report, 'message')}`.trim();
 }
 
-export function member(json: unknown, key: string): unknown {
+export function getField(json: unknown, key: string): unknown {
   if (typeof json !== 'object' || json === null || !Object.hasOwn(json, key)) return undefined;
   return (json as Readonly<Record<string, unknown>>)[key];
 }
 
-export function text(json: unknown, key: string): string {
-  const value = member(json, key);
+export function getText(json: unknown, key: string): string {
+  const value = getField(json, key);
   if (typeof value === 'string') return value;
   return typeof value === 'number' || typeof value === 'boolean' ? String(value) : '';
 }

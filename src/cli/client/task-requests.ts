@@ -1,61 +1,66 @@
 import { PAGE_ITEMS_MAX } from '../../http/limits.ts';
 import { rawJsonItemsAt } from '../../http/requests/json-body.ts';
-import { type ApiClient, type Failure, sendWithRetries } from './api-client.ts';
-import { inParallel } from './in-parallel.ts';
-import { readPage, text } from './task-answer.ts';
+import { type ApiClient, type ApiFailure, sendWithRetries } from './api-client.ts';
+import { forEachConcurrently } from './in-parallel.ts';
+import { getText, readPage } from './task-answer.ts';
 
-/** The path of a task, by its id or as `key:NAME`. */
+/** Returns the API path of a task, given its id or `key:NAME`. */
 export const taskPath = (name: string): string => `/v1/tasks/${encodeURIComponent(name)}`;
 
-export function queryOf(parameters: Readonly<Record<string, string | undefined>>): string {
+export function toQueryString(parameters: Readonly<Record<string, string | undefined>>): string {
   const query = new URLSearchParams();
   for (const [name, value] of Object.entries(parameters)) if (value !== undefined) query.set(name, value);
   return query.size === 0 ? '' : `?${query}`;
 }
 
 /**
- * Reads a list of tasks to its end. `take` can also have the text of a task, because the parsed one lacks digits of long
- * numbers. Without a namespace, a node lists the tasks of all namespaces, and `takeOther` gets those.
+ * Iterates over all pages of a task list. `onTask` can also get the raw JSON of a task, because parsing loses digits of
+ * long numbers. Without a namespace, a node lists the tasks of all namespaces, and tasks that have a namespace go to
+ * `onOtherNamespace`.
  */
-export async function eachTask(
+export async function forEachTask(
   client: ApiClient,
   filter: Readonly<Record<string, string | undefined>>,
-  take: (task: unknown, json: () => string) => void,
-  takeOther: (task: unknown) => void = () => {},
-): Promise<Failure | null> {
+  onTask: (task: unknown, json: () => string) => void,
+  onOtherNamespace: (task: unknown) => void = () => {},
+): Promise<ApiFailure | null> {
   let cursor: string | undefined;
   do {
-    const path = `/v1/tasks${queryOf({ ...filter, limit: String(PAGE_ITEMS_MAX), cursor })}`;
-    const answer = await client.send({ method: 'GET', path, tells: 'items' });
-    if (!answer.ok) return answer;
-    const page = readPage(answer.json);
+    const path = `/v1/tasks${toQueryString({ ...filter, limit: String(PAGE_ITEMS_MAX), cursor })}`;
+    const response = await client.send({ method: 'GET', path, expectedField: 'items' });
+    if (!response.ok) return response;
+    const page = readPage(response.json);
     let texts: readonly string[] | undefined;
     for (const [at, task] of page.items.entries()) {
       const json = (): string => {
-        texts ??= rawJsonItemsAt(answer.text, ['items']);
+        texts ??= rawJsonItemsAt(response.text, ['items']);
         return texts[at] ?? '{}';
       };
-      if (client.namespace === null && text(task, 'namespace') !== '') takeOther(task);
-      else take(task, json);
+      if (client.namespace === null && getText(task, 'namespace') !== '') onOtherNamespace(task);
+      else onTask(task, json);
     }
     cursor = page.nextCursor ?? undefined;
   } while (cursor !== undefined);
   return null;
 }
 
-/** The states of tasks that go on. */
-export const LIVING = ['scheduled', 'paused'] as const;
+/** The states of tasks that have not finished. */
+export const ACTIVE_TASK_STATES = ['scheduled', 'paused'] as const;
 
-/** Reads tasks by their keys. `take` gets null for a key that no task has. */
-export function eachKey(
+/** Fetches tasks by key. `onTask` receives null if no task has the key. */
+export function forEachTaskByKey(
   client: ApiClient,
   keys: Iterable<string>,
-  take: (key: string, task: { readonly json: unknown; readonly text: string } | null) => void,
-): Promise<Failure | null> {
-  return inParallel(new Set(keys), async (key) => {
-    const { answer } = await sendWithRetries(client, { method: 'GET', path: taskPath(`key:${key}`), tells: 'id' });
-    if (!answer.ok && answer.code !== 'task_not_found') return answer;
-    take(key, answer.ok ? answer : null);
+  onTask: (key: string, task: { readonly json: unknown; readonly text: string } | null) => void,
+): Promise<ApiFailure | null> {
+  return forEachConcurrently(new Set(keys), async (key) => {
+    const { response } = await sendWithRetries(client, {
+      method: 'GET',
+      path: taskPath(`key:${key}`),
+      expectedField: 'id',
+    });
+    if (!response.ok && response.code !== 'task_not_found') return response;
+    onTask(key, response.ok ? response : null);
     return null;
   });
 }

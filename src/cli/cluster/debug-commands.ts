@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import { type Asked, EXIT, type ExitCode, type Run } from '../action.ts';
-import { readManifest } from '../version.ts';
+import { type ActionRunner, type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { readPackageManifest } from '../version.ts';
 
-export function addDebugCommands(program: Command, run: Run): void {
+export function addDebugCommands(program: Command, run: ActionRunner): void {
   const debug = program
     .command('debug')
     .description('print the state machines, or the debugger and the sandbox that every node serves');
@@ -12,43 +12,43 @@ export function addDebugCommands(program: Command, run: Run): void {
     .command('graph')
     .argument('[MACHINE]', 'name of one machine (default: all)')
     .description('print the state machines of a node as Mermaid diagrams')
-    .action((name: string | undefined) => run((asked) => printGraph(name, asked)));
+    .action((name: string | undefined) => run((context) => printGraph(name, context)));
   debug
     .command('page')
     .description(
       'print the debugger as a single HTML file, which opens saved traces in a browser without a node: … > debugger.html',
     )
-    .action(() => run(async (asked) => printPage('debugger', asked)));
+    .action(() => run(async (context) => printPage('debugger', context)));
   debug
     .command('sandbox')
     .description('print the sandbox, in which three nodes run in the browser, as a single HTML file: … > sandbox.html')
-    .action(() => run(async (asked) => printPage('sandbox', asked)));
+    .action(() => run(async (context) => printPage('sandbox', context)));
 }
 
-/** Prints the machines of this build, which are the ones that a node runs. */
-async function printGraph(name: string | undefined, { terminal }: Asked): Promise<ExitCode> {
+/** Prints the state machines of this build, which are the same ones that a node runs. */
+async function printGraph(name: string | undefined, { terminal }: CommandContext): Promise<ExitCode> {
   const { machines } = await import('../../../machines/all.ts');
   const { toMermaid } = await import('../../../machines/mermaid.ts');
   const names = name === undefined ? Object.keys(machines) : [name];
-  for (const one of names) {
-    const machine = Object.hasOwn(machines, one) ? machines[one] : undefined;
+  for (const machineName of names) {
+    const machine = Object.hasOwn(machines, machineName) ? machines[machineName] : undefined;
     if (machine === undefined) {
-      terminal.err(`xcron: there is no machine "${one}"; there are ${Object.keys(machines).join(', ')}`);
+      terminal.err(`xcron: there is no machine "${machineName}"; there are ${Object.keys(machines).join(', ')}`);
       return EXIT.usage;
     }
     // If there are several diagrams, each begins with its name as a Mermaid comment.
-    if (names.length > 1) terminal.out(`%% ${one}`);
+    if (names.length > 1) terminal.out(`%% ${machineName}`);
     terminal.out(toMermaid(machine));
   }
   return EXIT.done;
 }
 
 /**
- * Prints a page of this build as one file, which makes no requests. The debugger reads traces in the format of this
- * build, and the sandbox runs its consensus.
+ * Prints a page of this build as a self-contained HTML file that makes no requests. The debugger reads this build's
+ * trace format, and the sandbox runs this build's Raft implementation.
  */
-function printPage(name: 'debugger' | 'sandbox', { terminal }: Asked): ExitCode {
-  const path = join(readManifest().root, 'dist', 'ui', 'alone', `${name}.html`);
+function printPage(name: 'debugger' | 'sandbox', { terminal }: CommandContext): ExitCode {
+  const path = join(readPackageManifest().root, 'dist', 'ui', 'alone', `${name}.html`);
   try {
     terminal.out(readFileSync(path, 'utf8').trimEnd());
   } catch {

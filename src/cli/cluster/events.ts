@@ -2,28 +2,28 @@ import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { createServerSentEventReader, type ServerSentEvent } from '../../server-sent-events.ts';
-import { type Asked, EXIT, type ExitCode, type Run } from '../action.ts';
-import { type ApiClient, clientOfAnother, type Failure } from '../client/api-client.ts';
+import { type ActionRunner, type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { type ApiClient, type ApiFailure, createPeerClient } from '../client/api-client.ts';
 import {
+  addTaskServerOptions,
   openClient,
+  printFailure,
+  printUsageError,
   type ServerOptions,
-  sayFailure,
-  sayUsage,
-  withTaskServerOptions,
 } from '../client/server-options.ts';
-import { member, text } from '../client/task-answer.ts';
-import { endOfPrinting } from '../end-process.ts';
-import { printable } from '../terminal.ts';
+import { getField, getText } from '../client/task-answer.ts';
+import { waitForStopOrClosedPipe } from '../end-process.ts';
+import { toPrintable } from '../terminal.ts';
 
-export function addEventsCommand(program: Command, run: Run): void {
-  withTaskServerOptions(program.command('events'))
+export function addEventsCommand(program: Command, run: ActionRunner): void {
+  addTaskServerOptions(program.command('events'))
     .description('print events, one a line, until Ctrl-C; continues at another node if this one stops')
     .option('--kind <KINDS>', 'only these kinds, separated by commas; docs/events.md lists them')
     .option('--task <ID>', 'only events of this task')
     .option('--after <ID>', 'continue after the event with this id')
     .option('--oldest', 'start with the oldest event that is still in the log')
     .option('--json', "print the API's JSON, one object a line")
-    .action((options: EventsOptions) => run((asked) => events(options, asked)));
+    .action((options: EventsOptions) => run((context) => printEvents(options, context)));
 }
 
 interface EventsOptions extends ServerOptions {
@@ -34,122 +34,130 @@ interface EventsOptions extends ServerOptions {
   readonly json?: true;
 }
 
-/** If our output is read slowly, the command stops reading events, so that its memory does not grow. */
-const UNWRITTEN_BYTES_MAX = 1_048_576;
+/**
+ * Backpressure threshold: if standard output is consumed slowly, the command stops reading events, so that its memory
+ * stays bounded.
+ */
+const STDOUT_BUFFER_BYTES_MAX = 1_048_576;
 
-async function stdoutWritten(signal: AbortSignal): Promise<void> {
-  if (process.stdout.writableLength > UNWRITTEN_BYTES_MAX) await once(process.stdout, 'drain', { signal });
+async function waitForStdoutDrain(signal: AbortSignal): Promise<void> {
+  if (process.stdout.writableLength > STDOUT_BUFFER_BYTES_MAX) await once(process.stdout, 'drain', { signal });
 }
 
-async function events(options: EventsOptions, asked: Asked): Promise<ExitCode> {
-  const { terminal } = asked;
+async function printEvents(options: EventsOptions, context: CommandContext): Promise<ExitCode> {
+  const { terminal } = context;
   if (options.after !== undefined && options.oldest === true)
-    return sayUsage(terminal, '--after and --oldest both say where to start; give only one of them');
-  const client = openClient(options, asked);
+    return printUsageError(terminal, '--after and --oldest both say where to start; give only one of them');
+  const client = openClient(options, context);
   if (client === null) return EXIT.usage;
   const stopping = new AbortController();
-  void endOfPrinting(terminal).then(() => stopping.abort());
-  const failure = await followEvents({
-    servers: new FollowedServers(client),
+  void waitForStopOrClosedPipe(terminal).then(() => stopping.abort());
+  const failure = await tailEvents({
+    servers: new FailoverServerList(client),
     query: { kind: options.kind, task_id: options.task },
     after: options.oldest === true ? 'oldest' : (options.after ?? null),
     signal: stopping.signal,
-    event({ event, data }) {
+    onEvent({ event, data }) {
       if (event === 'gap') terminal.err('xcron: some events are missing, because they are no longer in the log');
       if (options.json === true) terminal.out(data);
-      else if (event !== 'gap') terminal.out(eventLine(data));
+      else if (event !== 'gap') terminal.out(formatEventLine(data));
     },
-    written: () => stdoutWritten(stopping.signal),
-    note: (text) => terminal.err(`xcron: ${printable(text)}`),
+    waitForDrain: () => waitForStdoutDrain(stopping.signal),
+    onConnectionMessage: (text) => terminal.err(`xcron: ${toPrintable(text)}`),
   });
-  return failure === null ? EXIT.done : sayFailure(terminal, failure);
+  return failure === null ? EXIT.done : printFailure(terminal, failure);
 }
 
-/** Fields that have a column of their own, or that are of no use to a person. */
-const SHOWN_BEFORE = new Set(['id', 'kind', 'at', 'by', 'task_id', 'execution_id', 'instance']);
-/** Wide enough for all kinds except the longest. */
+/** Fields that have their own column, or that are of no use to a human reader. */
+const OMITTED_DETAIL_FIELDS = new Set(['id', 'kind', 'at', 'by', 'task_id', 'execution_id', 'instance']);
+/** The width of the kind column, which fits all kinds except the longest. */
 const KIND_CHARS = 18;
 const ID_CHARS = 18;
-/** Events of consensus carry no time. */
+/** The placeholder for Raft events, which have no timestamp. */
 const NO_TIME = '-'.padEnd(24);
 
-/** One event as a line for a person: its time, its kind, its task, and its other fields. */
-function eventLine(data: string): string {
+/** Formats an event as one human-readable line: time, kind, task and the remaining fields. */
+function formatEventLine(data: string): string {
   const event: unknown = JSON.parse(data);
-  const at = text(event, 'at');
-  const parts = [
-    at === '' ? NO_TIME : printable(at),
-    printable(text(event, 'kind')).padEnd(KIND_CHARS),
-    (printable(text(event, 'task_id')) || '-').padEnd(ID_CHARS),
-    ...details(event),
+  const at = getText(event, 'at');
+  const columns = [
+    at === '' ? NO_TIME : toPrintable(at),
+    toPrintable(getText(event, 'kind')).padEnd(KIND_CHARS),
+    (toPrintable(getText(event, 'task_id')) || '-').padEnd(ID_CHARS),
+    ...formatEventDetails(event),
   ];
-  return parts.join('  ').trimEnd();
+  return columns.join('  ').trimEnd();
 }
 
-function details(event: unknown): readonly string[] {
+function formatEventDetails(event: unknown): readonly string[] {
   if (typeof event !== 'object' || event === null) return [];
   return Object.keys(event)
-    .filter((name) => !SHOWN_BEFORE.has(name))
-    .map((name) => [name, member(event, name)] as const)
+    .filter((name) => !OMITTED_DETAIL_FIELDS.has(name))
+    .map((name) => [name, getField(event, name)] as const)
     .filter(([, value]) => value !== null && !(Array.isArray(value) && value.length === 0))
     .map(
-      ([name, value]) => `${printable(name)}=${printable(typeof value === 'string' ? value : JSON.stringify(value))}`,
+      ([name, value]) =>
+        `${toPrintable(name)}=${toPrintable(typeof value === 'string' ? value : JSON.stringify(value))}`,
     );
 }
 
 /**
- * Follows the events of a cluster. If a node stops or the connection breaks, it continues at the next node, after the
- * last event id.
+ * Options for tailing the events of a cluster. If a node stops or the connection breaks, the stream resumes at the next
+ * node after the last event id.
  */
-interface FollowingOptions {
-  readonly servers: FollowedServers;
+interface TailOptions {
+  readonly servers: FailoverServerList;
   readonly query: Readonly<Record<string, string | undefined>>;
-  /** An event id, or `oldest`, or null to begin with new events. */
+  /** Where to start: after an event id, at `oldest`, or with new events if null. */
   readonly after: string | null;
   readonly signal: AbortSignal;
-  readonly event: (event: ServerSentEvent) => void;
+  readonly onEvent: (onEvent: ServerSentEvent) => void;
   /**
-   * Resolves once the printed events are written. Until then, nothing more is read, and the node holds the stream back.
+   * Resolves when the printed events have been flushed. Nothing is read until then, which applies backpressure to the
+   * node.
    */
-  readonly written: () => Promise<void>;
-  /** Receives messages about the connection, such as a change of nodes. */
-  readonly note: (text: string) => void;
+  readonly waitForDrain: () => Promise<void>;
+  /** Receives messages about the connection, such as a failover to another node. */
+  readonly onConnectionMessage: (text: string) => void;
 }
 
-/** The pause after every node was tried and none answered. */
-const ROUND_PAUSE_MS = 1_000;
+/** The delay after all nodes have been tried and none has responded. */
+const RECONNECT_DELAY_MS = 1_000;
 /**
- * How often to ask a node for the URLs of its cluster. A node that has just started may not know them yet, and some
- * nodes never report one. Once all are known, asking rarely is enough to notice new members.
+ * How often to request the member URLs from a node. A node that has just started may not know them yet, and some nodes
+ * never report one. Once all URLs are known, infrequent polling is enough to discover new members.
  */
-const LEARN_AGAIN_MS = 500;
-const LEARN_WHOLE_AGAIN_MS = 30_000;
+const DISCOVERY_RETRY_MS = 500;
+const DISCOVERY_INTERVAL_MS = 30_000;
 
-/** Null if it was told to stop. Otherwise the reason why there are no events to follow. */
-async function followEvents(options: FollowingOptions): Promise<Failure | null> {
-  const { servers, signal, note } = options;
+/**
+ * Streams events, with failover between nodes. Resolves to null when aborted, or to the failure that prevents
+ * streaming.
+ */
+async function tailEvents(options: TailOptions): Promise<ApiFailure | null> {
+  const { servers, signal, onConnectionMessage } = options;
   let lastId = options.after;
-  let hasFollowed = false;
-  let failedInARow = 0;
+  let hasConnected = false;
+  let consecutiveFailures = 0;
   while (!signal.aborted) {
     const client = servers.current;
-    const opened = await client.open(pathOf(options.query, lastId), signal);
+    const opened = await client.open(eventsPath(options.query, lastId), signal);
     if (signal.aborted) return null;
     if (opened.ok) {
-      if (hasFollowed) note(`continuing at ${client.server}`);
-      hasFollowed = true;
-      failedInARow = 0;
-      const over = new AbortController();
-      void servers.keepLearning(client, over.signal);
-      lastId = await readAll(opened.body, lastId, options);
-      over.abort();
-      if (!signal.aborted) note(`the connection to ${client.server} ended`);
+      if (hasConnected) onConnectionMessage(`continuing at ${client.server}`);
+      hasConnected = true;
+      consecutiveFailures = 0;
+      const disconnected = new AbortController();
+      void servers.runDiscovery(client, disconnected.signal);
+      lastId = await readStream(opened.body, lastId, options);
+      disconnected.abort();
+      if (!signal.aborted) onConnectionMessage(`the connection to ${client.server} ended`);
     } else {
       if (opened.exit !== EXIT.unavailable) return opened;
-      failedInARow += 1;
-      if (failedInARow >= servers.count) {
-        if (!hasFollowed) return opened;
-        await delay(ROUND_PAUSE_MS, undefined, { signal }).catch(() => {});
+      consecutiveFailures += 1;
+      if (consecutiveFailures >= servers.count) {
+        if (!hasConnected) return opened;
+        await delay(RECONNECT_DELAY_MS, undefined, { signal }).catch(() => {});
       }
     }
     servers.next();
@@ -157,68 +165,75 @@ async function followEvents(options: FollowingOptions): Promise<Failure | null> 
   return null;
 }
 
-function pathOf(query: FollowingOptions['query'], after: string | null): string {
-  const given = new URLSearchParams();
+function eventsPath(query: TailOptions['query'], after: string | null): string {
+  const params = new URLSearchParams();
   for (const [name, value] of Object.entries({ ...query, after: after ?? undefined })) {
-    if (value !== undefined) given.set(name, value);
+    if (value !== undefined) params.set(name, value);
   }
-  return given.size === 0 ? '/v1/events' : `/v1/events?${given}`;
+  return params.size === 0 ? '/v1/events' : `/v1/events?${params}`;
 }
 
-/** Reads until the stream ends or breaks. Resolves to the id after which to continue. */
-async function readAll(
+/** Reads until the stream ends or breaks. Resolves to the event id after which to resume. */
+async function readStream(
   body: AsyncIterable<Uint8Array>,
   after: string | null,
-  { event, written }: FollowingOptions,
+  { onEvent, waitForDrain }: TailOptions,
 ): Promise<string | null> {
   const reader = createServerSentEventReader();
   const decoder = new TextDecoder();
   try {
     for await (const chunk of body) {
-      for (const told of reader.push(decoder.decode(chunk, { stream: true }))) if (told.event !== 'end') event(told);
-      await written();
+      for (const received of reader.push(decoder.decode(chunk, { stream: true })))
+        if (received.event !== 'end') onEvent(received);
+      await waitForDrain();
     }
   } catch {
-    // The connection broke, or no heartbeat came in time. The caller continues after the last complete event.
+    // The connection broke, or a heartbeat timed out. The caller resumes after the last complete event.
   }
   return reader.lastId === '' ? after : reader.lastId;
 }
 
-/** The node that the user named, and the other members of its cluster that nodes report. */
-export class FollowedServers {
-  readonly #named: ApiClient;
+/** A round-robin list of servers: the node that the user specified, plus the cluster members discovered through it. */
+export class FailoverServerList {
+  readonly #seed: ApiClient;
   #clients: readonly ApiClient[];
-  #at = 0;
+  #index = 0;
 
-  constructor(named: ApiClient) {
-    this.#named = named;
-    this.#clients = [named];
+  constructor(seed: ApiClient) {
+    this.#seed = seed;
+    this.#clients = [seed];
   }
 
   get current(): ApiClient {
-    return this.#clients[this.#at] as ApiClient;
+    return this.#clients[this.#index] as ApiClient;
   }
   get count(): number {
     return this.#clients.length;
   }
   next(): void {
-    this.#at = (this.#at + 1) % this.#clients.length;
+    this.#index = (this.#index + 1) % this.#clients.length;
   }
 
-  async keepLearning(client: ApiClient, over: AbortSignal): Promise<void> {
-    for (let pauseMs = LEARN_AGAIN_MS; !over.aborted; pauseMs = Math.min(pauseMs * 2, LEARN_WHOLE_AGAIN_MS)) {
-      const isWhole = await this.#learn(client);
-      await delay(isWhole ? LEARN_WHOLE_AGAIN_MS : pauseMs, undefined, { signal: over, ref: false }).catch(() => {});
+  async runDiscovery(client: ApiClient, disconnected: AbortSignal): Promise<void> {
+    for (
+      let delayMs = DISCOVERY_RETRY_MS;
+      !disconnected.aborted;
+      delayMs = Math.min(delayMs * 2, DISCOVERY_INTERVAL_MS)
+    ) {
+      const isComplete = await this.#discover(client);
+      await delay(isComplete ? DISCOVERY_INTERVAL_MS : delayMs, undefined, { signal: disconnected, ref: false }).catch(
+        () => {},
+      );
     }
   }
 
-  /** Whether the URLs of all members are known. */
-  async #learn(client: ApiClient): Promise<boolean> {
-    const answer = await client.send({ method: 'GET', path: '/v1/cluster' });
-    const members = answer.ok ? member(answer.json, 'members') : null;
-    const urls = Array.isArray(members) ? members.map((one) => text(one, 'http_url').replace(/\/+$/, '')) : [];
-    const others = urls.filter((url) => !this.#clients.some(({ server }) => server === url));
-    this.#clients = [...this.#clients, ...others.flatMap((url) => clientOfAnother(this.#named, url) ?? [])];
+  /** Adds newly reported members to the list. Returns whether the URLs of all members are known. */
+  async #discover(client: ApiClient): Promise<boolean> {
+    const response = await client.send({ method: 'GET', path: '/v1/cluster' });
+    const members = response.ok ? getField(response.json, 'members') : null;
+    const urls = Array.isArray(members) ? members.map((one) => getText(one, 'http_url').replace(/\/+$/, '')) : [];
+    const newUrls = urls.filter((url) => !this.#clients.some(({ server }) => server === url));
+    this.#clients = [...this.#clients, ...newUrls.flatMap((url) => createPeerClient(this.#seed, url) ?? [])];
     return urls.length > 0 && urls.every((url) => url !== '');
   }
 }

@@ -1,30 +1,30 @@
 import type { Command } from 'commander';
-import { type Asked, EXIT, type ExitCode, type Run } from '../action.ts';
-import { openClient, type ServerOptions, sayFailure, withServerOptions } from '../client/server-options.ts';
-import { member, readPage, text } from '../client/task-answer.ts';
-import { printable, table } from '../terminal.ts';
-import { askVerb, type ClusterOptions } from './cluster-commands.ts';
+import { type ActionRunner, type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { addServerOptions, openClient, printFailure, type ServerOptions } from '../client/server-options.ts';
+import { getField, getText, readPage } from '../client/task-answer.ts';
+import { formatTable, toPrintable } from '../terminal.ts';
+import { type ClusterOptions, runAdminOperation } from './cluster-commands.ts';
 
-/** `xcron target`: what tasks call. */
-export function addTargetCommands(program: Command, run: Run): void {
+/** Adds `xcron target`, which inspects and configures callback targets. */
+export function addTargetCommands(program: Command, run: ActionRunner): void {
   const target = program.command('target').description('operate the targets of callbacks');
 
-  withServerOptions(target.command('list'))
+  addServerOptions(target.command('list'))
     .description(
       'list the targets that are down, have a backlog or have their own concurrency, with their queues, and the health checks',
     )
     .option('--json', "print the API's JSON")
-    .action((options: TargetOptions) => run((asked) => listTargets(options, asked)));
+    .action((options: TargetOptions) => run((context) => listTargets(options, context)));
 
-  withServerOptions(target.command('retry'))
+  addServerOptions(target.command('retry'))
     .description(
       'probe the targets below a URL now, and send their waiting retries; use it as the last step of a deploy',
     )
     .argument('<URL>', 'the URL of a task, a URL prefix, or a target as "xcron target list" shows it')
     .option('--json', "print the API's JSON")
-    .action((url: string, options: TargetOptions) => run((asked) => retryTarget(url, options, asked)));
+    .action((url: string, options: TargetOptions) => run((context) => retryTarget(url, options, context)));
 
-  withServerOptions(target.command('set'))
+  addServerOptions(target.command('set'))
     .description('set the concurrency of a target, the health check of a URL prefix, or both')
     .argument(
       '<URL>',
@@ -36,17 +36,17 @@ export function addTargetCommands(program: Command, run: Run): void {
       'a URL, a path such as /healthz, or "none"; runs below the prefix wait while the check fails',
     )
     .option('--json', "print the API's JSON")
-    .action((url: string, options: SetOptions) => run((asked) => setTarget(url, options, asked)));
+    .action((url: string, options: SetOptions) => run((context) => setTarget(url, options, context)));
 }
 
 interface SetOptions extends ClusterOptions {
   readonly healthCheck?: string;
 }
 
-async function setTarget(url: string, options: SetOptions, asked: Asked): Promise<ExitCode> {
+async function setTarget(url: string, options: SetOptions, context: CommandContext): Promise<ExitCode> {
   const { concurrency, healthCheck } = options;
   if (concurrency === undefined && healthCheck === undefined) {
-    asked.terminal.err('xcron: there is nothing to set: give --concurrency, --health-check, or both');
+    context.terminal.err('xcron: there is nothing to set: give --concurrency, --health-check, or both');
     return EXIT.usage;
   }
   const input = {
@@ -54,10 +54,10 @@ async function setTarget(url: string, options: SetOptions, asked: Asked): Promis
     ...(concurrency === undefined ? {} : { concurrency: readConcurrency(concurrency) }),
     ...(healthCheck === undefined ? {} : { health_check: /^none$/i.test(healthCheck) ? null : healthCheck }),
   };
-  return askVerb('set-target', input, options, asked);
+  return runAdminOperation('set-target', input, options, context);
 }
 
-/** What is no number is left to the node to refuse. */
+/** Parses `--concurrency`. A non-numeric value is passed on unchanged, for the node to reject. */
 function readConcurrency(given: string): number | string | null {
   if (given === 'default') return null;
   return /^\d+$/.test(given) ? Number(given) : given;
@@ -67,18 +67,18 @@ interface TargetOptions extends ServerOptions {
   readonly json?: true;
 }
 
-async function listTargets(options: TargetOptions, asked: Asked): Promise<ExitCode> {
-  const { terminal } = asked;
-  const answer = await openClient(options, asked)?.send({ method: 'GET', path: '/v1/targets' });
-  if (answer === undefined) return EXIT.usage;
-  if (!answer.ok) return sayFailure(terminal, answer);
-  const { items: targets } = readPage(answer.json);
-  const lines = formatTables(targets, member(answer.json, 'overflow'), member(answer.json, 'health_checks'));
-  if (options.json === true) terminal.out(answer.text.trimEnd());
+async function listTargets(options: TargetOptions, context: CommandContext): Promise<ExitCode> {
+  const { terminal } = context;
+  const response = await openClient(options, context)?.send({ method: 'GET', path: '/v1/targets' });
+  if (response === undefined) return EXIT.usage;
+  if (!response.ok) return printFailure(terminal, response);
+  const { items: targets } = readPage(response.json);
+  const lines = formatTables(targets, getField(response.json, 'overflow'), getField(response.json, 'health_checks'));
+  if (options.json === true) terminal.out(response.text.trimEnd());
   else if (lines.length === 0)
     terminal.err('no run waits for a target, and no target has its own concurrency or a health check');
   else for (const line of lines) terminal.out(line);
-  if (member(answer.json, 'more') === true) terminal.err(`these are the first ${targets.length}; there are more`);
+  if (getField(response.json, 'more') === true) terminal.err(`these are the first ${targets.length}; there are more`);
   return EXIT.done;
 }
 
@@ -89,71 +89,73 @@ const QUEUE_COLUMNS = ['TARGET', 'NAMESPACE', 'LIMIT', 'QUEUE', 'DEPTH', 'OLDEST
 /** Formats the tables of targets, of their queues and of health checks. An empty table is omitted. */
 function formatTables(targets: readonly unknown[], overflow: unknown, healthChecks: unknown): readonly string[] {
   const queueRows = [
-    ...targets.flatMap((target) => formatQueueRows(text(target, 'target'), target)),
+    ...targets.flatMap((target) => formatQueueRows(getText(target, 'target'), target)),
     ...formatQueueRows('(overflow)', overflow),
   ];
   const checks: readonly unknown[] = Array.isArray(healthChecks) ? healthChecks : [];
-  const checkRows = checks.map((check) => [printable(text(check, 'prefix')), printable(text(check, 'url'))]);
+  const checkRows = checks.map((check) => [toPrintable(getText(check, 'prefix')), toPrintable(getText(check, 'url'))]);
   return [
-    { columns: COLUMNS, rows: targets.map(rowOf) },
+    { columns: COLUMNS, rows: targets.map(formatTargetRow) },
     { columns: QUEUE_COLUMNS, rows: queueRows },
     { columns: ['PREFIX', 'HEALTH CHECK'], rows: checkRows },
   ]
     .filter(({ rows }) => rows.length > 0)
-    .flatMap(({ columns, rows }, index) => [...(index === 0 ? [] : ['']), ...table(columns, rows)]);
+    .flatMap(({ columns, rows }, index) => [...(index === 0 ? [] : ['']), ...formatTable(columns, rows)]);
 }
 
 /** The response contains only the largest queues, so a last row accounts for the rest of the backlog. */
 function formatQueueRows(target: string, backlog: unknown): readonly (readonly string[])[] {
-  const listed = member(backlog, 'queues');
+  const listed = getField(backlog, 'queues');
   const queues: readonly unknown[] = Array.isArray(listed) ? listed : [];
   const rows = queues.map((queue) => [
     target,
-    text(queue, 'namespace'),
-    text(queue, 'limit'),
-    `${text(queue, 'kind')}${member(queue, 'slow_path') === true ? ' (slow path)' : ''}`,
-    text(queue, 'depth'),
-    text(queue, 'oldest_scheduled_at'),
-    text(queue, 'blocked_by'),
+    getText(queue, 'namespace'),
+    getText(queue, 'limit'),
+    `${getText(queue, 'kind')}${getField(queue, 'slow_path') === true ? ' (slow path)' : ''}`,
+    getText(queue, 'depth'),
+    getText(queue, 'oldest_scheduled_at'),
+    getText(queue, 'blocked_by'),
   ]);
-  const listedDepth = queues.reduce<number>((sum, queue) => sum + Number(text(queue, 'depth')), 0);
-  const unlistedDepth = Number(text(backlog, 'queued')) - listedDepth;
+  const listedDepth = queues.reduce<number>((sum, queue) => sum + Number(getText(queue, 'depth')), 0);
+  const unlistedDepth = Number(getText(backlog, 'queued')) - listedDepth;
   if (unlistedDepth > 0) rows.push([target, '', '', '(other queues)', String(unlistedDepth), '', '']);
-  return rows.map((row) => row.map((cell) => printable(cell) || '-'));
+  return rows.map((row) => row.map((cell) => toPrintable(cell) || '-'));
 }
 
-const rowOf = (target: unknown): readonly string[] => [
+const formatTargetRow = (target: unknown): readonly string[] => [
   ...['target', 'state', 'since', 'reason', 'waiting', 'oldest_scheduled_at', 'concurrency'].map(
-    (name) => printable(text(target, name)) || '-',
+    (name) => toPrintable(getText(target, name)) || '-',
   ),
-  connectedInWords(member(target, 'connected')),
-  printable(text(target, 'queued')) || '-',
+  formatConnected(getField(target, 'connected')),
+  toPrintable(getText(target, 'queued')) || '-',
 ];
 
-/** How many callbacks the programs of `xcron://NAME` take at a time, and since when. */
-const connectedInWords = (connected: unknown): string =>
-  connected === undefined ? '-' : `${text(connected, 'places')} since ${text(connected, 'since')}`;
+/**
+ * Formats the total concurrency of the workers connected to `xcron://NAME`, and since when they have been connected.
+ */
+const formatConnected = (connected: unknown): string =>
+  connected === undefined ? '-' : `${getText(connected, 'places')} since ${getText(connected, 'since')}`;
 
-async function retryTarget(url: string, options: TargetOptions, asked: Asked): Promise<ExitCode> {
-  const { terminal } = asked;
+async function retryTarget(url: string, options: TargetOptions, context: CommandContext): Promise<ExitCode> {
+  const { terminal } = context;
   const body = JSON.stringify({ url });
-  const answer = await openClient(options, asked)?.send({ method: 'POST', path: '/v1/targets/retry', body });
-  if (answer === undefined) return EXIT.usage;
-  if (!answer.ok) return sayFailure(terminal, answer);
-  const { items: targets } = readPage(answer.json);
-  if (options.json === true) terminal.out(answer.text.trimEnd());
+  const response = await openClient(options, context)?.send({ method: 'POST', path: '/v1/targets/retry', body });
+  if (response === undefined) return EXIT.usage;
+  if (!response.ok) return printFailure(terminal, response);
+  const { items: targets } = readPage(response.json);
+  if (options.json === true) terminal.out(response.text.trimEnd());
   else if (targets.length === 0) {
-    terminal.out(`no run waits for ${printable(url)}, and it is not known to be down`);
+    terminal.out(`no run waits for ${toPrintable(url)}, and it is not known to be down`);
     terminal.err('To retry its dead letters, use "xcron task retry --target URL".');
-  } else for (const target of targets) terminal.out(retriedInWords(target));
+  } else for (const target of targets) terminal.out(formatRetryResult(target));
   return EXIT.done;
 }
 
-function retriedInWords(target: unknown): string {
-  const name = printable(text(target, 'target'));
-  const waiting = text(target, 'waiting');
+function formatRetryResult(target: unknown): string {
+  const name = toPrintable(getText(target, 'target'));
+  const waiting = getText(target, 'waiting');
   const runs = `${waiting} ${waiting === '1' ? 'run' : 'runs'}`;
-  const state = text(target, 'state');
+  const state = getText(target, 'state');
   if (state === 'returning') return `${name} has recovered; left to send: ${runs}`;
   return waiting === '0' ? `${name} is down, and no run waits for it` : `${name} is retried now, for ${runs}`;
 }

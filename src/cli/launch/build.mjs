@@ -1,12 +1,12 @@
-// The parts that are built from the sources. `npm start`, `npm test` and the others that need it call `ensureBuilt`
-// first. It builds only the parts whose sources have changed, so nobody has to run a build by hand. Plain JavaScript,
-// like everything that the launcher uses.
+// Incremental build of the artifacts that are generated from the sources. `npm start`, `npm test` and other scripts
+// call `ensureBuilt` first, which rebuilds only the artifacts whose sources have changed, so no manual build is needed.
+// This file is plain JavaScript, like all code that the launcher uses.
 import { existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { runNode } from './child.mjs';
 import { isClone, pinnedNode } from './runtime.mjs';
 
-/** The pages for the browser. */
+/** The dashboard build. */
 export const PAGES = {
   directory: 'dist/ui',
   builder: 'ops/scripts/build-ui.ts',
@@ -21,8 +21,8 @@ export const PAGES = {
 };
 
 /**
- * The command line and the node in a few files. Without it, two thirds of a start were spent on finding and compiling
- * 570 modules.
+ * The CLI and the node, bundled into a few files. Without the bundle, two thirds of the startup time go to resolving
+ * and compiling 570 modules.
  */
 export const BUNDLE = {
   directory: 'dist/bundle',
@@ -33,49 +33,61 @@ export const BUNDLE = {
   without: 'the bundle could not be made: see above; the node runs from its sources',
 };
 
-/** Lies beside the built files and says what they were built from. It is written last. */
+/** The file next to the build output that records which sources it was built from. It is written last. */
 export const STAMP_FILE = 'built-from.json';
 
-/** Names, sizes and times of the sources. Reading them takes a few milliseconds, which a start can afford. */
+/**
+ * Returns a fingerprint of the sources: their names, sizes and modification times. This takes a few milliseconds, which
+ * is acceptable at startup.
+ */
 export function stampOf(root, { sources, except, builder }) {
-  const seen = [];
-  const look = (path) => {
-    const found = lstatSync(join(root, path), { throwIfNoEntry: false });
-    if (found === undefined || except.includes(path)) return;
-    if (!found.isDirectory()) seen.push(`${path} ${found.size} ${found.mtimeMs}`);
-    else for (const name of readdirSync(join(root, path)).sort()) look(`${path}/${name}`);
+  const entries = [];
+  const visit = (path) => {
+    const stats = lstatSync(join(root, path), { throwIfNoEntry: false });
+    if (stats === undefined || except.includes(path)) return;
+    if (!stats.isDirectory()) entries.push(`${path} ${stats.size} ${stats.mtimeMs}`);
+    else for (const name of readdirSync(join(root, path)).sort()) visit(`${path}/${name}`);
   };
-  for (const path of [...sources, 'package-lock.json', builder]) look(path);
-  return JSON.stringify(seen);
+  for (const path of [...sources, 'package-lock.json', builder]) visit(path);
+  return JSON.stringify(entries);
 }
 
-function isBuilt(root, part) {
+function isBuilt(root, artifact) {
   try {
-    return readFileSync(join(root, part.directory, STAMP_FILE), 'utf8') === stampOf(root, part);
+    return readFileSync(join(root, artifact.directory, STAMP_FILE), 'utf8') === stampOf(root, artifact);
   } catch {
     return false;
   }
 }
 
-/** A published package has neither builders nor sources. */
-export const needsBuild = (root, part) => isClone(root) && existsSync(join(root, part.builder)) && !isBuilt(root, part);
+/**
+ * Whether an artifact is out of date. Always false in a published package, which has neither build scripts nor sources.
+ */
+export const needsBuild = (root, artifact) =>
+  isClone(root) && existsSync(join(root, artifact.builder)) && !isBuilt(root, artifact);
 
-/** Nodes also run without these parts. So a failed build is only reported, and the result is false. */
-export async function ensureBuilt(root, say, parts = [BUNDLE, PAGES]) {
+/**
+ * Builds the artifacts that are out of date. A node also runs without them, so a failed build is only reported, and the
+ * result is false.
+ */
+export async function ensureBuilt(root, print, artifacts = [BUNDLE, PAGES]) {
   let built = true;
-  for (const part of parts) {
-    if (!needsBuild(root, part)) continue;
-    say(part.doing);
-    // The builder must not write to our stdout, which may be data for another program.
+  for (const artifact of artifacts) {
+    if (!needsBuild(root, artifact)) continue;
+    print(artifact.doing);
+    // The build script must not write to this process's stdout, which another program may be parsing.
     const stdio = ['ignore', 2, 2, 'ipc'];
-    const code = await runNode(pinnedNode(root) ?? process.execPath, [join(root, part.builder)], { cwd: root, stdio });
+    const code = await runNode(pinnedNode(root) ?? process.execPath, [join(root, artifact.builder)], {
+      cwd: root,
+      stdio,
+    });
     if (code === 0) continue;
-    say(part.without);
+    print(artifact.without);
     built = false;
   }
   return built;
 }
 
-/** The file to run for the command line: the bundle if it was built from the current sources, else the sources. */
+/** Returns the entry file of the CLI: the bundle if it is up to date, otherwise the sources. */
 export const commandLine = (root) =>
   isBuilt(root, BUNDLE) ? join(root, BUNDLE.directory, 'main.js') : join(root, 'src/cli/main.ts');

@@ -1,19 +1,20 @@
-// Runs another process in place of this one: passes on its output, its exit code, and the signals that we receive.
+// Runs a child process as a transparent substitute for this one, forwarding its output and exit code, and the signals
+// that this process receives.
 import { spawn } from 'node:child_process';
 import { constants } from 'node:os';
 import { fileURLToPath } from 'node:url';
 
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 /**
- * Ctrl-C reaches us twice, from the terminal and from npm, a few milliseconds apart. A person needs longer than this to
- * press it again.
+ * Repeated signals within this window count as one. Ctrl-C arrives twice, from the terminal and from npm, a few
+ * milliseconds apart, whereas a user needs longer to press it again.
  */
-const ONE_STOP_MS = 1_000;
+const SIGNAL_DEBOUNCE_MS = 1_000;
 const FOLLOW_LAUNCHER = fileURLToPath(new URL('./follow-launcher.cjs', import.meta.url));
 
 /**
- * Resolves to the exit code, or to 128 + n if signal n ended the process. The child has its own process group, so that
- * a signal to ours (Ctrl-C) reaches it only through us, and only once.
+ * Runs a child process and resolves to its exit code, or to 128 + n if signal n killed it. The child has its own
+ * process group, so a signal to the launcher's group (Ctrl-C) reaches it only by forwarding, and only once.
  */
 export function runChild(command, args, options = {}) {
   return new Promise((resolve, reject) => {
@@ -23,13 +24,13 @@ export function runChild(command, args, options = {}) {
     const forward = (signal) => {
       const nowMs = performance.now();
       const lastMs = forwardedAtMs.get(signal);
-      if (lastMs !== undefined && nowMs - lastMs < ONE_STOP_MS) return;
+      if (lastMs !== undefined && nowMs - lastMs < SIGNAL_DEBOUNCE_MS) return;
       forwardedAtMs.set(signal, nowMs);
-      // On Windows the console signals the child itself, and kill() would not let it stop in order.
+      // On Windows the console signals the child directly, and kill() would prevent a graceful shutdown.
       if (!windows) child.kill(signal);
     };
-    // Add the handlers before the child starts: a signal in between would end only this process. Handlers run after
-    // this turn at the earliest, and then the child exists.
+    // Install the handlers before the child starts, because a signal in between would terminate only this process.
+    // Handlers run in a later tick of the event loop, when the child already exists.
     for (const signal of STOP_SIGNALS) process.on(signal, forward);
     child = spawn(command, args, { stdio: 'inherit', detached: !windows, ...options });
     const settle = (finish) => {
@@ -41,7 +42,10 @@ export function runChild(command, args, options = {}) {
   });
 }
 
-/** Does the same for a Node process. It also stops in order if this process is killed and cannot pass on a signal. */
+/**
+ * Like `runChild`, for a Node process. The child also shuts down gracefully if this process is killed and cannot
+ * forward a signal.
+ */
 export function runNode(node, args, options = {}) {
   return runChild(node, ['--require', FOLLOW_LAUNCHER, ...args], {
     stdio: ['inherit', 'inherit', 'inherit', 'ipc'],

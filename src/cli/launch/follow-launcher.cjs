@@ -1,6 +1,6 @@
-// Loaded into a process before its own code: when the launcher that started it is gone, it stops in order, as on SIGTERM.
+// Preloaded into a child process: when its launcher exits, the process shuts down gracefully, as on SIGTERM.
 if (process.env.XCRON_FOLLOW_LAUNCHER !== undefined) {
-  // Processes that this one starts follow nobody.
+  // Child processes of this process must not inherit this behaviour.
   delete process.env.XCRON_FOLLOW_LAUNCHER;
   if (process.channel) {
     process.once('disconnect', () => process.kill(process.pid, 'SIGTERM'));

@@ -1,5 +1,5 @@
-// Installs the packages of package-lock.json into node_modules, only once even if several processes ask at the same
-// time.
+// Installs the packages of package-lock.json into node_modules. A lock directory ensures that concurrent processes
+// install only once.
 import { existsSync, mkdirSync, readFileSync, renameSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -7,23 +7,26 @@ import { runChild, runNode } from './child.mjs';
 import { readJson } from './runtime.mjs';
 
 const LOCK_POLL_MS = 100;
-/** A first install takes 10 to 30 s. One that takes this long has failed. */
+/**
+ * The timeout for acquiring the install lock. A first install takes 10 to 30 s, so one that takes this long has failed.
+ */
 const LOCK_WAIT_MS = 10 * 60_000;
 /**
- * A process writes its pid microseconds after it made the lock. A lock that has no pid after this time is abandoned.
+ * A lock without a pid is considered stale after this time. Its owner normally writes the pid microseconds after
+ * creating it.
  */
 const LOCK_WITHOUT_OWNER_MS = 10_000;
 
 /**
- * Whether node_modules matches the lockfile, according to npm's own record in node_modules. Missing optional packages
- * do not count, because most of them are for other machines.
+ * Whether node_modules matches the lockfile, according to npm's hidden lockfile in node_modules. Missing optional
+ * packages are ignored, because most of them are for other platforms.
  */
 export function isInstalled(root, { dev }) {
   const record = join(root, 'node_modules', '.package-lock.json');
   if (!existsSync(record)) return false;
   const installed = readJson(record).packages;
   return Object.entries(readJson(join(root, 'package-lock.json')).packages).every(([path, wanted]) => {
-    // The project itself, and ops/node, whose packages are listed on their own.
+    // Skip the project itself, and ops/node, whose packages have their own entries.
     if (!path.startsWith('node_modules/') || wanted.link === true) return true;
     const found = installed[path];
     if (found === undefined) {
@@ -34,25 +37,25 @@ export function isInstalled(root, { dev }) {
   });
 }
 
-/** Resolves to 0 if the packages are installed, else to npm's exit code. */
-export async function install(root, isDone, say) {
+/** Installs the packages while holding the lock. Resolves to 0 on success, otherwise to npm's exit code. */
+export async function install(root, isDone, print) {
   const lock = join(root, '.installing');
-  const giveUpAtMs = Date.now() + LOCK_WAIT_MS;
-  for (let told = false; !takeLock(lock); told = true) {
-    if (Date.now() > giveUpAtMs) {
-      say(
+  const deadlineMs = Date.now() + LOCK_WAIT_MS;
+  for (let hasWarned = false; !tryAcquireLock(lock); hasWarned = true) {
+    if (Date.now() > deadlineMs) {
+      print(
         `another process has been installing packages for ${LOCK_WAIT_MS / 60_000} minutes; if no install is running, delete ${lock}`,
       );
       return 1;
     }
-    if (!told) say('another process is installing packages; waiting for it');
+    if (!hasWarned) print('another process is installing packages; waiting for it');
     await delay(LOCK_POLL_MS);
   }
   try {
     if (isDone()) return 0;
-    say('installing the packages of package-lock.json (npm ci) …');
+    print('installing the packages of package-lock.json (npm ci) …');
     const code = await npmCi(root);
-    if (code !== 0 && code < 128) say('npm ci failed: see above');
+    if (code !== 0 && code < 128) print('npm ci failed: see above');
     return code;
   } finally {
     removeLock(lock);
@@ -60,11 +63,11 @@ export async function install(root, isDone, say) {
 }
 
 function npmCi(root) {
-  // All options are given, because the npm settings of the user (omit, engine-strict, scripts) must not decide whether
-  // this works.
+  // Every option is explicit, so that the user's npm configuration (omit, engine-strict, scripts) cannot break the
+  // install.
   const args = ['ci', '--include=dev', '--include=optional', '--engine-strict=false', '--ignore-scripts'];
   args.push('--no-audit', '--no-fund', '--loglevel=error');
-  // npm must not write to our stdout, which may be data for another program.
+  // npm must not write to this process's stdout, which another program may be parsing.
   const stdio = ['ignore', 2, 2];
   const npmCli = process.env.npm_execpath;
   if (npmCli !== undefined && basename(npmCli) === 'npm-cli.js') {
@@ -74,40 +77,40 @@ function npmCi(root) {
   return runChild(windows ? 'npm.cmd' : 'npm', args, { cwd: root, stdio, shell: windows });
 }
 
-function takeLock(lock) {
+function tryAcquireLock(lock) {
   try {
     mkdirSync(lock);
     writeFileSync(join(lock, 'pid'), String(process.pid));
     return true;
   } catch (error) {
     if (error.code !== 'EEXIST') throw error;
-    breakLockOfTheDead(lock);
+    breakStaleLock(lock);
     return false;
   }
 }
 
-/** A lock is a folder with one file. Somebody may have deleted it by hand. */
+/** Removes the lock, which is a directory with one file. A user may already have deleted it manually. */
 function removeLock(lock) {
   rmSync(join(lock, 'pid'), { force: true });
   if (existsSync(lock)) rmdirSync(lock);
 }
 
-function breakLockOfTheDead(lock) {
-  const dead = readOwner(lock);
-  if (dead === undefined || isAlive(dead)) return;
-  const aside = `${lock}-${process.pid}`;
+function breakStaleLock(lock) {
+  const ownerPid = readOwner(lock);
+  if (ownerPid === undefined || isAlive(ownerPid)) return;
+  const renamedLock = `${lock}-${process.pid}`;
   try {
-    renameSync(lock, aside);
+    renameSync(lock, renamedLock);
   } catch {
-    return; // Another process was quicker.
+    return; // Another process broke the lock first.
   }
-  if (readOwner(aside) === dead) removeLock(aside);
-  else renameSync(aside, lock); // Another process broke the lock and took it again meanwhile: give it back.
+  if (readOwner(renamedLock) === ownerPid) removeLock(renamedLock);
+  else renameSync(renamedLock, lock); // Another process broke and reacquired the lock in the meantime, so restore it.
 }
 
 /**
- * The pid of the lock's owner. 0 if the owner died before it wrote its pid; undefined if the lock was made or removed
- * just now.
+ * Returns the pid of the lock's owner: 0 if the owner died before writing its pid, and undefined if the lock has just
+ * been created or removed.
  */
 function readOwner(lock) {
   try {
@@ -116,8 +119,8 @@ function readOwner(lock) {
   } catch (error) {
     if (error.code !== 'ENOENT') throw error;
   }
-  const madeAtMs = statSync(lock, { throwIfNoEntry: false })?.mtimeMs;
-  return madeAtMs !== undefined && Date.now() - madeAtMs > LOCK_WITHOUT_OWNER_MS ? 0 : undefined;
+  const createdAtMs = statSync(lock, { throwIfNoEntry: false })?.mtimeMs;
+  return createdAtMs !== undefined && Date.now() - createdAtMs > LOCK_WITHOUT_OWNER_MS ? 0 : undefined;
 }
 
 function isAlive(pid) {

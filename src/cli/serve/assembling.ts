@@ -20,81 +20,96 @@ import {
 import { type PeeringOptions, Receivers, startNode } from '../../node/start-node.ts';
 import type { NodeId } from '../../raft/types.ts';
 import { ok, type Result, refused } from '../../result.ts';
-import type { Manifest } from '../version.ts';
+import type { PackageManifest } from '../version.ts';
 import type { PeeringSettings } from './configuration.ts';
-import { certificateOf, hasNatsLogin, hostOfUrl, isLoopbackHost } from './configuration-rules.ts';
-import { isWildcard, urlOf } from './listening.ts';
-import { natsEvents, nodeEvents, type StartingAnew } from './node-events.ts';
-import { createOnce } from './node-log.ts';
+import { certificateFilesOf, hasNatsLogin, hostOfUrl, isLoopbackHost } from './configuration-rules.ts';
+import { formatHttpUrl, isWildcardHost } from './listening.ts';
+import { createNatsEventLogger, createNodeEventLogger, type RestartHooks } from './node-events.ts';
+import { createLogOnce } from './node-log.ts';
 import { defaultMaxInFlight, readOpenFilesLimit } from './open-files.ts';
 import type { SettingValues } from './settings.ts';
-import { expectOriginalIn, takeOverOriginal } from './taking-over.ts';
+import { prepareLegacyMigration, startLegacyMigration } from './taking-over.ts';
 
-interface AssemblingOptions {
+/**
+ * The composition root of a running node: creates the SSRF guard, the scheduler node, the HTTP server and the NATS
+ * services from the settings, and closes them in order on shutdown.
+ */
+
+interface ComposeNodeOptions {
   readonly values: SettingValues;
-  /** Null if the node runs alone. */
+  /** The NATS settings, or null in single-node mode. */
   readonly peering: PeeringSettings | null;
-  /** Null for plain HTTP. */
+  /** The TLS certificate, or null for plain HTTP. */
   readonly certificate: Certificate | null;
   readonly log: Logger;
-  readonly manifest: Manifest;
-  readonly begun?: Prewarmed | undefined;
-  /** Variables that hold secrets of tasks, in addition to the directory of secrets. */
+  readonly manifest: PackageManifest;
+  readonly prewarmed?: Prewarmed | undefined;
+  /** Environment variables, which provide task secrets in addition to the secrets directory. */
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Called when a bug was noticed, after which nothing that this node says can be trusted. */
-  readonly broken: (error: Error) => void;
-  readonly startingAnew: StartingAnew;
-  /** Replaces the time by which tasks are due. */
+  /** Called when an invariant is violated. The node cannot be trusted after that. */
+  readonly onInvariantViolation: (error: Error) => void;
+  readonly restartHooks: RestartHooks;
+  /** Overrides the clock that determines when tasks are due. */
   readonly clock?: Clock;
 }
 
-export interface Assembled {
+export interface ComposedNode {
   readonly node: SchedulerNode;
   readonly receivers: Receivers;
-  readonly bound: Bound;
-  /** The node first finishes its callbacks while /readyz reports this. Then the port is closed. */
+  readonly bound: BoundAddress;
+  /**
+   * Graceful shutdown: the node first finishes its in-flight callbacks, which /readyz reports, and then the port is
+   * closed.
+   */
   readonly stop: () => Promise<void>;
 }
 
-export interface Bound {
+export interface BoundAddress {
   readonly host: string;
   readonly port: number;
 }
 
-/** Starts a node. If that fails at any point, everything is closed again. An error of the port is returned. */
-export async function assemble(options: AssemblingOptions): Promise<Result<Assembled, NodeJS.ErrnoException>> {
-  const parts = new OpenedParts();
+/**
+ * Starts a node. If any step fails, everything opened so far is closed again. A failure to bind the port is returned
+ * instead of thrown.
+ */
+export async function composeNode(options: ComposeNodeOptions): Promise<Result<ComposedNode, NodeJS.ErrnoException>> {
+  const resources = new OpenResources();
   try {
-    const opened = await open(options, parts);
-    if (!opened.ok) await parts.close();
+    const opened = await openResources(options, resources);
+    if (!opened.ok) await resources.close();
     return opened;
   } catch (error) {
-    // The first error says more than any that follows from it.
-    await parts.close().catch(() => undefined);
+    // Ignore cleanup errors: the original error is more informative.
+    await resources.close().catch(() => undefined);
     throw error;
   }
 }
 
 /**
- * Opens the data directory, then the port, and only then finishes replaying the log, so that /readyz can report the
+ * Opens the data directory and then the port, before the log replay finishes, so that /readyz can report the replay
  * progress.
  */
-async function open(options: AssemblingOptions, parts: OpenedParts): Promise<Result<Assembled, NodeJS.ErrnoException>> {
-  const { values, peering, certificate, log, manifest, begun, environment, broken, startingAnew } = options;
+async function openResources(
+  options: ComposeNodeOptions,
+  resources: OpenResources,
+): Promise<Result<ComposedNode, NodeJS.ErrnoException>> {
+  const { values, peering, certificate, log, manifest, prewarmed, environment, onInvariantViolation, restartHooks } =
+    options;
   const { clock = systemClock } = options;
   let node: SchedulerNode;
-  let bound: Bound | null = null;
+  let bound: BoundAddress | null = null;
   if (values.secretsDir !== null && !existsSync(values.secretsDir))
     log.warn(
       { secrets_dir: resolve(values.secretsDir) },
       'there is no such directory: callbacks that need a secret fail',
     );
-  const oncePerDoubt = createOnce();
+  const warnOnce = createLogOnce();
   const secrets = createSecrets({
     clock: systemClock,
     directory: values.secretsDir === null ? null : resolve(values.secretsDir),
     environment,
-    onWarning: (name, doubt) => oncePerDoubt(doubt, () => log.warn({ secret: name }, doubt)),
+    onWarning: (name, doubt) => warnOnce(doubt, () => log.warn({ secret: name }, doubt)),
   });
   const { guard, rules } = createCallbackGuard({
     allowLoopback: isLoopbackHost(values.httpHost),
@@ -108,11 +123,11 @@ async function open(options: AssemblingOptions, parts: OpenedParts): Promise<Res
     }),
     secrets,
   });
-  const unsigned = values.signature === null ? null : rules.validateSignature(values.signature);
-  if (unsigned !== null)
-    log.warn({ signature: values.signature }, `no callback can be signed, so all fail: ${unsigned}`);
+  const signatureProblem = values.signature === null ? null : rules.validateSignature(values.signature);
+  if (signatureProblem !== null)
+    log.warn({ signature: values.signature }, `no callback can be signed, so all fail: ${signatureProblem}`);
   const receivers = new Receivers(systemClock);
-  expectOriginalIn(resolve(values.dataDir));
+  prepareLegacyMigration(resolve(values.dataDir));
   node = await startNode({
     dataDirectory: resolve(values.dataDir),
     nodeId: values.nodeId,
@@ -124,9 +139,9 @@ async function open(options: AssemblingOptions, parts: OpenedParts): Promise<Res
         ? null
         : { url: values.callbackProxy, login: values.callbackProxyLogin, except: values.callbackProxyExcept },
     userAgent: `xcron/${manifest.version}`,
-    events: nodeEvents(log, values.dataDir, broken, startingAnew),
+    events: createNodeEventLogger(log, values.dataDir, onInvariantViolation, restartHooks),
     featureLevel: values.featureLevel,
-    // A clock that is moved by hand stops at each due time.
+    // A manually advanced clock stops at each due time, so it needs no look-ahead.
     lookAheadMs: options.clock === undefined ? values.lookAhead : 0,
     maxInFlight: values.maxInFlight ?? chooseMaxInFlight(log),
     stopTimeoutMs: values.stopTimeout,
@@ -135,9 +150,9 @@ async function open(options: AssemblingOptions, parts: OpenedParts): Promise<Res
     onTargetUrl: values.onTargetUrl,
     heartbeatUrl: values.heartbeatUrl,
     notificationFormat: values.noticeFormat,
-    prewarmed: begun,
+    prewarmed,
     clock,
-    // Programs that receive callbacks compare it with the time of their machine.
+    // Receivers compare the timestamp of a callback with their own system clock.
     ...(clock === systemClock ? {} : { timestampMs: systemClock.nowMs }),
     peering:
       peering === null
@@ -145,12 +160,12 @@ async function open(options: AssemblingOptions, parts: OpenedParts): Promise<Res
         : {
             ...peering,
             cluster: values.cluster,
-            ...belonging(values),
-            events: natsEvents(log, values.natsUrl, broken),
+            ...membershipIntentOf(values),
+            events: createNatsEventLogger(log, values.natsUrl, onInvariantViolation),
           },
-    httpUrl: () => (bound === null ? null : toldUrl(bound, values)),
+    httpUrl: () => (bound === null ? null : advertisedUrl(bound, values)),
   });
-  parts.worker(() => node.stop());
+  resources.addService(() => node.stop());
   const host: HostControls = {
     joinCommand: joinCommand(values),
     logLevel: () => log.level,
@@ -168,28 +183,28 @@ async function open(options: AssemblingOptions, parts: OpenedParts): Promise<Res
     hostNames: [...values.httpHostNames, ...(values.httpUrl === null ? [] : [hostOfUrl(values.httpUrl)])],
     logger: log,
     host,
-    // Connections age by real time, whatever time the tasks have.
+    // Connection timeouts use real time, even if the tasks use a different clock.
     clock: { ...systemClock, nowMs: () => clock.nowMs() },
     defaults: { timezone: values.defaultTimezone },
     version: manifest.version,
     dataDirectory: resolve(values.dataDir),
     uiDirectory: join(manifest.root, 'dist', 'ui'),
   });
-  parts.door(server.close);
+  resources.addListener(server.close);
   try {
     bound = await server.listen(values.httpHost, values.httpPort);
   } catch (error) {
     return refused(error as NodeJS.ErrnoException);
   }
   if (peering !== null) {
-    const operations = await offerOverNats(node, values, peering, host, rules, manifest.version, log);
-    parts.door(() => operations.close());
-    const events = await publishOverNats(node, values, peering, log);
-    parts.door(() => events?.close());
+    const operations = await startNatsAdminService(node, values, peering, host, rules, manifest.version, log);
+    resources.addListener(() => operations.close());
+    const events = await startNatsEventPublisher(node, values, peering, log);
+    resources.addListener(() => events?.close());
   }
-  const takingOver = await takeOverOriginal({ node, clock, log, values, rules });
-  parts.worker(() => takingOver?.stop());
-  return ok({ node, receivers, bound, stop: parts.close });
+  const migration = await startLegacyMigration({ node, clock, log, values, rules });
+  resources.addService(() => migration?.stop());
+  return ok({ node, receivers, bound, stop: resources.close });
 }
 
 function chooseMaxInFlight(log: Logger): number {
@@ -204,69 +219,75 @@ function chooseMaxInFlight(log: Logger): number {
 }
 
 /**
- * The URL that other nodes are told. A wildcard address is not told, because it would make them connect to their own
- * machine.
+ * Returns the URL that this node advertises to other nodes. A wildcard address is never advertised, because the other
+ * nodes would connect to their own machine.
  */
-function toldUrl({ host, port }: Bound, values: SettingValues): string | null {
-  const url = urlOf(host, port, certificateOf(values) !== null);
-  return values.httpUrl ?? (isWildcard(host) ? null : `${url}${values.httpBasePath}`);
+function advertisedUrl({ host, port }: BoundAddress, values: SettingValues): string | null {
+  const url = formatHttpUrl(host, port, certificateFilesOf(values) !== null);
+  return values.httpUrl ?? (isWildcardHost(host) ? null : `${url}${values.httpBasePath}`);
 }
 
-/** The role that a node with an empty data directory will have. */
-const belonging = ({ peers, join, role }: SettingValues): Pick<PeeringOptions, 'peers' | 'wants'> => ({
+/**
+ * Returns how a node with an empty data directory enters a cluster: by bootstrapping it, or by joining as a learner or
+ * a worker.
+ */
+const membershipIntentOf = ({ peers, join, role }: SettingValues): Pick<PeeringOptions, 'peers' | 'wants'> => ({
   peers: peers.map((name) => name as NodeId),
   wants: role === 'worker' ? 'worker' : join ? 'learner' : 'found',
 });
 
-type Close = () => unknown;
+type CloseFunction = () => unknown;
 
 /**
- * Everything that the start of a node has opened so far. Add each part as soon as it is open. Then a start that fails
- * later closes it, just as a stop does.
+ * The resources that node startup has opened so far. Register each one as soon as it is open, so that a later startup
+ * failure closes it in the same way as a shutdown.
  */
-class OpenedParts {
-  readonly #workers: Close[] = [];
-  readonly #doors: Close[] = [];
+class OpenResources {
+  readonly #services: CloseFunction[] = [];
+  readonly #listeners: CloseFunction[] = [];
   #closed: Promise<void> | null = null;
 
-  /** Adds a part that does the work. The doors stay open until it has finished, and report what it waits for. */
-  worker(close: Close): void {
-    this.#workers.push(close);
+  /**
+   * Registers a service that does work. Services close first; the listeners stay open meanwhile and report the shutdown
+   * progress.
+   */
+  addService(close: CloseFunction): void {
+    this.#services.push(close);
   }
 
-  /** Adds a part through which others reach the node. */
-  door(close: Close): void {
-    this.#doors.push(close);
+  /** Registers a listener through which clients reach the node. */
+  addListener(close: CloseFunction): void {
+    this.#listeners.push(close);
   }
 
   readonly close = (): Promise<void> => {
-    this.#closed ??= closeAll(this.#workers).finally(() => closeAll(this.#doors));
+    this.#closed ??= closeAll(this.#services).finally(() => closeAll(this.#listeners));
     return this.#closed;
   };
 }
 
-/** Closes all of them, even if one fails, and then throws the first error. */
-async function closeAll(parts: readonly Close[]): Promise<void> {
-  const ended = await Promise.allSettled(parts.map(async (close) => close()));
-  for (const one of ended) if (one.status === 'rejected') throw one.reason;
+/** Runs all close functions, even if one fails, and then throws the first error. */
+async function closeAll(closers: readonly CloseFunction[]): Promise<void> {
+  const results = await Promise.allSettled(closers.map(async (close) => close()));
+  for (const result of results) if (result.status === 'rejected') throw result.reason;
 }
 
 /**
- * The command that starts another node of this cluster. Credentials are left out, so the new node needs the same
- * settings for them. Null for a node that needs no other server.
+ * Returns the command that joins another node to this cluster, or null in single-node mode. Credentials are omitted, so
+ * the new node needs the same credential settings.
  */
 export function joinCommand({ natsUrl, cluster }: Pick<SettingValues, 'natsUrl' | 'cluster'>): string | null {
   if (natsUrl.length === 0) return null;
-  return `xcron serve --join --node-id NAME --cluster ${cluster} --nats-url ${natsUrl.map(withoutCredentials).join(',')}`;
+  return `xcron serve --join --node-id NAME --cluster ${cluster} --nats-url ${natsUrl.map(stripCredentials).join(',')}`;
 }
 
-function withoutCredentials(url: string): string {
+function stripCredentials(url: string): string {
   const { protocol, host } = new URL(url.includes('://') ? url : `nats://${url}`);
   return `${protocol}//${host}`;
 }
 
-/** Offers the cluster operations over NATS, if the node uses NATS. */
-async function offerOverNats(
+/** Starts the NATS service that exposes the admin operations. */
+async function startNatsAdminService(
   node: SchedulerNode,
   values: SettingValues,
   { access }: PeeringSettings,
@@ -302,8 +323,8 @@ async function offerOverNats(
   });
 }
 
-/** Null if events are not to be published over NATS. */
-async function publishOverNats(
+/** Starts publishing events to NATS. Returns null if this is disabled. */
+async function startNatsEventPublisher(
   node: SchedulerNode,
   values: SettingValues,
   { access }: PeeringSettings,
@@ -330,8 +351,8 @@ async function publishOverNats(
 }
 
 /**
- * Whether changes to the cluster may be offered over NATS. If the NATS server accepts everyone, clients could get
- * around the API token of HTTP, and other machines could operate the cluster.
+ * Whether write operations may be exposed over NATS. If the NATS server does not authenticate clients, they could
+ * bypass the API token of the HTTP API, and other machines could operate the cluster.
  */
 function isAdminSafe(values: SettingValues): boolean {
   const isLocal = values.natsUrl.every((url) => isLoopbackHost(hostOfUrl(url)));

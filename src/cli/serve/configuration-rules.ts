@@ -3,25 +3,25 @@ import { resolve } from 'node:path';
 import type { CertificateFiles } from '../../http/connections/certificates.ts';
 import { isLoopback } from '../../node/sending/callback-guard.ts';
 import { checkMaxInFlight } from './open-files.ts';
-import { fileKey, type SettingName, type SettingValues } from './settings.ts';
+import { type SettingName, type SettingValues, tomlKeyOf } from './settings.ts';
 
-/** The files of the certificate, or null for plain HTTP. */
-export const certificateOf = ({ tlsCert, tlsKey }: SettingValues): CertificateFiles | null =>
+/** Returns the paths of the TLS certificate files, or null for plain HTTP. */
+export const certificateFilesOf = ({ tlsCert, tlsKey }: SettingValues): CertificateFiles | null =>
   tlsCert === null || tlsKey === null ? null : { cert: resolve(tlsCert), key: resolve(tlsKey) };
 
-const TOGETHER: readonly (readonly [SettingName, SettingName])[] = [
+const PAIRED_SETTINGS: readonly (readonly [SettingName, SettingName])[] = [
   ['tlsCert', 'tlsKey'],
   ['natsUser', 'natsPassword'],
   ['natsCertFile', 'natsKeyFile'],
 ];
-const LOGINS: readonly SettingName[] = ['natsUser', 'natsToken', 'natsSeed', 'natsCredsFile'];
+const NATS_LOGIN_SETTINGS: readonly SettingName[] = ['natsUser', 'natsToken', 'natsSeed', 'natsCredsFile'];
 
-/** Whether the NATS servers can know the nodes from other clients. */
+/** Whether the node has NATS credentials, by which the servers can distinguish nodes from other clients. */
 export const hasNatsLogin = (values: SettingValues): boolean =>
-  [...LOGINS, 'natsCertFile' as const].some((name) => values[name] !== null);
+  [...NATS_LOGIN_SETTINGS, 'natsCertFile' as const].some((name) => values[name] !== null);
 
-/** Checks the rules that concern several settings together. */
-export function rulesBroken(values: SettingValues): string[] {
+/** Validates the rules that involve several settings, and returns the error messages. */
+export function validateSettingCombinations(values: SettingValues): string[] {
   const { httpHost, apiToken, insecureOpen, natsUrl, natsEvents, nodeId, peers, join, role, clusterSecret } = values;
   const problems: string[] = [];
   if (!isLoopbackHost(httpHost) && apiToken === null && !insecureOpen) {
@@ -30,28 +30,29 @@ export function rulesBroken(values: SettingValues): string[] {
         '--api-token-file FILE), or listen on 127.0.0.1, or give --insecure-open if everyone who reaches the port may do everything',
     );
   }
-  for (const [one, other] of TOGETHER) {
+  for (const [one, other] of PAIRED_SETTINGS) {
     if ((values[one] === null) !== (values[other] === null))
-      problems.push(`${fileKey(one)} and ${fileKey(other)} go together: give both, or neither`);
+      problems.push(`${tomlKeyOf(one)} and ${tomlKeyOf(other)} go together: give both, or neither`);
   }
   if (values.callbackProxy === null && (values.callbackProxyLogin !== null || values.callbackProxyExcept.length > 0))
     problems.push('callback_proxy_login and callback_proxy_except are about a proxy: also give --callback-proxy');
   const tooFewFiles = values.maxInFlight === null ? null : checkMaxInFlight(values.maxInFlight);
   if (tooFewFiles !== null) problems.push(tooFewFiles);
-  const logins = LOGINS.filter((name) => values[name] !== null).map(fileKey);
+  const logins = NATS_LOGIN_SETTINGS.filter((name) => values[name] !== null).map(tomlKeyOf);
   if (logins.length > 1)
     problems.push(`${logins.join(' and ')} are different ways to log in to NATS; give only one of them`);
   if (natsUrl.length === 0) {
-    const asked = [peers.length > 0 && 'peers', join && 'join', role === 'worker' && 'role = "worker"'];
-    for (const what of asked.filter((one) => one !== false))
-      problems.push(`${what} needs other nodes, which are reached through NATS: also give --nats-url`);
+    const clusterSettings = [peers.length > 0 && 'peers', join && 'join', role === 'worker' && 'role = "worker"'];
+    for (const setting of clusterSettings.filter((one) => one !== false))
+      problems.push(`${setting} needs other nodes, which are reached through NATS: also give --nats-url`);
     if (natsEvents) problems.push('nats_events publishes events to NATS: also give --nats-url');
   }
-  // The nodes form their cluster once all of them are present. If the list had a wrong name or a name twice, they would
-  // wait for ever.
+  // The cluster bootstraps only when all listed nodes are present. With a wrong or duplicate name, they would wait
+  // forever.
   const list = `peers = "${peers.join(',')}"`;
-  const twice = new Set(peers.filter((name, at) => peers.indexOf(name) !== at));
-  if (twice.size > 0) problems.push(`${list} names ${[...twice].join(' and ')} more than once; name each node once`);
+  const duplicates = new Set(peers.filter((name, at) => peers.indexOf(name) !== at));
+  if (duplicates.size > 0)
+    problems.push(`${list} names ${[...duplicates].join(' and ')} more than once; name each node once`);
   if (peers.length > 0 && !peers.includes(nodeId)) {
     problems.push(
       `${list} does not contain this node, "${nodeId}", but the nodes on this list form the cluster. Add "${nodeId}" to it, or give --node-id, or ` +
@@ -63,26 +64,26 @@ export function rulesBroken(values: SettingValues): string[] {
       `join and ${list} contradict each other: peers forms a new cluster, join enters an existing one; give only one of them`,
     );
   }
-  // If a NATS server does not authenticate its clients, everyone who reaches it could pretend to be any node.
-  const beyond = natsUrl.find((url) => !isLoopbackHost(hostOfUrl(url)));
-  if (beyond !== undefined && clusterSecret === null && !hasNatsLogin(values)) {
+  // If a NATS server does not authenticate its clients, any client could impersonate any node.
+  const remoteUrl = natsUrl.find((url) => !isLoopbackHost(hostOfUrl(url)));
+  if (remoteUrl !== undefined && clusterSecret === null && !hasNatsLogin(values)) {
     problems.push(
-      `nats_url names ${beyond}, which other machines can reach, but nothing proves who sends a message there. Set XCRON_CLUSTER_SECRET (or ` +
+      `nats_url names ${remoteUrl}, which other machines can reach, but nothing proves who sends a message there. Set XCRON_CLUSTER_SECRET (or ` +
         '--cluster-secret-file FILE) on all nodes, or give the nodes a user, token, nkey seed, credentials file or certificate',
     );
   }
   return problems;
 }
 
-/** The host without brackets. NATS also accepts URLs without a scheme. */
+/** Returns the host of a URL without IPv6 brackets. The scheme is optional, as it is for NATS. */
 export const hostOfUrl = (url: string): string => {
   const { hostname } = new URL(/^[a-z]+:\/\//.test(url) ? url : `nats://${url}`);
   return hostname.replace(/^\[(.*)\]$/, '$1');
 };
 
 /**
- * `localhost` is the only name that counts as loopback, because other names may resolve to another address while the
- * node runs.
+ * Whether a host is a loopback address. `localhost` is the only name that qualifies, because other names may resolve to
+ * a different address while the node runs.
  */
 export function isLoopbackHost(host: string): boolean {
   return isIP(host) === 0 ? host.toLowerCase() === 'localhost' : isLoopback(host);

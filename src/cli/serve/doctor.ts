@@ -18,52 +18,63 @@ import type { NodeHealth } from '../../node/api.ts';
 import { detectSqliteVersion } from '../../node/maintenance.ts';
 import { createSecrets, parseSigningKeys, SECRET_NAME } from '../../node/sending/callback-guard.ts';
 import { findSystemTzdata, isNewerThanBundled } from '../../node/time/system-zones.ts';
-import { type Asked, EXIT, type ExitCode } from '../action.ts';
-import { printable } from '../terminal.ts';
-import { configurationOf, type NodeFlags } from './configuration.ts';
-import { certificateOf } from './configuration-rules.ts';
-import { listenProblem, tryToListen, urlOf } from './listening.ts';
-import { mistakeInPath } from './new-node.ts';
+import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { toPrintable } from '../terminal.ts';
+import { loadConfigurationOrReport, type NodeFlags } from './configuration.ts';
+import { certificateFilesOf } from './configuration-rules.ts';
+import { describeListenError, formatHttpUrl, tryToListen } from './listening.ts';
+import { findPathMistake } from './new-node.ts';
 import type { SettingValues } from './settings.ts';
 
-interface Finding {
-  readonly what: string;
+interface CheckResult {
+  readonly name: string;
   readonly verdict: 'ok' | 'warning' | 'failed';
-  readonly words: string;
+  readonly message: string;
   /** The exit code of a failed check. */
   readonly exit: ExitCode;
 }
 
 const FSYNC_ROUNDS = 30;
 const FSYNC_BYTES = 4_096;
-/** Every write that the node acknowledges waits for one fsync. If that takes longer than this, the node is slow. */
-const FSYNC_MS_GOOD = 20;
-const CLOCK_WATCHED_MS = 300;
+/** An fsync latency above this causes a warning, because every acknowledged write waits for one fsync. */
+const FSYNC_WARNING_MS = 20;
+const CLOCK_SAMPLE_MS = 300;
 const CLOCK_DRIFT_MS_MAX = 50;
 /**
- * A date before this code was written means that the clock is wrong: a machine without a clock battery starts in 1970
- * or 2000.
+ * A time before this code was written means that the clock is wrong: a machine without a clock battery boots in 1970 or
+ * 2000.
  */
-const WRITTEN_AT_MS = Date.UTC(2026, 0, 1);
+const EARLIEST_PLAUSIBLE_MS = Date.UTC(2026, 0, 1);
 const CENTURY_END_MS = Date.UTC(2100, 0, 1);
-/** Long enough for a node on a busy machine. Otherwise it would pass for another program, which is to be stopped. */
-const ANSWER_MS_MAX = 10_000;
+/**
+ * Long enough for a node on a busy machine. Otherwise it would be mistaken for another program, which the user is
+ * advised to stop.
+ */
+const READYZ_TIMEOUT_MS = 10_000;
 
-const finding = (what: string, verdict: Finding['verdict'], words: string, exit: ExitCode = EXIT.done): Finding => ({
-  what,
+const checkResult = (
+  name: string,
+  verdict: CheckResult['verdict'],
+  message: string,
+  exit: ExitCode = EXIT.done,
+): CheckResult => ({
+  name,
   verdict,
-  words,
+  message,
   exit,
 });
 
-/** Every check tries the real thing: it writes a file, opens the port and watches the clock. */
-export async function doctor(flags: NodeFlags, { terminal, environment }: Asked): Promise<ExitCode> {
-  const configuration = configurationOf(flags, environment, terminal);
+/**
+ * `xcron doctor`: checks whether a node can run here. Each check performs the real operation: it writes a file, binds
+ * the port or samples the clock.
+ */
+export async function runDoctor(flags: NodeFlags, { terminal, environment }: CommandContext): Promise<ExitCode> {
+  const configuration = loadConfigurationOrReport(flags, environment, terminal);
   if (configuration === null) return EXIT.usage;
   const { dataDir, secretsDir, signature } = configuration.values;
-  const certificate = certificateOf(configuration.values);
-  const findings = [
-    finding('Node', 'ok', `${process.versions.node} on ${process.platform} ${process.arch}`),
+  const certificate = certificateFilesOf(configuration.values);
+  const results = [
+    checkResult('Node', 'ok', `${process.versions.node} on ${process.platform} ${process.arch}`),
     checkSqlite(),
     checkDirectory(dataDir),
     ...(secretsDir === null && signature === null ? [] : [checkSecrets(configuration.values, environment)]),
@@ -72,103 +83,119 @@ export async function doctor(flags: NodeFlags, { terminal, environment }: Asked)
     ...(certificate === null ? [] : [checkCertificate(certificate)]),
     ...(await checkPort(configuration.values)),
   ];
-  for (const { what, verdict, words } of findings) {
-    terminal.out(`${verdict.padEnd(7)}  ${what.padEnd(14)}  ${printable(words)}`);
+  for (const { name, verdict, message } of results) {
+    terminal.out(`${verdict.padEnd(7)}  ${name.padEnd(14)}  ${toPrintable(message)}`);
   }
-  return findings.reduce<ExitCode>((worst, { exit }) => (exit > worst ? exit : worst), EXIT.done);
+  return results.reduce<ExitCode>((worst, { exit }) => (exit > worst ? exit : worst), EXIT.done);
 }
 
-function checkSqlite(): Finding {
-  const here = detectSqliteVersion();
-  return here.ok
-    ? finding('SQLite', 'ok', here.value)
-    : finding('SQLite', 'failed', `${here.error.message}. ${here.error.remedy}`, EXIT.storage);
+function checkSqlite(): CheckResult {
+  const support = detectSqliteVersion();
+  return support.ok
+    ? checkResult('SQLite', 'ok', support.value)
+    : checkResult('SQLite', 'failed', `${support.error.message}. ${support.error.remedy}`, EXIT.storage);
 }
 
-function checkCertificate(files: CertificateFiles): Finding {
+function checkCertificate(files: CertificateFiles): CheckResult {
   const read = readCertificate(files);
-  if (!read.ok) return finding('certificate', 'failed', read.error, EXIT.usage);
+  if (!read.ok) return checkResult('certificate', 'failed', read.error, EXIT.usage);
   const { expiresAtMs } = read.value;
-  const isOver = expiresAtMs <= Date.now();
-  const when = `${isOver ? 'expired' : 'expires'} ${new Date(expiresAtMs).toISOString()}`;
-  return finding('certificate', isOver ? 'warning' : 'ok', when);
+  const isExpired = expiresAtMs <= Date.now();
+  const when = `${isExpired ? 'expired' : 'expires'} ${new Date(expiresAtMs).toISOString()}`;
+  return checkResult('certificate', isExpired ? 'warning' : 'ok', when);
 }
 
-function checkDirectory(dataDir: string): Finding {
+function checkDirectory(dataDir: string): CheckResult {
   const wanted = resolve(dataDir);
-  const directory = nearestExisting(wanted);
-  const what = 'data directory';
-  const failed = (words: string): Finding => finding(what, 'failed', words, EXIT.storage);
-  const mistake = directory === wanted ? null : mistakeInPath(dataDir);
-  if (mistake !== null) return finding(what, 'failed', `"${dataDir}" ${mistake}`, EXIT.usage);
+  const directory = findExistingAncestor(wanted);
+  const checkName = 'data directory';
+  const failed = (message: string): CheckResult => checkResult(checkName, 'failed', message, EXIT.storage);
+  const mistake = directory === wanted ? null : findPathMistake(dataDir);
+  if (mistake !== null) return checkResult(checkName, 'failed', `"${dataDir}" ${mistake}`, EXIT.usage);
   if (!statSync(directory).isDirectory()) return failed(`${directory} is a file; --data-dir must name a directory`);
   try {
     accessSync(directory, constants.R_OK | constants.W_OK | constants.X_OK);
-    const medianMs = medianFsyncMs(directory);
+    const medianMs = measureMedianFsyncMs(directory);
     const speed = `${medianMs.toFixed(2)} ms for a write with fsync (median of ${FSYNC_ROUNDS})`;
     const where = directory === wanted ? wanted : `${wanted} (will be created in ${directory})`;
-    if (medianMs <= FSYNC_MS_GOOD) return finding(what, 'ok', `${where}, ${speed}`);
-    return finding(what, 'warning', `${where}, ${speed}: this is slow, and every acknowledged write waits for it`);
+    if (medianMs <= FSYNC_WARNING_MS) return checkResult(checkName, 'ok', `${where}, ${speed}`);
+    return checkResult(
+      checkName,
+      'warning',
+      `${where}, ${speed}: this is slow, and every acknowledged write waits for it`,
+    );
   } catch (error) {
     return failed(`${directory} cannot be written: ${error instanceof Error ? error.message : String(error)}`);
   }
 }
 
-const SECRETS_SHOWN = 20;
-const WRONG_SECRETS_SHOWN = 5;
+const SECRETS_SHOWN_MAX = 20;
+const SECRET_WARNINGS_SHOWN_MAX = 5;
 
-/** Only names are shown, never the content of the files (I11). */
-function checkSecrets({ secretsDir, signature }: SettingValues, environment: Asked['environment']): Finding {
-  const what = 'secrets';
+/** Checks the task secrets. Only their names are printed, never their values (I11). */
+function checkSecrets(
+  { secretsDir, signature }: SettingValues,
+  environment: CommandContext['environment'],
+): CheckResult {
+  const checkName = 'secrets';
   const directory = secretsDir === null ? null : resolve(secretsDir);
   const where = directory ?? 'the environment';
-  const wrong = new Set<string>();
-  const onWarning = (_: string, doubt: string): unknown => wrong.add(doubt);
+  const warnings = new Set<string>();
+  const onWarning = (_: string, doubt: string): unknown => warnings.add(doubt);
   const secrets = createSecrets({ clock: systemClock, directory, environment, onWarning });
   try {
     const names = directory === null ? [] : readdirSync(directory).filter((name) => SECRET_NAME.test(name));
     if (signature !== null) {
       const found = secrets.read(signature);
       const keys = found.ok ? parseSigningKeys(signature, found.value) : found;
-      if (!keys.ok) wrong.add(`no callback can be signed, so all fail: ${keys.error}`);
+      if (!keys.ok) warnings.add(`no callback can be signed, so all fail: ${keys.error}`);
     }
     for (const name of names.sort()) {
       const found = secrets.read(name);
-      if (!found.ok && name !== signature) wrong.add(found.error);
+      if (!found.ok && name !== signature) warnings.add(found.error);
     }
     const shown = names.length === 0 && signature !== null ? [signature] : names;
-    if (wrong.size > 0) return finding(what, 'warning', `${where}: ${listed([...wrong], WRONG_SECRETS_SHOWN, '; ')}`);
-    return finding(
-      what,
+    if (warnings.size > 0)
+      return checkResult(
+        checkName,
+        'warning',
+        `${where}: ${joinWithLimit([...warnings], SECRET_WARNINGS_SHOWN_MAX, '; ')}`,
+      );
+    return checkResult(
+      checkName,
       'ok',
-      shown.length === 0 ? `${where} is empty` : `${listed(shown, SECRETS_SHOWN, ', ')} in ${where}`,
+      shown.length === 0 ? `${where} is empty` : `${joinWithLimit(shown, SECRETS_SHOWN_MAX, ', ')} in ${where}`,
     );
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
-    return finding(what, 'warning', `${where} cannot be read, and callbacks that need a secret from it fail: ${why}`);
+    return checkResult(
+      checkName,
+      'warning',
+      `${where} cannot be read, and callbacks that need a secret from it fail: ${why}`,
+    );
   }
 }
 
-function listed(words: readonly string[], shownMax: number, between: string): string {
-  const more = words.length > shownMax ? ` and ${words.length - shownMax} more` : '';
-  return `${words.slice(0, shownMax).join(between)}${more}`;
+function joinWithLimit(items: readonly string[], shownMax: number, separator: string): string {
+  const more = items.length > shownMax ? ` and ${items.length - shownMax} more` : '';
+  return `${items.slice(0, shownMax).join(separator)}${more}`;
 }
 
-function nearestExisting(path: string): string {
-  return existsSync(path) || dirname(path) === path ? path : nearestExisting(dirname(path));
+function findExistingAncestor(path: string): string {
+  return existsSync(path) || dirname(path) === path ? path : findExistingAncestor(dirname(path));
 }
 
-function medianFsyncMs(directory: string): number {
+function measureMedianFsyncMs(directory: string): number {
   const file = join(directory, `.xcron-doctor-${process.pid}`);
   const descriptor = openSync(file, 'wx', 0o600);
   try {
     const block = Buffer.alloc(FSYNC_BYTES, 'x');
     const tookMs: number[] = [];
     for (let round = 0; round < FSYNC_ROUNDS; round += 1) {
-      const began = performance.now();
+      const startedAtMs = performance.now();
       writeSync(descriptor, block, 0, FSYNC_BYTES, round * FSYNC_BYTES);
       fdatasyncSync(descriptor);
-      tookMs.push(performance.now() - began);
+      tookMs.push(performance.now() - startedAtMs);
     }
     tookMs.sort((one, other) => one - other);
     return tookMs[Math.floor(FSYNC_ROUNDS / 2)] ?? 0;
@@ -178,58 +205,68 @@ function medianFsyncMs(directory: string): number {
   }
 }
 
-async function checkClock(): Promise<Finding> {
+async function checkClock(): Promise<CheckResult> {
   const wallMs = Date.now();
-  const steadyMs = performance.now();
-  await delay(CLOCK_WATCHED_MS);
-  const driftMs = Date.now() - wallMs - (performance.now() - steadyMs);
+  const monotonicMs = performance.now();
+  await delay(CLOCK_SAMPLE_MS);
+  const driftMs = Date.now() - wallMs - (performance.now() - monotonicMs);
   const now = new Date(wallMs).toISOString();
-  if (wallMs < WRITTEN_AT_MS || wallMs > CENTURY_END_MS) {
-    return finding('clock', 'failed', `it says ${now}; set it, and synchronize it with NTP`, EXIT.usage);
+  if (wallMs < EARLIEST_PLAUSIBLE_MS || wallMs > CENTURY_END_MS) {
+    return checkResult('clock', 'failed', `it says ${now}; set it, and synchronize it with NTP`, EXIT.usage);
   }
   if (Math.abs(driftMs) > CLOCK_DRIFT_MS_MAX) {
-    return finding(
+    return checkResult(
       'clock',
       'warning',
       `it jumped by ${Math.round(driftMs)} ms during this check; synchronize it with NTP`,
     );
   }
-  return finding('clock', 'ok', now);
+  return checkResult('clock', 'ok', now);
 }
 
-const RENEW = 'renew it with the packages of your system (the one named tzdata), and a running node follows by itself';
+const UPDATE_TZDATA_HINT =
+  'renew it with the packages of your system (the one named tzdata), and a running node follows by itself';
 
-/** Laws about clocks change several times a year, so data that is two calendar years old is wrong somewhere. */
-function checkTimeZones(environment: Asked['environment']): Finding {
+/**
+ * Checks the age of the time zone data. Time zone rules change several times a year, so data that is two calendar years
+ * old is wrong for some zone.
+ */
+function checkTimeZones(environment: CommandContext['environment']): CheckResult {
   const system = findSystemTzdata(environment);
-  const nodes = process.versions.tz ?? 'unknown';
-  const isSystems = system !== null && isNewerThanBundled(system);
-  const used = isSystems ? system.version : nodes;
-  const others = isSystems
-    ? `from ${system.directory}; Node has ${nodes}`
+  const bundledVersion = process.versions.tz ?? 'unknown';
+  const usesSystemData = system !== null && isNewerThanBundled(system);
+  const used = usesSystemData ? system.version : bundledVersion;
+  const provenance = usesSystemData
+    ? `from ${system.directory}; Node has ${bundledVersion}`
     : `from Node; ${system === null ? 'the system has none' : `${system.directory} has ${system.version}`}`;
-  const words = `data of version ${used}, ${others}`;
+  const message = `data of version ${used}, ${provenance}`;
   const isOld = Number.parseInt(used, 10) < new Date().getUTCFullYear() - 1;
-  return finding('time zones', isOld ? 'warning' : 'ok', isOld ? `${words}: ${RENEW}` : words);
+  return checkResult('time zones', isOld ? 'warning' : 'ok', isOld ? `${message}: ${UPDATE_TZDATA_HINT}` : message);
 }
 
-async function checkPort(values: SettingValues): Promise<readonly Finding[]> {
+async function checkPort(values: SettingValues): Promise<readonly CheckResult[]> {
   const { httpHost: host, httpPort: port, httpBasePath: basePath } = values;
   const error = await tryToListen(host, port);
-  const where = urlOf(host, port, certificateOf(values) !== null);
-  if (error === null) return [finding('port', 'ok', port === 0 ? `any free port on ${host}` : `${where} is free`)];
-  const said = error.code === 'EADDRINUSE' ? await saidByNode(`${where}${basePath}`) : null;
-  if (said === null) return [finding('port', 'failed', listenProblem(error, host, port), EXIT.usage)];
+  const where = formatHttpUrl(host, port, certificateFilesOf(values) !== null);
+  if (error === null) return [checkResult('port', 'ok', port === 0 ? `any free port on ${host}` : `${where} is free`)];
+  const nodeWarnings = error.code === 'EADDRINUSE' ? await fetchNodeWarnings(`${where}${basePath}`) : null;
+  if (nodeWarnings === null) return [checkResult('port', 'failed', describeListenError(error, host, port), EXIT.usage)];
   return [
-    finding('port', 'warning', `an xcron node is already running at ${where}`),
-    ...said.map((words) => finding('that node', 'warning', words)),
+    checkResult('port', 'warning', `an xcron node is already running at ${where}`),
+    ...nodeWarnings.map((message) => checkResult('that node', 'warning', message)),
   ];
 }
 
-/** Problems and warnings that the node at this address reports; null if there is no node. /readyz needs no token. */
-async function saidByNode(url: string): Promise<readonly string[] | null> {
+/**
+ * Fetches the errors and warnings that a node reports at /readyz, which needs no token. Returns null if no node runs at
+ * this URL.
+ */
+async function fetchNodeWarnings(url: string): Promise<readonly string[] | null> {
   try {
-    const response = await fetch(`${url}/readyz`, { signal: AbortSignal.timeout(ANSWER_MS_MAX), redirect: 'manual' });
+    const response = await fetch(`${url}/readyz`, {
+      signal: AbortSignal.timeout(READYZ_TIMEOUT_MS),
+      redirect: 'manual',
+    });
     const { ready, reason, warnings } = (await response.json()) as Partial<NodeHealth>;
     if (typeof ready !== 'boolean') return null;
     return [...(typeof reason === 'string' ? [reason] : []), ...(Array.isArray(warnings) ? warnings.map(String) : [])];

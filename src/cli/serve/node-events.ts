@@ -4,45 +4,54 @@ import type { NatsEvents } from '../../node/start-node.ts';
 import type { ClusterOperation } from '../../tasks/operation.ts';
 import type { Outage } from '../../tasks/outage.ts';
 import { formatDownTargets, formatRecoveredTargets } from '../../tasks/target-notice.ts';
-import { createOnce } from './node-log.ts';
-import { isFull, storageTrouble } from './storage-failure.ts';
+import { createLogOnce } from './node-log.ts';
+import { diagnoseStorageError, isDiskFullError } from './storage-failure.ts';
 
-/** Logs what happens in a node. */
+/** Writes the events of a node to the process log. */
 
-/** Called when a bug was noticed, after which nothing that this node says can be trusted. */
-type Broken = (error: Error) => void;
+/** Called when an invariant is violated. The node cannot be trusted after that. */
+type InvariantViolationHandler = (error: Error) => void;
 
-export function natsEvents(log: Logger, servers: readonly string[], broken: Broken): NatsEvents {
-  const oncePerCause = createOnce();
+export function createNatsEventLogger(
+  log: Logger,
+  servers: readonly string[],
+  onInvariantViolation: InvariantViolationHandler,
+): NatsEvents {
+  const logOnce = createLogOnce();
   return {
     connected(server, narrow) {
       log.info({ server }, 'connected to NATS');
       if (narrow !== null) log.warn({ server }, narrow);
     },
     disconnected: (why) => log.warn({ why, servers }, 'no connection to a NATS server: other nodes cannot be reached'),
-    refused: (what) =>
-      oncePerCause(what, () => log.error({ what }, 'the NATS server does not permit this node to do that')),
+    refused: (what) => logOnce(what, () => log.error({ what }, 'the NATS server does not permit this node to do that')),
     permitted: (what) => log.info({ what }, 'the NATS server permits this node to do that now'),
     dropped: (from, cause) =>
-      oncePerCause(`${from} ${cause}`, () =>
-        log.warn({ from, cause }, 'dropped an invalid message from NATS; logged once'),
-      ),
+      logOnce(`${from} ${cause}`, () => log.warn({ from, cause }, 'dropped an invalid message from NATS; logged once')),
     duplicateProcess: () =>
-      oncePerCause('other process', () => log.warn(`another process ${WAS_STARTED}. ${ONE_EACH}`)),
-    failed: broken,
+      logOnce('other process', () => log.warn(`another process ${DUPLICATE_STARTED_MESSAGE}. ${UNIQUE_NODE_HINT}`)),
+    failed: onInvariantViolation,
   };
 }
 
-/** Why a node has to start anew, though its process can go on. */
-export interface StartingAnew {
-  /** The disk is full, so the node has stopped writing. It can start once there is space, if `mayRestart` then allows it. */
-  readonly full: (mayRestart: () => boolean) => void;
-  /** Another process has run as this node, and has ended. */
-  readonly outrun: () => void;
+/** Callbacks for the conditions in which the node must restart inside the running process. */
+export interface RestartHooks {
+  /**
+   * The disk is full, and the node has stopped writing. It can restart once there is free space, if `mayRestart` still
+   * allows it then.
+   */
+  readonly onDiskFull: (mayRestart: () => boolean) => void;
+  /** A duplicate process has run as this node, and has exited. */
+  readonly onFenced: () => void;
 }
 
-export function nodeEvents(log: Logger, dataDir: string, broken: Broken, { full, outrun }: StartingAnew): NodeEvents {
-  const oncePerCause = createOnce();
+export function createNodeEventLogger(
+  log: Logger,
+  dataDir: string,
+  onInvariantViolation: InvariantViolationHandler,
+  { onDiskFull, onFenced }: RestartHooks,
+): NodeEvents {
+  const logOnce = createLogOnce();
   let mayRestart = true;
   return {
     healthChanged({ state, ready, reason }) {
@@ -100,23 +109,28 @@ export function nodeEvents(log: Logger, dataDir: string, broken: Broken, { full,
         fires_as: firesAs,
         is_now: isNow,
       }));
-      log.warn({ tasks: misparsed, first }, MISREAD);
+      log.warn({ tasks: misparsed, first }, MISREAD_SCHEDULES_MESSAGE);
     },
-    ...operationLog(log),
+    ...createOperationLogger(log),
     joinRejected: (nodeId, reason) =>
-      oncePerCause(`${nodeId} ${reason}`, () =>
+      logOnce(`${nodeId} ${reason}`, () =>
         log.warn({ empty_node: nodeId, reason }, 'a new node cannot be added now; logged once'),
       ),
     duplicateProcessDetected(isRunning) {
-      log.error(`another process ${isRunning ? RUNS : HAS_RUN}. ${ONE_EACH}`);
-      if (!isRunning) outrun();
+      log.error(
+        `another process ${isRunning ? DUPLICATE_RUNNING_MESSAGE : DUPLICATE_EXITED_MESSAGE}. ${UNIQUE_NODE_HINT}`,
+      );
+      if (!isRunning) onFenced();
     },
     fencingFailed() {
       mayRestart = false;
-      log.error({ remedy: 'Repair the disk and empty the data directory: the node then joins again.' }, FENCING_FAILED);
+      log.error(
+        { remedy: 'Repair the disk and empty the data directory: the node then joins again.' },
+        FENCING_FAILED_MESSAGE,
+      );
     },
     messageDropped: (from, cause) =>
-      oncePerCause(`${from} ${cause}`, () =>
+      logOnce(`${from} ${cause}`, () =>
         log.warn({ from, cause }, 'dropped an impossible message from another node; logged once'),
       ),
     compactionPostponed: (error) =>
@@ -144,46 +158,48 @@ export function nodeEvents(log: Logger, dataDir: string, broken: Broken, { full,
         'every copy of the state on this disk is damaged: the state is fetched from another member, and this node stays a member',
       ),
     failed(kind, error) {
-      if (kind === 'invariant') broken(error);
+      if (kind === 'invariant') onInvariantViolation(error);
       else {
-        const otherwise = storageTrouble(error, dataDir)?.remedy ?? 'Repair the disk, and start again.';
-        const remedy = isFull(error) ? 'Free some disk space.' : otherwise;
+        const storageRemedy = diagnoseStorageError(error, dataDir)?.remedy ?? 'Repair the disk, and start again.';
+        const remedy = isDiskFullError(error) ? 'Free some disk space.' : storageRemedy;
         log.error(
           { error: error.message, remedy },
-          isFull(error)
+          isDiskFullError(error)
             ? 'the disk failed, because it is full: writes are refused, and the node starts again by itself once there is room'
             : 'the disk failed: writes are refused until it is repaired and the node restarted',
         );
-        if (isFull(error)) full(() => mayRestart);
+        if (isDiskFullError(error)) onDiskFull(() => mayRestart);
       }
     },
   };
 }
 
-const ONE_EACH = 'Each machine needs a --node-id and a data directory of its own';
-const WAS_STARTED = 'was started as this node, on a copy of its data directory, and was told that this one runs';
-const RUNS =
+const UNIQUE_NODE_HINT = 'Each machine needs a --node-id and a data directory of its own';
+const DUPLICATE_STARTED_MESSAGE =
+  'was started as this node, on a copy of its data directory, and was told that this one runs';
+const DUPLICATE_RUNNING_MESSAGE =
   'runs as this node, on a copy of its data directory, and the others listen to that one: this one waits until it ends';
-const HAS_RUN =
+const DUPLICATE_EXITED_MESSAGE =
   'has run as this node, on a copy of its data directory, or this directory is an older copy: the node starts anew, and has no vote ' +
   'until it has caught up';
-const FENCING_FAILED =
+const FENCING_FAILED_MESSAGE =
   'this data directory is a stale copy, and the disk failed before the node could record that: the node does not restart. ' +
   'Do not start it on this directory, because its vote could lose committed writes';
-const MISREAD = 'an earlier version misread the schedules of some tasks; they keep those times until you update them';
+const MISREAD_SCHEDULES_MESSAGE =
+  'an earlier version misread the schedules of some tasks; they keep those times until you update them';
 
 /**
- * Logs the operations on the cluster, their outcomes and the resulting members. The leader logs them, or the single
- * node that the operation was about.
+ * Logs admin operations, their outcomes and the resulting membership changes. They are logged by the leader, or by the
+ * node that a node-level operation applies to.
  */
-export function operationLog(
+export function createOperationLogger(
   log: Logger,
 ): Pick<NodeEvents, 'operationStarted' | 'operationFinished' | 'memberAdmitted' | 'membersChanged'> {
   return {
     operationStarted: ({ operation, by }) =>
-      log.info(fieldsOf(operation, by), 'an operator requested an operation; it is in the audit log'),
+      log.info(toLogFields(operation, by), 'an operator requested an operation; it is in the audit log'),
     operationFinished({ operation, by, end }) {
-      const fields = { ...fieldsOf(operation, by), outcome: end.kind };
+      const fields = { ...toLogFields(operation, by), outcome: end.kind };
       if (end.kind === 'done') log.info(fields, 'the requested operation is done');
       else if (end.kind === 'refused')
         log.warn({ ...fields, reason: end.reason }, 'the requested operation was refused');
@@ -199,5 +215,5 @@ export function operationLog(
   };
 }
 
-/** The details are nested, because `node_id` at the top level is the node that logs. */
-const fieldsOf = ({ type: operation, ...details }: ClusterOperation, by: string) => ({ operation, details, by });
+/** The details are nested, because the top-level `node_id` identifies the node that writes the log. */
+const toLogFields = ({ type: operation, ...details }: ClusterOperation, by: string) => ({ operation, details, by });

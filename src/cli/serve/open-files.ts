@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { BASE_IN_FLIGHT, DEFAULT_IN_FLIGHT } from '../../node/limits.ts';
 
-/** File descriptors that callbacks leave to API clients, workers, NATS and the data directory. */
+/** File descriptors reserved for API clients, workers, NATS and the data directory, which callbacks must not use. */
 const RESERVED_FILES = 2_048;
 /** Each slot has one connection in use, and the pool keeps at most one idle connection per slot. */
 const FILES_PER_SLOT = 2;

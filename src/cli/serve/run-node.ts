@@ -8,102 +8,109 @@ import { InvariantBroken } from '../../invariant.ts';
 import type { Prewarmed } from '../../node/begun-ahead.ts';
 import { NewerEntryError } from '../../node/log/applying.ts';
 import { EXIT, type ExitCode } from '../action.ts';
-import { endProcess, endWhateverIsOpen, stopAsked } from '../end-process.ts';
+import { exitImmediately, scheduleForcedExit, waitForStopSignal } from '../end-process.ts';
 import type { Terminal } from '../terminal.ts';
-import { type Manifest, readManifest } from '../version.ts';
-import { assemble } from './assembling.ts';
+import { type PackageManifest, readPackageManifest } from '../version.ts';
+import { composeNode } from './assembling.ts';
 import type { PeeringSettings } from './configuration.ts';
-import { certificateOf, isLoopbackHost } from './configuration-rules.ts';
-import { listenProblem, reachableUrl, tryToListen, urlOf } from './listening.ts';
-import { createLog } from './node-log.ts';
+import { certificateFilesOf, isLoopbackHost } from './configuration-rules.ts';
+import { describeListenError, formatHttpUrl, localClientUrl, tryToListen } from './listening.ts';
+import { createProcessLogger } from './node-log.ts';
 import type { SettingValues } from './settings.ts';
-import { sayStorageTrouble, storageTrouble, waitForRoom } from './storage-failure.ts';
-
-/** How long a start may go on after a signal to stop. */
-const STOPPED_START_MS = 3_000;
+import { diagnoseStorageError, printStorageDiagnosis, waitForDiskSpace } from './storage-failure.ts';
 
 /**
- * Runs a node until it is told to stop. At the stop, the node first finishes its callbacks while /readyz reports this,
- * and then the port is closed.
+ * The lifecycle of the `xcron serve` process: signal handling, startup, graceful shutdown, and in-process restarts
+ * after a full disk or after the node was fenced.
  */
-export async function runNode(...about: Parameters<typeof run>): Promise<ExitCode> {
-  const code = await run(...about);
-  endWhateverIsOpen(code);
+
+/** How long startup may continue after a stop signal before the process exits. */
+const STARTUP_STOP_GRACE_MS = 3_000;
+
+/**
+ * Runs a node until a stop signal arrives. During graceful shutdown, the node first finishes its in-flight callbacks,
+ * which /readyz reports, and then closes the port.
+ */
+export async function runNode(...args: Parameters<typeof runWithRestarts>): Promise<ExitCode> {
+  const code = await runWithRestarts(...args);
+  scheduleForcedExit(code);
   return code;
 }
 
-async function run(
+async function runWithRestarts(
   values: SettingValues,
   peering: PeeringSettings | null,
   terminal: Terminal,
-  begun: Prewarmed,
-  /** How often a node whose disk is full looks for room. */
-  lookEveryMs?: number,
+  prewarmed: Prewarmed,
+  /** How often a node with a full disk polls for free space. */
+  diskPollIntervalMs?: number,
 ): Promise<ExitCode> {
-  const log = createLog(values.logLevel, values.nodeId, terminal);
-  endOnBug(log);
-  // This comes before signals are handled, because it waits for as long as nobody writes to a pipe.
-  const files = certificateOf(values);
+  const log = createProcessLogger(values.logLevel, values.nodeId, terminal);
+  exitOnUncaughtError(log);
+  // Read the certificate before installing the signal handlers: reading from a pipe blocks until a writer appears.
+  const files = certificateFilesOf(values);
   const certificate = files === null ? null : readCertificate(files);
   if (certificate?.ok === false) {
     terminal.err(`xcron: the certificate for HTTPS cannot be used: ${certificate.error}`);
     return EXIT.usage;
   }
-  const endNow = (why: string): never => {
-    log.warn(`${why}: ending immediately; everything acknowledged is on disk`);
-    endProcess(EXIT.done);
+  const exitNow = (reason: string): never => {
+    log.warn(`${reason}: ending immediately; everything acknowledged is on disk`);
+    exitImmediately(EXIT.done);
   };
-  // Signals are handled from here on, so that a stop during the start also closes everything in order.
-  const stopping = stopAsked(() => endNow('told to stop a second time'));
+  // Handle signals from here on, so that a stop during startup also shuts down gracefully.
+  const stopSignal = waitForStopSignal(() => exitNow('told to stop a second time'));
   let isStarting = true;
-  void stopping
-    .then(() => pause(STOPPED_START_MS, undefined, { ref: false }))
-    .then(() => isStarting && endNow('told to stop during a start that takes long'));
-  const sayListenProblem = (error: NodeJS.ErrnoException): ExitCode => {
-    terminal.err(`xcron: ${listenProblem(error, values.httpHost, values.httpPort)}`);
+  void stopSignal
+    .then(() => pause(STARTUP_STOP_GRACE_MS, undefined, { ref: false }))
+    .then(() => isStarting && exitNow('told to stop during a start that takes long'));
+  const printListenError = (error: NodeJS.ErrnoException): ExitCode => {
+    terminal.err(`xcron: ${describeListenError(error, values.httpHost, values.httpPort)}`);
     return EXIT.usage;
   };
-  // The port is checked before the data directory is opened. A node that cannot be reached must not become leader, not
-  // even briefly, and must not hold the lock.
-  const taken = await tryToListen(values.httpHost, values.httpPort);
-  if (taken !== null) return sayListenProblem(taken);
-  const manifest = readManifest();
-  for (let [starts, port] = [1, values.httpPort]; ; starts += 1) {
+  // Check the port before opening the data directory. An unreachable node must not become leader, not even briefly, and
+  // must not hold the directory lock.
+  const listenError = await tryToListen(values.httpHost, values.httpPort);
+  if (listenError !== null) return printListenError(listenError);
+  const manifest = readPackageManifest();
+  for (let [startCount, port] = [1, values.httpPort]; ; startCount += 1) {
     isStarting = true;
-    const anew = Promise.withResolvers<void>();
-    const full = (mayRestart: () => boolean): void =>
-      void waitForRoom(values.dataDir, log, mayRestart, lookEveryMs).then((restarts) => restarts && anew.resolve());
-    let opened: Awaited<ReturnType<typeof assemble>>;
+    const restartRequested = Promise.withResolvers<void>();
+    const onDiskFull = (mayRestart: () => boolean): void =>
+      void waitForDiskSpace(values.dataDir, log, mayRestart, diskPollIntervalMs).then(
+        (shouldRestart) => shouldRestart && restartRequested.resolve(),
+      );
+    let opened: Awaited<ReturnType<typeof composeNode>>;
     try {
-      opened = await assemble({
+      opened = await composeNode({
         values: { ...values, httpPort: port },
         peering,
         certificate: certificate?.value ?? null,
         log,
         manifest,
-        begun: starts === 1 ? begun : undefined,
+        prewarmed: startCount === 1 ? prewarmed : undefined,
         environment: process.env,
-        broken: (error) => endBroken(log, error),
-        startingAnew: { full, outrun: anew.resolve },
+        onInvariantViolation: (error) => exitOnInvariantViolation(log, error),
+        restartHooks: { onDiskFull, onFenced: restartRequested.resolve },
       });
     } catch (error) {
-      const trouble = storageTrouble(error, values.dataDir);
-      if (trouble !== null) return sayStorageTrouble(terminal, trouble);
-      if (error instanceof InvariantBroken) return endBroken(log, error);
+      const storageError = diagnoseStorageError(error, values.dataDir);
+      if (storageError !== null) return printStorageDiagnosis(terminal, storageError);
+      if (error instanceof InvariantBroken) return exitOnInvariantViolation(log, error);
       throw error;
     }
-    if (!opened.ok) return sayListenProblem(opened.error);
+    if (!opened.ok) return printListenError(opened.error);
     isStarting = false;
     const { node, bound, stop } = opened.value;
     port = bound.port;
-    if (starts === 1) for (const line of firstSteps(bound, values, manifest)) terminal.out(line);
-    // Otherwise Node writes the compile cache at the end of the process. A killed process never gets there, and the next
-    // start would have to compile everything again.
+    if (startCount === 1) for (const line of formatStartupBanner(bound, values, manifest)) terminal.out(line);
+    // By default Node writes the compile cache on exit. A killed process never does, so the next start would have to
+    // recompile everything.
     flushCompileCache();
-    // This keeps what a burst makes out of V8's old generation (0005). It comes last, because cached code is only taken
-    // with the flags that it was compiled with.
+    // Keeps the objects allocated during a burst out of V8's old generation (decision 0005). It is set last, because V8
+    // only accepts cached code under the flags that it was compiled with.
     setFlagsFromString('--no-allocation-site-pretenuring');
-    const signal = await Promise.race([stopping, anew.promise]);
+    const signal = await Promise.race([stopSignal, restartRequested.promise]);
     const code = node.health().state === 'storageFailed' ? EXIT.storage : EXIT.done;
     if (signal !== undefined) log.info({ signal }, 'stopping');
     await stop();
@@ -113,43 +120,46 @@ async function run(
   }
 }
 
-/** Ends the process immediately: a node whose state cannot be trusted must not continue (exit code 70). */
-function endBroken(log: Logger, error: Error): never {
+/** Exits immediately (exit code 70), because a node whose state cannot be trusted must not continue. */
+function exitOnInvariantViolation(log: Logger, error: Error): never {
   if (error instanceof NewerEntryError) {
     log.error({ error: error.message }, 'the cluster runs a newer version than this node: the node ends');
-    endProcess(EXIT.storage);
+    exitImmediately(EXIT.storage);
   }
   const invariant = error instanceof InvariantBroken ? error.invariant : 'none';
   log.error({ invariant, error: error.message, stack: error.stack ?? '' }, 'an invariant is broken: the node ends');
-  endProcess(EXIT.invariantBroken);
+  exitImmediately(EXIT.invariantBroken);
 }
 
-/** An uncaught error is a bug, and nobody knows what it left half done. */
-function endOnBug(log: Logger): void {
-  const end = (error: unknown): void => {
-    endBroken(log, error instanceof Error ? error : new Error(String(error)));
+/** Exits on any uncaught error. Such an error is a bug, and may have left the state inconsistent. */
+function exitOnUncaughtError(log: Logger): void {
+  const onUncaught = (error: unknown): void => {
+    exitOnInvariantViolation(log, error instanceof Error ? error : new Error(String(error)));
   };
-  process.on('uncaughtException', end);
-  process.on('unhandledRejection', end);
+  process.on('uncaughtException', onUncaught);
+  process.on('unhandledRejection', onUncaught);
 }
 
 const LISTEN_URL = 'http://127.0.0.1:9000/';
 
-/** First steps for a new user: the node's address, its data directory, and a first task to paste. */
-function firstSteps(
-  at: { readonly host: string; readonly port: number },
+/**
+ * Returns the startup banner for a new user: the node's address, its data directory, and a command that creates a first
+ * task.
+ */
+function formatStartupBanner(
+  address: { readonly host: string; readonly port: number },
   values: SettingValues,
-  manifest: Manifest,
+  manifest: PackageManifest,
 ): readonly string[] {
-  const isSecure = certificateOf(values) !== null;
-  const url = `${reachableUrl(at, isSecure)}${values.httpBasePath}`;
+  const isSecure = certificateFilesOf(values) !== null;
+  const url = `${localClientUrl(address, isSecure)}${values.httpBasePath}`;
   const command = manifest.isClone ? 'npx --no -- xcron' : 'xcron';
-  // If other machines can reach the node, its guard refuses callbacks to loopback addresses.
+  // If other machines can reach the node, its SSRF guard blocks callbacks to loopback addresses.
   const mayCallLoopback = isLoopbackHost(values.httpHost);
   const callback = mayCallLoopback ? LISTEN_URL : 'https://example.com/';
   const token = values.apiToken === null ? '' : ` -H "authorization: Bearer $XCRON_API_TOKEN"`;
   return [
-    `xcron ${manifest.version}: node ${values.nodeId} listens on ${urlOf(at.host, at.port, isSecure)}${values.httpBasePath}`,
+    `xcron ${manifest.version}: node ${values.nodeId} listens on ${formatHttpUrl(address.host, address.port, isSecure)}${values.httpBasePath}`,
     `data in ${resolve(values.dataDir)}`,
     `dashboard at ${url}/`,
     `A first task, in ten seconds${mayCallLoopback ? ` (run "${command} listen" in a second terminal to see it arrive)` : ''}:`,

@@ -17,71 +17,74 @@ import { findZone } from '../../schedule/time-zone.ts';
 import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
 import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../tasks/fields/choices.ts';
 import { normalizeUrl } from '../../tasks/typed-url.ts';
-import { strayText } from '../spelling.ts';
-import { isWildcard } from './listening.ts';
+import { findStrayText } from '../spelling.ts';
+import { isWildcardHost } from './listening.ts';
 
-/** The form of a setting's text. Flags, the environment and the file all give texts. */
-interface Kind<T> {
+/**
+ * The syntax of a setting's value, with its parser. Flags, environment variables and the configuration file all provide
+ * strings.
+ */
+interface SettingType<T> {
   readonly placeholder: string;
-  /** Completes the sentence "allowed: …". */
+  /** Describes the valid values. Completes the sentence "allowed: …" in error messages. */
   readonly allowed: string;
-  /** Null if the text is not allowed. */
+  /** Parses a value. Returns null if it is invalid. */
   readonly read: (text: string) => T | null;
-  /** One item of a list. */
-  readonly item?: Kind<string>;
-  /** The cause, if there is more to say than what is allowed. */
-  readonly why?: (text: string) => string | null;
+  /** The type of each item, if the setting is a list. */
+  readonly item?: SettingType<string>;
+  /** Returns a specific reason why a value is invalid, or null if `allowed` is explanation enough. */
+  readonly explainError?: (text: string) => string | null;
 }
 
-interface Setting<T> extends Kind<T> {
+interface Setting<T> extends SettingType<T> {
   readonly fallback: T;
   readonly help: string;
   /**
-   * The value is never shown (I11), and it cannot be given as a flag, because everyone on the machine can see a command
-   * line.
+   * Marks a secret. Its value is never printed (I11), and it cannot be given as a flag, because command lines are
+   * visible to all users of the machine.
    */
   readonly secret?: true;
 }
 
-const kind = <T>(placeholder: string, allowed: string, read: Kind<T>['read']): Kind<T> => ({
+const defineType = <T>(placeholder: string, allowed: string, read: SettingType<T>['read']): SettingType<T> => ({
   placeholder,
   allowed,
   read,
 });
 
-const text = (placeholder: string, allowed: string, isAllowed: (given: string) => boolean): Kind<string> =>
-  kind(placeholder, allowed, (given) => (isAllowed(given) ? given : null));
+const stringType = (placeholder: string, allowed: string, isAllowed: (input: string) => boolean): SettingType<string> =>
+  defineType(placeholder, allowed, (input) => (isAllowed(input) ? input : null));
 
-const wholeNumber = (placeholder: string, min: number, max: number, note = ''): Kind<number> =>
-  kind(placeholder, `a whole number from ${min} to ${max}${note}`, (given) =>
-    /^\d{1,15}$/.test(given) && Number(given) >= min && Number(given) <= max ? Number(given) : null,
+const wholeNumber = (placeholder: string, min: number, max: number, note = ''): SettingType<number> =>
+  defineType(placeholder, `a whole number from ${min} to ${max}${note}`, (input) =>
+    /^\d{1,15}$/.test(input) && Number(input) >= min && Number(input) <= max ? Number(input) : null,
   );
 
-const yesOrNo = kind('true|false', 'true or false', (given) =>
-  /^(?:true|false)$/i.test(given) ? given.toLowerCase() === 'true' : null,
+const booleanType = defineType('true|false', 'true or false', (input) =>
+  /^(?:true|false)$/i.test(input) ? input.toLowerCase() === 'true' : null,
 );
 
-const oneOf = <const T extends string>(values: readonly T[]): Kind<T> =>
-  kind('NAME', values.join(', '), (given) => values.find((value) => value === given.toLowerCase()) ?? null);
+const oneOf = <const T extends string>(values: readonly T[]): SettingType<T> =>
+  defineType('NAME', values.join(', '), (input) => values.find((value) => value === input.toLowerCase()) ?? null);
 
-/** Durations are written as in the API. */
-const durationUpTo = (maxMs: number): Kind<number> =>
-  kind('DURATION', `0s to ${printDuration(maxMs)}, such as 500ms or 2s`, (given) => {
-    const ms = parseDuration(given);
+/** A duration in the same syntax as in the API. */
+const durationUpTo = (maxMs: number): SettingType<number> =>
+  defineType('DURATION', `0s to ${printDuration(maxMs)}, such as 500ms or 2s`, (input) => {
+    const ms = parseDuration(input);
     return ms !== null && ms <= maxMs ? ms : null;
   });
 
-function listOf(itemsMax: number, item: Kind<string>): Kind<readonly string[]> {
+function listOf(itemsMax: number, item: SettingType<string>): SettingType<readonly string[]> {
   const allowed = `up to ${itemsMax} of: ${item.allowed}; separated by commas`;
-  const read = (given: string): readonly string[] | null => {
-    const items = itemsOf(given);
+  const read = (input: string): readonly string[] | null => {
+    const items = splitList(input);
     return items.length <= itemsMax && items.every((one) => item.read(one) !== null) ? items : null;
   };
-  return { ...kind(`${item.placeholder},…`, allowed, read), item };
+  return { ...defineType(`${item.placeholder},…`, allowed, read), item };
 }
 
-export const itemsOf = (given: string): readonly string[] =>
-  given.trim() === '' ? [] : given.split(',').map((item) => item.trim());
+export const splitList = (input: string): readonly string[] =>
+  input.trim() === '' ? [] : input.split(',').map((item) => item.trim());
 
 const PORT_MAX = 65_535;
 const PEERS_MAX = 7;
@@ -92,128 +95,137 @@ const PATH_CHARS_MAX = 4_096;
 const TOKEN_CHARS_MAX = 512;
 const USER_CHARS_MAX = 256;
 
-/** `all` is not allowed, because it stands for every node in NATS subjects. */
-const nodeName = text(
+/** The name `all` is reserved, because it addresses every node in NATS subjects. */
+const nodeName = stringType(
   'ID',
   '1 to 32 of a-z, 0-9 and "-", but not "all"',
-  (given) => /^[a-z0-9-]{1,32}$/.test(given) && given !== 'all',
+  (input) => /^[a-z0-9-]{1,32}$/.test(input) && input !== 'all',
 );
 
-/** The name is one token of the NATS subjects. */
-const clusterName = text('NAME', '1 to 32 of a-z, 0-9 and "-"', (given) => /^[a-z0-9-]{1,32}$/.test(given));
+/** The cluster name must be valid as one token of a NATS subject. */
+const clusterName = stringType('NAME', '1 to 32 of a-z, 0-9 and "-"', (input) => /^[a-z0-9-]{1,32}$/.test(input));
 
 const HOST_NAME =
   /^(?=.{1,253}$)[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?)*$/;
-const host = kind('ADDRESS', 'an IP address or a host name of this machine', (given) => {
-  const bare = given.replace(/^\[(.*)\]$/, '$1');
-  if (isIP(bare) !== 0) return bare;
-  // Without this check, a wrong IPv4 address such as 127.0.0.256 would be looked up as a name.
-  return HOST_NAME.test(given) && !/^[\d.]+$/.test(given) ? given : null;
+const host = defineType('ADDRESS', 'an IP address or a host name of this machine', (input) => {
+  const unbracketed = input.replace(/^\[(.*)\]$/, '$1');
+  if (isIP(unbracketed) !== 0) return unbracketed;
+  // Without this check, an invalid IPv4 address such as 127.0.0.256 would be resolved as a host name.
+  return HOST_NAME.test(input) && !/^[\d.]+$/.test(input) ? input : null;
 });
 
-const basePath = text('PATH', 'empty, or a path such as /scheduler without a slash at the end', (given) =>
-  /^(?:\/[A-Za-z0-9._~-]+){0,8}$/.test(given),
+const basePath = stringType('PATH', 'empty, or a path such as /scheduler without a slash at the end', (input) =>
+  /^(?:\/[A-Za-z0-9._~-]+){0,8}$/.test(input),
 );
 
-const isUrl = (given: string): boolean =>
-  URL.canParse(given) && strayText(given) === null && given.length <= HTTP_URL_CHARS_MAX;
+const isUrl = (input: string): boolean =>
+  URL.canParse(input) && findStrayText(input) === null && input.length <= HTTP_URL_CHARS_MAX;
 
 /**
- * The URL that other nodes are told. They accept no longer one. A wildcard address is refused, because a client that
- * connects to it reaches its own machine.
+ * The URL that the node advertises to other nodes, which enforce the same length limit. A wildcard address is rejected,
+ * because a client that connects to it reaches its own machine.
  */
-const httpUrl = text(
+const httpUrl = stringType(
   'URL',
   `a URL such as http://n1.example:8000 or https://example.com/scheduler, up to ${HTTP_URL_CHARS_MAX} characters; without user, query or fragment, ` +
     'without a slash at the end, and not 0.0.0.0 or [::]',
-  (given) => {
-    const [whole, path = ''] = /^https?:\/\/[^\s/\\?#@]+(\/.*)?$/.exec(given) ?? [];
-    return whole !== undefined && isUrl(given) && !isWildcard(new URL(given).hostname) && basePath.read(path) !== null;
+  (input) => {
+    const [match, path = ''] = /^https?:\/\/[^\s/\\?#@]+(\/.*)?$/.exec(input) ?? [];
+    return (
+      match !== undefined && isUrl(input) && !isWildcardHost(new URL(input).hostname) && basePath.read(path) !== null
+    );
   },
 );
 
-/** Its ends are checked as those of all settings, and what is inside as in requests. */
-const callbackUrl: Kind<string> = {
-  ...kind('URL', `an http or https URL without a user, up to ${HTTP_URL_CHARS_MAX} characters`, (given) => {
-    const typed = /^https?:\/\/[^\s@]+$/.test(given) && isUrl(given) ? normalizeUrl(given) : null;
-    return typed?.ok === true ? typed.value : null;
+/**
+ * A callback URL. Stray text around it is rejected as for all settings, and the URL itself is validated as in API
+ * requests.
+ */
+const callbackUrl: SettingType<string> = {
+  ...defineType('URL', `an http or https URL without a user, up to ${HTTP_URL_CHARS_MAX} characters`, (input) => {
+    const normalized = /^https?:\/\/[^\s@]+$/.test(input) && isUrl(input) ? normalizeUrl(input) : null;
+    return normalized?.ok === true ? normalized.value : null;
   }),
-  why(given) {
-    const typed = normalizeUrl(given);
-    return typed.ok ? null : typed.error;
+  explainError(input) {
+    const normalized = normalizeUrl(input);
+    return normalized.ok ? null : normalized.error;
   },
 };
 
 /**
- * User and password are refused, because they would be visible in the command line and in what the node reports about
- * its servers (I11).
+ * A NATS server URL. Credentials in it are rejected, because they would be visible on the command line and wherever the
+ * node reports its servers (I11).
  */
-const natsUrl = text(
+const natsUrl = stringType(
   'URL',
   'a URL such as nats://127.0.0.1:4222 or tls://nats.example:4222, without user and password',
-  (given) => {
-    const url = URL.parse(/^[a-z]+:\/\//.test(given) ? given : `nats://${given}`);
+  (input) => {
+    const url = URL.parse(/^[a-z]+:\/\//.test(input) ? input : `nats://${input}`);
     if (url === null || !/^(?:nats|tls):$/.test(url.protocol) || url.hostname === '') return false;
-    const more = [url.username, url.password, url.search, url.hash, url.pathname.replace(/^\/$/, '')];
-    return more.every((part) => part === '') && strayText(given) === null;
+    const extraParts = [url.username, url.password, url.search, url.hash, url.pathname.replace(/^\/$/, '')];
+    return extraParts.every((part) => part === '') && findStrayText(input) === null;
   },
 );
 
-const path = text(
+const path = stringType(
   'PATH',
   // In TOML, "C:\temp" contains a tab, and would create a directory with a tab in its name.
   'a path without control characters (in TOML, write a path with backslashes in single quotation marks)',
-  (given) => given.length > 0 && given.length <= PATH_CHARS_MAX && !/\p{Cc}/u.test(given),
+  (input) => input.length > 0 && input.length <= PATH_CHARS_MAX && !/\p{Cc}/u.test(input),
 );
 
-const timeZone = kind(
+const timeZone = defineType(
   'ZONE',
   'an IANA time zone such as UTC or Europe/Berlin',
-  (given) => findZone(given)?.name ?? null,
+  (input) => findZone(input)?.name ?? null,
 );
 
 /**
- * The characters that an Authorization header can carry. RFC 6750 §2.1 allows less, but a token that was made elsewhere
- * need not be base64.
+ * A string of the characters that an Authorization header can carry. RFC 6750 §2.1 allows fewer, but an externally
+ * generated token need not be base64.
  */
-const visible = (placeholder: string, charsMin: number, charsMax: number, note = ''): Kind<string> =>
-  text(
+const visibleAscii = (placeholder: string, charsMin: number, charsMax: number, note = ''): SettingType<string> =>
+  stringType(
     placeholder,
     `${charsMin} to ${charsMax} visible ASCII characters, no spaces${note}`,
-    (given) => /^[\x21-\x7e]+$/.test(given) && given.length >= charsMin && given.length <= charsMax,
+    (input) => /^[\x21-\x7e]+$/.test(input) && input.length >= charsMin && input.length <= charsMax,
   );
-const token = visible('TOKEN', 1, TOKEN_CHARS_MAX);
+const token = visibleAscii('TOKEN', 1, TOKEN_CHARS_MAX);
 /** At least 16 characters, so that the secret cannot be guessed (RFC 2104 §3 recommends the length of the hash). */
-const clusterSecret = visible('SECRET', 16, TOKEN_CHARS_MAX, '; we recommend 32 random ones');
+const clusterSecret = visibleAscii('SECRET', 16, TOKEN_CHARS_MAX, '; we recommend 32 random ones');
 
-const nkeySeed = text('SEED', 'the nkey seed of a user: SU and 56 characters of A-Z and 2-7', (given) =>
-  /^SU[A-Z2-7]{56}$/.test(given),
+const nkeySeed = stringType('SEED', 'the nkey seed of a user: SU and 56 characters of A-Z and 2-7', (input) =>
+  /^SU[A-Z2-7]{56}$/.test(input),
 );
 
-/** Uses the parser of the callback guard, so that the guard understands everything that is accepted here. */
-const cidr = text('CIDR', 'an address or CIDR such as 10.0.0.0/8 or fd00::/8', (given) => parseCidrs([given]).ok);
+/** Uses the parser of the SSRF guard, so that the guard understands every value that is accepted here. */
+const cidr = stringType('CIDR', 'an address or CIDR such as 10.0.0.0/8 or fd00::/8', (input) => parseCidrs([input]).ok);
 const cidrs = listOf(CIDRS_MAX, cidr);
 
-const proxyUrl = text(
+const proxyUrl = stringType(
   'URL',
   'the URL of an HTTP proxy, such as http://proxy.example:3128, without user and path',
-  (given) => /^http:\/\/[^\s/\\?#@]+\/?$/i.test(given) && isUrl(given),
+  (input) => /^http:\/\/[^\s/\\?#@]+\/?$/i.test(input) && isUrl(input),
 );
-const proxyLogin = text('USER:PASSWORD', 'a user and a password with a colon between them', (given) =>
-  /^[\x20-\x39\x3b-\x7e]+:[\x20-\x7e]*$/.test(given),
+const proxyLogin = stringType('USER:PASSWORD', 'a user and a password with a colon between them', (input) =>
+  /^[\x20-\x39\x3b-\x7e]+:[\x20-\x7e]*$/.test(input),
 );
 const PROXY_EXCEPTIONS_MAX = 256;
-const hostOrNetwork = text(
+const hostOrNetwork = stringType(
   'HOST',
   'a host name such as internal.example, an address, or a network such as 10.0.0.0/8',
-  (given) => parseCidrs([given]).ok || HOST_NAME.test(given.replace(/^\*?\./, '')),
+  (input) => parseCidrs([input]).ok || HOST_NAME.test(input.replace(/^\*?\./, '')),
 );
 
-const setting = <T>(allowed: Kind<T>, fallback: T, help: string): Setting<T> => ({ ...allowed, fallback, help });
-const optional = <T>(allowed: Kind<T>, help: string): Setting<T | null> => ({ ...allowed, fallback: null, help });
+const setting = <T>(allowed: SettingType<T>, fallback: T, help: string): Setting<T> => ({ ...allowed, fallback, help });
+const optional = <T>(allowed: SettingType<T>, help: string): Setting<T | null> => ({
+  ...allowed,
+  fallback: null,
+  help,
+});
 const file = (help: string): Setting<string | null> => optional(path, help);
-/** A secret `name` can also be given in a file, by the setting `nameFile`. */
-const secret = (allowed: Kind<string>, help: string): Setting<string | null> => ({
+/** Defines a secret setting. A secret `name` can also be read from a file, through the setting `nameFile`. */
+const secret = (allowed: SettingType<string>, help: string): Setting<string | null> => ({
   ...optional(allowed, help),
   secret: true,
 });
@@ -222,8 +234,8 @@ const NODE_ROLES = ['voter', 'worker'] as const;
 type NodeRole = (typeof NODE_ROLES)[number];
 
 /**
- * The table of all settings. Each row defines a flag, an environment variable, a key of xcron.toml, and a line of the
- * help, of --print-config and of the manual.
+ * The table of all settings. Each row defines a flag, an environment variable, a key of xcron.toml, and an entry in the
+ * help, in --print-config and in the documentation.
  */
 export const SETTINGS = {
   nodeId: setting(nodeName, 'n1', 'name of this node in its cluster'),
@@ -252,7 +264,7 @@ export const SETTINGS = {
     'NATS servers through which the nodes of a cluster communicate; without them, this node runs alone',
   ),
   natsEvents: setting(
-    yesOrNo,
+    booleanType,
     false,
     'publish events to xcron.CLUSTER.events.KIND while this node is the leader; set it alike on every node',
   ),
@@ -261,9 +273,9 @@ export const SETTINGS = {
     [],
     'nodes that form a new cluster, including this one; only used while the data directory is empty',
   ),
-  join: setting(yesOrNo, false, 'with an empty data directory: ask an existing cluster to add this node'),
+  join: setting(booleanType, false, 'with an empty data directory: ask an existing cluster to add this node'),
   role: setting<NodeRole>(oneOf(NODE_ROLES), 'voter', 'a worker sends callbacks and never votes'),
-  natsUser: optional(visible('NAME', 1, USER_CHARS_MAX), 'user name for the NATS server'),
+  natsUser: optional(visibleAscii('NAME', 1, USER_CHARS_MAX), 'user name for the NATS server'),
   natsPassword: secret(token, 'password of that user'),
   natsPasswordFile: file('file that holds that password'),
   natsToken: secret(token, 'token for the NATS server'),
@@ -299,7 +311,7 @@ export const SETTINGS = {
   apiToken: secret(token, 'bearer token that clients must send'),
   apiTokenFile: file('file that holds the API token'),
   insecureOpen: setting(
-    yesOrNo,
+    booleanType,
     false,
     'listen beyond loopback without an API token: everyone who reaches the port may do everything',
   ),
@@ -317,7 +329,7 @@ export const SETTINGS = {
     'directory with one file for each secret that tasks can sign callbacks with; changed files are read again',
   ),
   signature: optional(
-    text('NAME', 'the name of a secret', (given) => SECRET_NAME.test(given)),
+    stringType('NAME', 'the name of a secret', (input) => SECRET_NAME.test(input)),
     'name of the secret that signs the callbacks of tasks without a signature of their own; set it alike on every node',
   ),
   onFailureUrl: optional(
@@ -344,24 +356,26 @@ export const SETTINGS = {
 export type SettingName = keyof typeof SETTINGS;
 export type SettingValues = { readonly [Name in SettingName]: (typeof SETTINGS)[Name]['fallback'] };
 export const SETTING_NAMES = Object.keys(SETTINGS) as readonly SettingName[];
-/** The same table for code that treats all settings alike. */
-export const settingOf = (name: SettingName): Setting<unknown> => SETTINGS[name];
+/**
+ * Returns the definition of a setting without its specific value type, for code that handles all settings uniformly.
+ */
+export const getSetting = (name: SettingName): Setting<unknown> => SETTINGS[name];
 
-export const isSecret = (name: SettingName): boolean => settingOf(name).secret === true;
+export const isSecretSetting = (name: SettingName): boolean => getSetting(name).secret === true;
 
-const words = (name: SettingName): string => name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+const toSnakeCase = (name: SettingName): string => name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 
 /**
- * `httpPort` becomes `http_port` in the file, `XCRON_HTTP_PORT` in the environment and `--http-port` on the command
- * line.
+ * Returns the key of a setting in xcron.toml. `httpPort` is `http_port` in the file, `XCRON_HTTP_PORT` in the
+ * environment and `--http-port` on the command line.
  */
-export const fileKey = (name: SettingName): string => words(name);
-export const variableOf = (name: SettingName): string => `XCRON_${words(name).toUpperCase()}`;
-export const flagOf = (name: SettingName): string => `--${words(name).replaceAll('_', '-')}`;
+export const tomlKeyOf = (name: SettingName): string => toSnakeCase(name);
+export const envVariableOf = (name: SettingName): string => `XCRON_${toSnakeCase(name).toUpperCase()}`;
+export const cliFlagOf = (name: SettingName): string => `--${toSnakeCase(name).replaceAll('_', '-')}`;
 
-/** A value in words. Those in parentheses stand for nothing. */
-export function valueInWords(name: SettingName, value: unknown): string {
+/** Formats the value of a setting for display. Unset and empty values are shown as a placeholder in parentheses. */
+export function formatSettingValue(name: SettingName, value: unknown): string {
   if (value === null) return '(not set)';
   if (value === '' || (Array.isArray(value) && value.length === 0)) return '(none)';
-  return settingOf(name).placeholder === 'DURATION' ? printDuration(Number(value)) : String(value);
+  return getSetting(name).placeholder === 'DURATION' ? printDuration(Number(value)) : String(value);
 }

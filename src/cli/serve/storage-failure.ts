@@ -5,54 +5,58 @@ import type { Logger } from 'pino';
 import type { StorageRefused } from '../../node/maintenance.ts';
 import { shellWord } from '../../shell-word.ts';
 import { EXIT, type ExitCode } from '../action.ts';
-import { printable, type Terminal } from '../terminal.ts';
+import { type Terminal, toPrintable } from '../terminal.ts';
 
-export interface StorageTrouble {
+export interface StorageDiagnosis {
   readonly message: string;
-  /** The remedy, for the user. */
+  /** What the user should do about the error. */
   readonly remedy: string;
   /**
-   * The files are intact, but need another version of xcron or another machine. There is nothing to investigate, so one
-   * line is enough.
+   * The files are intact, but need another version of xcron or another platform. There is nothing to investigate, so
+   * the error is printed on one line.
    */
-  readonly isForeign?: true;
+  readonly isIncompatible?: true;
 }
 
 /**
- * Explains an error of the disk. Null for any other error, which is then a bug. The check goes by name and code,
- * because the error classes are loaded with better-sqlite3, and a command that fails early does not load that.
- * `dataDir` is the directory that the error is about.
+ * Explains a storage error and suggests a remedy. Returns null for any other error, which is then a bug. Errors are
+ * matched by name and code, because their classes load better-sqlite3, which a command that fails early never does.
+ * `dataDir` is the directory that the error concerns.
  */
-export function storageTrouble(error: unknown, dataDir?: string): StorageTrouble | null {
+export function diagnoseStorageError(error: unknown, dataDir?: string): StorageDiagnosis | null {
   if (!(error instanceof Error)) return null;
   const { message } = error;
-  const withRescue = (remedy: string): string =>
-    dataDir === undefined ? remedy : `${withPlace(remedy, dataDir)} ${rescueAdvice(dataDir)}`;
-  if (isFull(error)) return { message, remedy: 'Free some disk space, and start again.' };
-  if (isRefused(error)) {
-    const mayBeDamage = error.code === 'damaged' || (error.code === 'io' && !NO_ACCESS.test(codeOf(error.cause)));
-    const trouble = { message, remedy: mayBeDamage ? withRescue(error.remedy) : error.remedy };
-    const isForeign = error.code === 'unfit_binary' || /\bxcron\b.* wrote it|newer xcron/.test(error.remedy);
-    return isForeign ? { ...trouble, isForeign } : trouble;
+  const addRescueAdvice = (remedy: string): string =>
+    dataDir === undefined ? remedy : `${addDataDirFlag(remedy, dataDir)} ${formatRescueAdvice(dataDir)}`;
+  if (isDiskFullError(error)) return { message, remedy: 'Free some disk space, and start again.' };
+  if (isStorageRefused(error)) {
+    const mayBeCorruption =
+      error.code === 'damaged' || (error.code === 'io' && !ACCESS_ERROR_CODES.test(codeOf(error.cause)));
+    const diagnosis = { message, remedy: mayBeCorruption ? addRescueAdvice(error.remedy) : error.remedy };
+    const isIncompatible = error.code === 'unfit_binary' || /\bxcron\b.* wrote it|newer xcron/.test(error.remedy);
+    return isIncompatible ? { ...diagnosis, isIncompatible } : diagnosis;
   }
   const code = codeOf(error);
-  if (error.name !== 'StorageFailed' && !DISK_CODES.test(code)) return null;
-  if (NO_ACCESS.test(code)) return { message, remedy: 'Give this user access to the file, and start again.' };
+  if (error.name !== 'StorageFailed' && !DISK_ERROR_CODES.test(code)) return null;
+  if (ACCESS_ERROR_CODES.test(code)) return { message, remedy: 'Give this user access to the file, and start again.' };
   if (/^E[MN]FILE$/.test(code))
     return { message, remedy: 'Allow this process more open files (ulimit -n), and start again.' };
-  return { message, remedy: withRescue('Repair the disk, or give this user access to the files, and start again.') };
+  return {
+    message,
+    remedy: addRescueAdvice('Repair the disk, or give this user access to the files, and start again.'),
+  };
 }
 
-/** The last resort, if all other advice fails. */
-export const rescueAdvice = (dataDir: string): string =>
+/** Returns the last-resort advice to run `xcron store rescue`. */
+export const formatRescueAdvice = (dataDir: string): string =>
   `If nothing else helps: \`xcron store rescue FILE --data-dir ${shellWord(resolve(dataDir))}\` saves every undamaged task, and changes ` +
   'nothing in that directory.';
 
 /**
- * Adds the data directory to the commands in a remedy, because the store does not always know it. Without it, the
- * command would look into another directory.
+ * Adds `--data-dir` to the commands in a remedy, because the store does not always know the directory. Without the
+ * flag, the command would operate on a different directory.
  */
-export const withPlace = (remedy: string, dataDir: string): string =>
+export const addDataDirFlag = (remedy: string, dataDir: string): string =>
   remedy.replace(
     /([`'"])(xcron (?:store (?:check|truncate|rebuild)|verify-state)(?: --accept-loss)?)\1/g,
     (_, quote: string, command: string) => `${quote}${command} --data-dir ${shellWord(resolve(dataDir))}${quote}`,
@@ -61,43 +65,55 @@ export const withPlace = (remedy: string, dataDir: string): string =>
 const codeOf = (error: unknown): string =>
   error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : '';
 
-/** The path is wrong, or belongs to somebody else. Nothing in it is damaged, so there is nothing to rescue. */
-const NO_ACCESS = /^(?:EACCES|EPERM|ENOENT|EEXIST|ENOTDIR)$/;
-const DISK_CODES =
+/**
+ * Error codes for a wrong path or missing permissions. They do not indicate corruption, so there is nothing to rescue.
+ */
+const ACCESS_ERROR_CODES = /^(?:EACCES|EPERM|ENOENT|EEXIST|ENOTDIR)$/;
+const DISK_ERROR_CODES =
   /^(?:SQLITE_(?:FULL|IOERR|READONLY|CANTOPEN|CORRUPT|NOTADB)|ENOSPC|EIO|EROFS|EDQUOT|EACCES|EMFILE|ENFILE)/;
 
-const isRefused = (error: Error): error is StorageRefused => error.name === 'StorageRefused' && 'remedy' in error;
+const isStorageRefused = (error: Error): error is StorageRefused =>
+  error.name === 'StorageRefused' && 'remedy' in error;
 
-export function sayStorageTrouble(terminal: Terminal, { message, remedy, isForeign }: StorageTrouble): ExitCode {
-  const lines = isForeign === true ? [`${message}. ${remedy}`] : [message, remedy];
-  for (const line of [`xcron: ${lines[0]}`, ...lines.slice(1)]) terminal.err(printable(line));
+export function printStorageDiagnosis(
+  terminal: Terminal,
+  { message, remedy, isIncompatible }: StorageDiagnosis,
+): ExitCode {
+  const lines = isIncompatible === true ? [`${message}. ${remedy}`] : [message, remedy];
+  for (const line of [`xcron: ${lines[0]}`, ...lines.slice(1)]) terminal.err(toPrintable(line));
   return EXIT.storage;
 }
 
-/** Enough for a log to grow, so that a node does not start again for a few writes. Of a small disk, a tenth. */
-const ROOM_BYTES = 64 * 1_024 * 1_024;
-const ROOM_PART = 0.1;
-const LOOK_EVERY_MS = 30_000;
-const NONE = { bavail: 0, blocks: 1, bsize: 1 };
+/**
+ * The free space required for a restart, or a tenth of the disk if that is less. It lets the log grow, so that the node
+ * does not restart for only a few writes.
+ */
+const RESTART_FREE_BYTES = 64 * 1_024 * 1_024;
+const RESTART_FREE_FRACTION = 0.1;
+const DISK_POLL_INTERVAL_MS = 30_000;
+const NO_FREE_SPACE = { bavail: 0, blocks: 1, bsize: 1 };
 
-/** Whether a write failed only because there was no room. After any other failure, a person has to look at the disk. */
-export function isFull(error: unknown): boolean {
-  for (let one = error; one instanceof Error; one = one.cause)
-    if ('code' in one && /^(?:SQLITE_FULL|ENOSPC|EDQUOT)$/.test(String(one.code))) return true;
+/** Whether a write failed only because the disk is full. Any other disk failure requires an operator. */
+export function isDiskFullError(error: unknown): boolean {
+  for (let cause = error; cause instanceof Error; cause = cause.cause)
+    if ('code' in cause && /^(?:SQLITE_FULL|ENOSPC|EDQUOT)$/.test(String(cause.code))) return true;
   return false;
 }
 
-/** Resolves once the disk has free space again, to whether the node should restart. It does not keep the process alive. */
-export async function waitForRoom(
+/**
+ * Polls until the disk has free space again, and resolves to whether the node should restart. Does not keep the process
+ * alive.
+ */
+export async function waitForDiskSpace(
   directory: string,
   log: Logger,
   mayRestart: () => boolean,
-  lookEveryMs = LOOK_EVERY_MS,
+  pollIntervalMs = DISK_POLL_INTERVAL_MS,
 ): Promise<boolean> {
   for (;;) {
-    await pause(lookEveryMs, undefined, { ref: false });
-    const { bavail, blocks, bsize } = await statfs(directory).catch(() => NONE);
-    if (bavail * bsize >= Math.min(ROOM_BYTES, blocks * bsize * ROOM_PART)) break;
+    await pause(pollIntervalMs, undefined, { ref: false });
+    const { bavail, blocks, bsize } = await statfs(directory).catch(() => NO_FREE_SPACE);
+    if (bavail * bsize >= Math.min(RESTART_FREE_BYTES, blocks * bsize * RESTART_FREE_FRACTION)) break;
   }
   if (!mayRestart()) return false;
   log.info('the disk has room again: the node starts anew');

@@ -5,10 +5,10 @@ import { draftLegacyTask } from '../../http/requests/task-draft.ts';
 import type { SchedulerNode } from '../../node/api.ts';
 import { hasLegacyData, markLegacyMigrationPending } from '../../node/holds-node.ts';
 import type { CallbackRules } from '../../node/sending/callback-guard.ts';
-import type { TakingOver, TakingOverEvents } from '../../original/taking-over.ts';
+import type { LegacyMigration, MigrationEvents } from '../../original/taking-over.ts';
 import type { SettingValues } from './settings.ts';
 
-interface TakingOverOriginal {
+interface LegacyMigrationOptions {
   readonly node: SchedulerNode;
   readonly clock: Clock;
   readonly log: Logger;
@@ -16,42 +16,42 @@ interface TakingOverOriginal {
   readonly rules: CallbackRules;
 }
 
-export function expectOriginalIn(directory: string): void {
+export function prepareLegacyMigration(directory: string): void {
   try {
     markLegacyMigrationPending(directory);
   } catch {
-    // Nothing can be written here. The start of the node, which comes next, says that better.
+    // The directory is not writable. Node startup, which follows, reports this with a better message.
   }
 }
 
-/** Takes over the tasks that wait in the original xcron, if it has left its log in the data directory. */
-export async function takeOverOriginal(options: TakingOverOriginal): Promise<TakingOver | null> {
+/** Migrates the pending tasks of the original xcron, if its log is in the data directory. */
+export async function startLegacyMigration(options: LegacyMigrationOptions): Promise<LegacyMigration | null> {
   const { node, clock, log, values, rules } = options;
   const directory = resolve(values.dataDir);
   if (!hasLegacyData(directory)) return null;
-  const { takeOver } = await import('../../original/taking-over.ts');
+  const { startLegacyMigration: takeOver } = await import('../../original/taking-over.ts');
   const defaults = { timezone: values.defaultTimezone };
   const draft = (text: string, format: string) => draftLegacyTask(text, format, defaults, rules);
-  return takeOver({ node, directory, clock, draft, events: eventsIn(log) });
+  return takeOver({ node, directory, clock, draft, events: createMigrationEventLogger(log) });
 }
 
-/** How many tasks are named in the log. The file has more of them. */
-const NAMED_MAX = 5;
+/** The maximum number of unmigrated tasks that the process log names. The report file lists more. */
+const LOGGED_TASKS_MAX = 5;
 
-const eventsIn = (log: Logger): TakingOverEvents => ({
-  inUse: (pid) =>
+const createMigrationEventLogger = (log: Logger): MigrationEvents => ({
+  onDirectoryInUse: (pid) =>
     log.warn(
       { pid },
       'the original xcron still runs on this data directory: its tasks are taken over as soon as it is stopped',
     ),
-  takenOver({ created, existing, old, left, leftFirst, damage, list }) {
+  onMigrated({ created, existing, old, left, leftFirst, damage, list }) {
     log.info(
       { created, existing, older_than_7_days: old },
       'took over the tasks that waited in the original xcron; each has its old id as its key',
     );
     if (left > 0)
       log.warn(
-        { tasks: left, first: leftFirst.slice(0, NAMED_MAX), list },
+        { tasks: left, first: leftFirst.slice(0, LOGGED_TASKS_MAX), list },
         'some tasks of the original xcron were not taken over: create them again if you still need them',
       );
     if (damage !== null)
@@ -60,12 +60,12 @@ const eventsIn = (log: Logger): TakingOverEvents => ({
         'part of the log of the original xcron cannot be read, so tasks may be missing: put back raft.db and snapshots from a copy, write {} into the list, and start again',
       );
   },
-  leftAlone: (list) =>
+  onMigrationSkipped: (list) =>
     log.info(
       { list },
       'the tasks in raft.db of the original xcron are left alone, because this node was started here before it could take them over: if you still need them and have not created them again, write {} into the list, and start again',
     ),
-  failed: (why) =>
+  onError: (why) =>
     log.error(
       { why },
       'not all tasks of the original xcron could be taken over from its log raft.db: fix the problem that `why` names, and start again',

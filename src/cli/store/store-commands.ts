@@ -1,10 +1,10 @@
 import { type Command, Option } from 'commander';
-import type { Run } from '../action.ts';
-import { SETTINGS, variableOf } from '../serve/settings.ts';
+import type { ActionRunner } from '../action.ts';
+import { envVariableOf, SETTINGS } from '../serve/settings.ts';
 import type { RestoreFlags } from './store-backup.ts';
 import type { TruncateFlags } from './store-maintenance.ts';
 
-export function addStoreCommands(program: Command, run: Run): void {
+export function addStoreCommands(program: Command, run: ActionRunner): void {
   const store = program.command('store').description('check, back up and repair the data directory of a stopped node');
   const dataDir = dataDirOption('data directory of the node');
   store
@@ -13,7 +13,7 @@ export function addStoreCommands(program: Command, run: Run): void {
     .addOption(dataDirOption('data directory of the node, or a backup'))
     .option('--json', 'print the report as JSON')
     .action((options: { readonly dataDir: string; readonly json?: true }) =>
-      run(async (asked) => (await import('./store-maintenance.ts')).check(options, asked)),
+      run(async (context) => (await import('./store-maintenance.ts')).runStoreCheck(options, context)),
     );
   store
     .command('truncate')
@@ -21,14 +21,14 @@ export function addStoreCommands(program: Command, run: Run): void {
     .addOption(dataDir)
     .option('--accept-loss', 'confirm that entries may be lost; without it, nothing is changed')
     .action((options: TruncateFlags) =>
-      run(async (asked) => (await import('./store-maintenance.ts')).truncate(options, asked)),
+      run(async (context) => (await import('./store-maintenance.ts')).runTruncate(options, context)),
     );
   store
     .command('rebuild')
     .description('set a damaged state file aside; the next start rebuilds it from the log')
     .addOption(dataDir)
     .action((options: { readonly dataDir: string }) =>
-      run(async (asked) => (await import('./store-maintenance.ts')).rebuild(options, asked)),
+      run(async (context) => (await import('./store-maintenance.ts')).runRebuild(options, context)),
     );
   store
     .command('backup')
@@ -36,7 +36,7 @@ export function addStoreCommands(program: Command, run: Run): void {
     .argument('<FILE>', 'a new file')
     .addOption(dataDir)
     .action((file: string, options: { readonly dataDir: string }) =>
-      run(async (asked) => (await import('./store-backup.ts')).backup(file, options, asked)),
+      run(async (context) => (await import('./store-backup.ts')).runBackup(file, options, context)),
     );
   store
     .command('rescue')
@@ -45,7 +45,7 @@ export function addStoreCommands(program: Command, run: Run): void {
     .addOption(dataDir)
     .option('--backup <PATH>', 'save the tasks of this damaged backup instead')
     .action((file: string, options: { readonly dataDir: string; readonly backup?: string }) =>
-      run(async (asked) => (await import('./store-rescue.ts')).rescue(file, options, asked)),
+      run(async (context) => (await import('./store-rescue.ts')).runRescue(file, options, context)),
     );
   store
     .command('restore')
@@ -55,7 +55,7 @@ export function addStoreCommands(program: Command, run: Run): void {
     .option('--node-id <ID>', 'name of the node', SETTINGS.nodeId.fallback)
     .option('--paused', 'call nothing until "xcron cluster resume", to rehearse a restore')
     .action((file: string, options: RestoreFlags) =>
-      run(async (asked) => (await import('./store-backup.ts')).restore(file, options, asked)),
+      run(async (context) => (await import('./store-backup.ts')).runRestore(file, options, context)),
     );
   store
     .command('force-new-cluster')
@@ -63,20 +63,23 @@ export function addStoreCommands(program: Command, run: Run): void {
     .addOption(dataDir)
     .option('--i-know-this-loses-quorum', 'confirm that changes which most of the old voters agreed on may be lost')
     .action((options: { readonly dataDir: string; readonly iKnowThisLosesQuorum?: true }) =>
-      run(async (asked) => (await import('./store-backup.ts')).force(options, asked)),
+      run(async (context) => (await import('./store-backup.ts')).runForceNewCluster(options, context)),
     );
   program
     .command('verify-state')
     .description('rebuild the state from the log and compare it with the state file, by hash')
     .addOption(dataDir)
     .action((options: { readonly dataDir: string }) =>
-      run(async (asked) => (await import('./store-maintenance.ts')).verify(options, asked)),
+      run(async (context) => (await import('./store-maintenance.ts')).runVerifyState(options, context)),
     );
 }
 
-/** The variable counts here as it does for `xcron serve`. Otherwise a command would work on another directory. */
+/**
+ * Creates the `--data-dir` option. It honours the same environment variable as `xcron serve`; otherwise a command would
+ * operate on a different directory.
+ */
 function dataDirOption(description: string): Option {
   const { fallback } = SETTINGS.dataDir;
-  const option = new Option('--data-dir <PATH>', description).env(variableOf('dataDir'));
+  const option = new Option('--data-dir <PATH>', description).env(envVariableOf('dataDir'));
   return option.default(fallback).argParser((path) => (path === '' ? fallback : path));
 }

@@ -13,114 +13,129 @@ import {
   verifyBackup,
   verifyState,
 } from '../../node/maintenance.ts';
-import { type Asked, EXIT, type ExitCode } from '../action.ts';
-import { rescueAdvice, sayStorageTrouble, storageTrouble, withPlace } from '../serve/storage-failure.ts';
-import { printable, type Terminal } from '../terminal.ts';
+import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import {
+  addDataDirFlag,
+  diagnoseStorageError,
+  formatRescueAdvice,
+  printStorageDiagnosis,
+} from '../serve/storage-failure.ts';
+import { type Terminal, toPrintable } from '../terminal.ts';
 
 export interface TruncateFlags {
   readonly dataDir: string;
   readonly acceptLoss?: true;
 }
 
-const WILL_START: readonly StoreReport['kind'][] = ['whole', 'absent', 'unfinished-install'];
+const STARTABLE_REPORT_KINDS: readonly StoreReport['kind'][] = ['whole', 'absent', 'unfinished-install'];
 
 /**
- * Exit code 0 if the log is whole or not written yet, 2 if the directory does not exist, 74 if a node would refuse to
- * start.
+ * `xcron store check`. The exit code is 0 if the log is intact or does not exist yet, 2 if the directory does not
+ * exist, and 74 if a node would refuse to start.
  */
-export async function check(
+export async function runStoreCheck(
   { dataDir, json }: { readonly dataDir: string; readonly json?: true },
-  { terminal }: Asked,
+  { terminal }: CommandContext,
 ): Promise<ExitCode> {
   if (!existsSync(dataDir)) {
-    // An error, so that a script with a typo in its path does not conclude that all is well.
+    // This is an error, so that a script with a mistyped path does not conclude that the store is healthy.
     terminal.err(
-      `xcron: there is no directory ${printable(resolve(dataDir))}: give the data directory of the node with --data-dir`,
+      `xcron: there is no directory ${toPrintable(resolve(dataDir))}: give the data directory of the node with --data-dir`,
     );
     return EXIT.usage;
   }
   if (statSync(dataDir).isFile()) return checkBackup(dataDir, json === true, terminal);
-  return onStore(terminal, dataDir, () => {
+  return handleStorageErrors(terminal, dataDir, () => {
     const report = checkStore(dataDir);
-    if (json === true) terminal.out(JSON.stringify(withoutRows(report)));
-    else for (const line of reportInWords(report, dataDir)) terminal.out(withPlace(line, dataDir));
-    return WILL_START.includes(report.kind) ? EXIT.done : EXIT.storage;
+    if (json === true) terminal.out(JSON.stringify(omitInspection(report)));
+    else for (const line of formatStoreReport(report, dataDir)) terminal.out(addDataDirFlag(line, dataDir));
+    return STARTABLE_REPORT_KINDS.includes(report.kind) ? EXIT.done : EXIT.storage;
   });
 }
 
-/** Somebody who has a backup wants to know the same of it. */
+/** Verifies a backup file, which `xcron store check` accepts in place of a data directory. */
 function checkBackup(file: string, isJson: boolean, terminal: Terminal): Promise<ExitCode> {
-  return onStore(terminal, undefined, async () => {
+  return handleStorageErrors(terminal, undefined, async () => {
     const record = await verifyBackup(file);
     const madeAt = new Date(record.madeAtMs).toISOString();
     if (isJson) terminal.out(JSON.stringify({ kind: 'backup', ...record }));
     else {
-      terminal.out(`${printable(resolve(file))}: whole. Every row was read and verified.`);
+      terminal.out(`${toPrintable(resolve(file))}: whole. Every row was read and verified.`);
       terminal.out(`It is a backup of cluster ${record.clusterId} at entry ${record.index}, made ${madeAt}.`);
     }
     return EXIT.done;
   });
 }
 
-export async function truncate({ dataDir, acceptLoss }: TruncateFlags, { terminal }: Asked): Promise<ExitCode> {
-  return onStore(terminal, dataDir, () => {
-    const done = truncateStore(dataDir, { acceptLoss: acceptLoss === true, nowMs: Date.now() });
-    if (!done.ok) {
-      const { error } = done;
+export async function runTruncate(
+  { dataDir, acceptLoss }: TruncateFlags,
+  { terminal }: CommandContext,
+): Promise<ExitCode> {
+  return handleStorageErrors(terminal, dataDir, () => {
+    const result = truncateStore(dataDir, { acceptLoss: acceptLoss === true, nowMs: Date.now() });
+    if (!result.ok) {
+      const { error } = result;
       if (error.code !== 'nothing_to_lose' && error.report !== undefined) {
-        for (const line of reportInWords(error.report, dataDir)) terminal.out(withPlace(line, dataDir));
+        for (const line of formatStoreReport(error.report, dataDir)) terminal.out(addDataDirFlag(line, dataDir));
       }
-      terminal.err(`xcron: nothing was changed: ${printable(error.message)}`);
-      if (error.code === 'impossible' && error.report === undefined) terminal.err(printable(rescueAdvice(dataDir)));
+      terminal.err(`xcron: nothing was changed: ${toPrintable(error.message)}`);
+      if (error.code === 'impossible' && error.report === undefined)
+        terminal.err(toPrintable(formatRescueAdvice(dataDir)));
       return error.code === 'impossible' ? EXIT.storage : EXIT.refused;
     }
-    if (done.value.kind === 'resumed') {
+    if (result.value.kind === 'resumed') {
       terminal.out('An earlier truncation was interrupted; it is complete now.');
       return EXIT.done;
     }
-    const { plan, lastIndex, entriesLostAtLeast, damagedCopy } = done.value;
+    const { plan, lastIndex, entriesLostAtLeast, damagedCopy } = result.value;
     terminal.out(`The log now ends at entry ${lastIndex}; at least ${entriesLostAtLeast} entries are lost.`);
-    terminal.out(planInWords(plan, 'done'));
+    terminal.out(formatTruncationPlan(plan, 'done'));
     if (plan.kind === 'rest-on-projection') {
       terminal.out(
         'state.db is now the only copy of the tasks until the node has started and written another: keep a backup of the directory.',
       );
     }
-    terminal.out(`The original files are kept in ${printable(damagedCopy)}`);
+    terminal.out(`The original files are kept in ${toPrintable(damagedCopy)}`);
     return EXIT.done;
   });
 }
 
-export async function rebuild({ dataDir }: { readonly dataDir: string }, { terminal }: Asked): Promise<ExitCode> {
-  return onStore(terminal, dataDir, async () => {
+export async function runRebuild(
+  { dataDir }: { readonly dataDir: string },
+  { terminal }: CommandContext,
+): Promise<ExitCode> {
+  return handleStorageErrors(terminal, dataDir, async () => {
     const { from, appliedIndex } = await rebuildState(dataDir);
-    const beginning = from === 'log' ? 'from the first entry of the log' : `from the copy at entry ${appliedIndex}`;
-    terminal.out(`The next start rebuilds the state ${beginning}.`);
+    const source = from === 'log' ? 'from the first entry of the log' : `from the copy at entry ${appliedIndex}`;
+    terminal.out(`The next start rebuilds the state ${source}.`);
     return EXIT.done;
   });
 }
 
-/** Exit code 0 if both states are the same, otherwise 74. */
-export async function verify({ dataDir }: { readonly dataDir: string }, { terminal }: Asked): Promise<ExitCode> {
-  return onStore(terminal, dataDir, async () => {
+/** `xcron verify-state`. The exit code is 0 if the rebuilt state matches the stored state, otherwise 74. */
+export async function runVerifyState(
+  { dataDir }: { readonly dataDir: string },
+  { terminal }: CommandContext,
+): Promise<ExitCode> {
+  return handleStorageErrors(terminal, dataDir, async () => {
     const report = await verifyState(dataDir, (text) => {
       if (terminal.errIsTty) terminal.err(text);
     });
-    for (const line of verificationInWords(report, dataDir)) terminal.out(withPlace(line, dataDir));
-    if (report.kind !== 'same') terminal.out(printable(rescueAdvice(dataDir)));
+    for (const line of formatVerifyReport(report, dataDir)) terminal.out(addDataDirFlag(line, dataDir));
+    if (report.kind !== 'same') terminal.out(toPrintable(formatRescueAdvice(dataDir)));
     return report.kind === 'same' ? EXIT.done : EXIT.storage;
   });
 }
 
-function verificationInWords(report: VerifyReport, dataDir: string): readonly string[] {
-  const at = printable(resolve(dataDir));
+function formatVerifyReport(report: VerifyReport, dataDir: string): readonly string[] {
+  const path = toPrintable(resolve(dataDir));
   switch (report.kind) {
     case 'same':
     case 'different': {
       const { index, rebuiltFrom, entries, recorded, rebuilt } = report;
       const from = rebuiltFrom === 'log' ? 'from the log' : 'from the copy made at the last compaction, and the log';
       return [
-        `${at}: rebuilt ${from}, ${entries} entries replayed up to entry ${index}.`,
+        `${path}: rebuilt ${from}, ${entries} entries replayed up to entry ${index}.`,
         report.kind === 'same'
           ? `State hash ${recorded}: the same.`
           : `State hash ${recorded} in the file, ${rebuilt} rebuilt: DIFFERENT. "xcron store rebuild" rebuilds the state from the log.`,
@@ -128,22 +143,22 @@ function verificationInWords(report: VerifyReport, dataDir: string): readonly st
     }
     case 'rows-damaged':
       return [
-        `${at}: DAMAGED. ${report.damagedRows} rows of the state have changed since they were written: ${report.examples.map(printable).join(', ')}.`,
+        `${path}: DAMAGED. ${report.damagedRows} rows of the state have changed since they were written: ${report.examples.map(toPrintable).join(', ')}.`,
         '"xcron store rebuild" rebuilds the state from the log.',
       ];
     case 'out-of-reach':
       return [
-        `${at}: every row of the state is as it was written, at entry ${report.index}.`,
+        `${path}: every row of the state is as it was written, at entry ${report.index}.`,
         `The state cannot be rebuilt to compare it: the log begins at entry ${report.logBegins}, and there is no copy of the state from before.`,
       ];
   }
 }
 
 /**
- * `dataDir` is the directory that the advice to rescue tasks names if the work fails. Leave it out where a rescue does
- * not help.
+ * Runs a store command, and prints a diagnosis if it throws a storage error. `dataDir` is the directory that the rescue
+ * advice names; pass undefined where a rescue would not help.
  */
-export async function onStore(
+export async function handleStorageErrors(
   terminal: Terminal,
   dataDir: string | undefined,
   work: () => ExitCode | Promise<ExitCode>,
@@ -151,53 +166,53 @@ export async function onStore(
   try {
     return await work();
   } catch (error) {
-    const trouble = storageTrouble(error, dataDir);
-    if (trouble === null) throw error;
-    return sayStorageTrouble(terminal, trouble);
+    const diagnosis = diagnoseStorageError(error, dataDir);
+    if (diagnosis === null) throw error;
+    return printStorageDiagnosis(terminal, diagnosis);
   }
 }
 
-/** Only the truncation needs the rest of the inspection. */
-const withoutRows = (report: StoreReport): unknown => {
+/** Omits the inspection details from a report, because only truncation needs them. */
+const omitInspection = (report: StoreReport): unknown => {
   if (report.kind !== 'damaged') return report;
   const { inspection: _, ...rest } = report;
   return rest;
 };
 
-function reportInWords(report: StoreReport, dataDir: string): readonly string[] {
-  const at = printable(resolve(dataDir));
+function formatStoreReport(report: StoreReport, dataDir: string): readonly string[] {
+  const path = toPrintable(resolve(dataDir));
   switch (report.kind) {
     case 'absent':
-      return [`${at}: no log was ever written here.`];
+      return [`${path}: no log was ever written here.`];
     case 'foreign':
-      return [`${at}: ${printable(report.message)}`, printable(rescueAdvice(dataDir))];
+      return [`${path}: ${toPrintable(report.message)}`, toPrintable(formatRescueAdvice(dataDir))];
     case 'unfinished-truncation':
-      return [`${at}: a truncation was interrupted; "xcron store truncate --data-dir ${at}" completes it.`];
+      return [`${path}: a truncation was interrupted; "xcron store truncate --data-dir ${path}" completes it.`];
     case 'unfinished-install':
-      return [`${at}: the installation of a snapshot was interrupted; the next start completes it.`];
+      return [`${path}: the installation of a snapshot was interrupted; the next start completes it.`];
     case 'whole': {
       const { identity, firstIndex, lastIndex, lastTerm, sizeBytes, appliedIndex } = report;
       const entries =
         lastIndex < firstIndex ? 'no entries' : `entries ${firstIndex} to ${lastIndex}, the last of term ${lastTerm}`;
       return [
-        `${at}: whole. Node ${identity.nodeId}, start ${identity.incarnation}.`,
+        `${path}: whole. Node ${identity.nodeId}, start ${identity.incarnation}.`,
         `Log: ${entries}, ${sizeBytes} bytes, every one read and verified.`,
-        `State: ${appliedInWords(appliedIndex)}.`,
+        `State: ${formatAppliedIndex(appliedIndex)}.`,
       ];
     }
     case 'damaged':
       return [
-        `${at}: DAMAGED.`,
-        ...report.corruptions.map((damage) => `  ${printable(damageInWords(damage))}`),
-        `State: ${appliedInWords(report.appliedIndex)}.`,
+        `${path}: DAMAGED.`,
+        ...report.corruptions.map((damage) => `  ${toPrintable(describeStoreDamage(damage))}`),
+        `State: ${formatAppliedIndex(report.appliedIndex)}.`,
         `Lost: at least ${report.entriesLostAtLeast} entries.`,
-        planInWords(report.plan, 'offered'),
-        printable(rescueAdvice(dataDir)),
+        formatTruncationPlan(report.plan, 'offered'),
+        toPrintable(formatRescueAdvice(dataDir)),
       ];
   }
 }
 
-function damageInWords(damage: StoreCorruption): string {
+function describeStoreDamage(damage: StoreCorruption): string {
   switch (damage.kind) {
     case 'projection-ahead':
       return `state.db contains entry ${damage.appliedIndex}, but the log ends at ${damage.lastIndex}`;
@@ -210,18 +225,18 @@ function damageInWords(damage: StoreCorruption): string {
   }
 }
 
-function appliedInWords(applied: Extract<StoreReport, { kind: 'whole' }>['appliedIndex']): string {
+function formatAppliedIndex(applied: Extract<StoreReport, { kind: 'whole' }>['appliedIndex']): string {
   switch (applied.kind) {
     case 'absent':
       return 'none yet; the next start builds it from the log';
     case 'unreadable':
-      return `cannot be read (${printable(applied.reason)})`;
+      return `cannot be read (${toPrintable(applied.reason)})`;
     case 'at':
       return `applied through entry ${applied.index}`;
   }
 }
 
-function planInWords(plan: TruncationPlan | FeasibleTruncationPlan, when: 'offered' | 'done'): string {
+function formatTruncationPlan(plan: TruncationPlan | FeasibleTruncationPlan, when: 'offered' | 'done'): string {
   const would = when === 'offered' ? '"xcron store truncate --accept-loss" would: ' : '';
   switch (plan.kind) {
     case 'keep-prefix':
@@ -231,6 +246,6 @@ function planInWords(plan: TruncationPlan | FeasibleTruncationPlan, when: 'offer
     case 'rest-on-projection':
       return `${would}keep the state as it was at entry ${plan.base.index}, and continue from there.`;
     case 'impossible':
-      return `It cannot be truncated: ${printable(plan.reason)}. Restore a backup, if there is one.`;
+      return `It cannot be truncated: ${toPrintable(plan.reason)}. Restore a backup, if there is one.`;
   }
 }

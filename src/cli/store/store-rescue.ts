@@ -1,55 +1,62 @@
 import { resolve } from 'node:path';
 import type { EntryRange, NamedTask, SuspectTask } from '../../node/rescue/rescue-fold.ts';
 import { type RescueReport, rescueStore } from '../../node/rescue/rescue-store.ts';
-import { type Asked, EXIT, type ExitCode } from '../action.ts';
-import { printable } from '../terminal.ts';
-import { onStore } from './store-maintenance.ts';
+import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { toPrintable } from '../terminal.ts';
+import { handleStorageErrors } from './store-maintenance.ts';
 
 /**
- * Exit code 0 if all tasks were saved, 1 if nothing was written, 74 if some tasks are missing, which are then listed.
+ * `xcron store rescue`. The exit code is 0 if all tasks were saved, 1 if nothing was written, and 74 if some tasks are
+ * missing, which are then listed.
  */
-export async function rescue(
+export async function runRescue(
   file: string,
   { dataDir, backup }: { readonly dataDir: string; readonly backup?: string },
-  { terminal }: Asked,
+  { terminal }: CommandContext,
 ): Promise<ExitCode> {
-  return onStore(terminal, undefined, async () => {
-    const done = await rescueStore(backup ?? dataDir, file, Date.now(), (text) => {
+  return handleStorageErrors(terminal, undefined, async () => {
+    const result = await rescueStore(backup ?? dataDir, file, Date.now(), (text) => {
       if (terminal.errIsTty) terminal.err(text);
     });
-    if (!done.ok) {
-      terminal.err(`xcron: nothing was saved: ${printable(done.error)}`);
+    if (!result.ok) {
+      terminal.err(`xcron: nothing was saved: ${toPrintable(result.error)}`);
       return EXIT.refused;
     }
-    const { tasks, doubtful } = done.value;
+    const { tasks, doubtful } = result.value;
     const verified = doubtful.length === 0 ? 'every row verified' : `${doubtful.length} of them in doubt`;
-    terminal.out(`${printable(resolve(file))}: ${tasks} ${tasks === 1 ? 'task' : 'tasks'}, ${verified}.`);
-    const losses = lossInWords(done.value);
+    terminal.out(`${toPrintable(resolve(file))}: ${tasks} ${tasks === 1 ? 'task' : 'tasks'}, ${verified}.`);
+    const losses = describeLosses(result.value);
     for (const line of losses.length === 0 ? ['No task is missing.'] : losses) terminal.out(line);
-    for (const line of votersInWords(done.value)) terminal.out(line);
-    terminal.out(`"xcron store restore ${printable(file)} --data-dir EMPTY" makes a node with them.`);
+    for (const line of describeUncommittedRisk(result.value)) terminal.out(line);
+    terminal.out(`"xcron store restore ${toPrintable(file)} --data-dir EMPTY" makes a node with them.`);
     return losses.length === 0 ? EXIT.done : EXIT.storage;
   });
 }
 
-/** Empty only if it is certain that nothing is lost. */
-function lossInWords({ missing, missingAtMost, doubtful, lostEntries, hasSettings }: RescueReport): readonly string[] {
+/** Describes what the rescue lost. The result is empty only if it is certain that nothing was lost. */
+function describeLosses({
+  missing,
+  missingAtMost,
+  doubtful,
+  lostEntries,
+  hasSettings,
+}: RescueReport): readonly string[] {
   const changed = doubtful.filter(({ doubt }) => doubt === 'change');
   const created = doubtful.filter(({ doubt }) => doubt === 'creation');
   return [
-    ...lostEntries.map(rangeInWords),
-    ...missingInWords(missing, missingAtMost),
+    ...lostEntries.map(describeLostRange),
+    ...describeMissingTasks(missing, missingAtMost),
     ...(changed.length === 0
       ? []
       : [
           `In doubt: ${changed.length}. What is lost may have changed or deleted these tasks. They are saved as paused: check them, and resume them:`,
-          ...changed.map(inWords),
+          ...changed.map(formatTaskLine),
         ]),
     ...(created.length === 0
       ? []
       : [
           `In doubt: ${created.length}. Something in the text of these tasks is damaged, or nothing is left to check it by. They are saved as paused. Compare each with what you know of it, its id, URL and body too, before you resume it:`,
-          ...created.map((task) => `${inWords(task)}${wrongInWords(task)}`),
+          ...created.map((task) => `${formatTaskLine(task)}${describeCorruptFields(task)}`),
         ]),
     ...(hasSettings && lostEntries.length === 0
       ? []
@@ -59,12 +66,12 @@ function lossInWords({ missing, missingAtMost, doubtful, lostEntries, hasSetting
   ];
 }
 
-function missingInWords(missing: readonly NamedTask[], atMost: number | null): readonly string[] {
+function describeMissingTasks(missing: readonly NamedTask[], atMost: number | null): readonly string[] {
   const known = missing.length;
-  const list = missing.map(inWords);
+  const list = missing.map(formatTaskLine);
   if (atMost !== null && atMost > known) {
-    const others = `Missing: up to ${atMost}. Nobody knows which`;
-    return known === 0 ? [`${others}.`] : [`${others}, but for these ${known}. Create them again:`, ...list];
+    const summary = `Missing: up to ${atMost}. Nobody knows which`;
+    return known === 0 ? [`${summary}.`] : [`${summary}, but for these ${known}. Create them again:`, ...list];
   }
   return [
     ...(known === 0 ? [] : [`Missing: ${known}. Create them again:`, ...list]),
@@ -72,10 +79,10 @@ function missingInWords(missing: readonly NamedTask[], atMost: number | null): r
   ];
 }
 
-const wrongInWords = ({ wrong }: SuspectTask): string =>
-  wrong.length === 0 ? '' : `  (certainly damaged, and set to its default: ${wrong.map(printable).join(', ')})`;
+const describeCorruptFields = ({ wrong }: SuspectTask): string =>
+  wrong.length === 0 ? '' : `  (certainly damaged, and set to its default: ${wrong.map(toPrintable).join(', ')})`;
 
-function votersInWords({ record }: RescueReport): readonly string[] {
+function describeUncommittedRisk({ record }: RescueReport): readonly string[] {
   const voters = record.configuration?.members.filter(({ kind }) => kind === 'voter') ?? [];
   return voters.length > 1
     ? [
@@ -84,9 +91,10 @@ function votersInWords({ record }: RescueReport): readonly string[] {
     : [];
 }
 
-const inWords = ({ taskId, name }: NamedTask): string => `  ${taskId}${name === null ? '' : `  ${printable(name)}`}`;
+const formatTaskLine = ({ taskId, name }: NamedTask): string =>
+  `  ${taskId}${name === null ? '' : `  ${toPrintable(name)}`}`;
 
-function rangeInWords({ from, through }: EntryRange): string {
+function describeLostRange({ from, through }: EntryRange): string {
   const unknown = 'Nobody knows which tasks were created, changed or deleted there.';
   if (through === null) return `Lost: everything after entry ${from - 1} of the log, if there was more. ${unknown}`;
   if (from === 1) return `Everything before entry ${through + 1} is lost: nobody knows which tasks.`;

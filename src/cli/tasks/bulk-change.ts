@@ -1,9 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { type Asked, EXIT, type ExitCode } from '../action.ts';
+import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
 import { type ApiClient, sendWithRetries } from '../client/api-client.ts';
-import { openClient, type ServerOptions, sayFailure, sayUsage } from '../client/server-options.ts';
-import { member, readPage, text } from '../client/task-answer.ts';
-import { printable, showProgress, type Terminal } from '../terminal.ts';
+import { openClient, printFailure, printUsageError, type ServerOptions } from '../client/server-options.ts';
+import { getField, getText, readPage } from '../client/task-answer.ts';
+import { showProgress, type Terminal, toPrintable } from '../terminal.ts';
 
 export interface FilterOptions extends ServerOptions {
   readonly tag?: string;
@@ -15,123 +15,137 @@ export interface FilterOptions extends ServerOptions {
   readonly cursor?: string;
   /** Only for `retry`. */
   readonly waiting?: true;
-  /** Only for `retry`, and no option: the runs of this task. */
+  /** Restricts `retry` to the runs of this task. Set internally; there is no flag for it. */
   readonly taskId?: string;
-  /** No option: if there was nothing to do, nothing is said. */
+  /** Suppresses the summary if nothing matched. Set internally; there is no flag for it. */
   readonly isQuiet?: boolean;
 }
 
-export type BulkVerb = 'pause' | 'resume' | 'run' | 'cancel' | 'retry' | 'hurry';
+export type BulkAction = 'pause' | 'resume' | 'run' | 'cancel' | 'retry' | 'hurry';
 
-const VERBS: Readonly<Record<BulkVerb, { readonly path: string; readonly done: string; readonly things: string }>> = {
-  pause: { path: '/v1/tasks/bulk/pause', done: 'paused', things: 'tasks' },
-  resume: { path: '/v1/tasks/bulk/resume', done: 'resumed', things: 'tasks' },
-  run: { path: '/v1/tasks/bulk/run', done: 'started once', things: 'tasks' },
-  cancel: { path: '/v1/tasks/bulk/cancel', done: 'cancelled', things: 'tasks' },
-  retry: { path: '/v1/dead-letters/retry', done: 'retried', things: 'runs' },
-  hurry: { path: '/v1/tasks/bulk/retry', done: 'tried now', things: 'tasks with waiting runs' },
+const BULK_ACTIONS: Readonly<
+  Record<BulkAction, { readonly path: string; readonly done: string; readonly noun: string }>
+> = {
+  pause: { path: '/v1/tasks/bulk/pause', done: 'paused', noun: 'tasks' },
+  resume: { path: '/v1/tasks/bulk/resume', done: 'resumed', noun: 'tasks' },
+  run: { path: '/v1/tasks/bulk/run', done: 'started once', noun: 'tasks' },
+  cancel: { path: '/v1/tasks/bulk/cancel', done: 'cancelled', noun: 'tasks' },
+  retry: { path: '/v1/dead-letters/retry', done: 'retried', noun: 'runs' },
+  hurry: { path: '/v1/tasks/bulk/retry', done: 'tried now', noun: 'tasks with waiting runs' },
 };
 
-const FAILURES_SAID_MAX = 20;
-/** How long a node may be away in between, for a restart. */
-const AWAY_MS_MAX = 60_000;
-const AWAY_LOOK_MS = 500;
+const PRINTED_FAILURES_MAX = 20;
+/** How long to wait for an unavailable node in the middle of a bulk action, so that it can restart. */
+const UNAVAILABLE_WAIT_MS_MAX = 60_000;
+const UNAVAILABLE_RETRY_MS = 500;
 
-export const hasFilter = ({ tag, name, state, target, all, taskId }: FilterOptions): boolean =>
+export const hasTaskFilter = ({ tag, name, state, target, all, taskId }: FilterOptions): boolean =>
   [tag, name, state, target, all, taskId].some((given) => given !== undefined);
 
 /**
- * Does the same to all tasks that match a filter, one request after another. If a node stops in between, the command
- * waits for it for a while. Repeating the command continues with the rest.
+ * Applies an action to all tasks that match a filter, one page per request. If the node becomes unavailable midway, the
+ * command retries for a limited time. Repeating the command continues with the remaining tasks.
  */
-export async function changeMatching(verb: BulkVerb, options: FilterOptions, asked: Asked): Promise<ExitCode> {
-  const { terminal } = asked;
+export async function runBulkAction(
+  action: BulkAction,
+  options: FilterOptions,
+  context: CommandContext,
+): Promise<ExitCode> {
+  const { terminal } = context;
   const { tag, name, state, target, all, taskId, dryRun = false } = options;
-  if (!hasFilter(options)) return sayUsage(terminal, `say which ${VERBS[verb].things}: by id, --tag, --name or --all`);
-  const client = openClient(options, asked);
+  if (!hasTaskFilter(options))
+    return printUsageError(terminal, `say which ${BULK_ACTIONS[action].noun}: by id, --tag, --name or --all`);
+  const client = openClient(options, context);
   if (client === null) return EXIT.usage;
-  const { path, done: doneInWords, things } = VERBS[verb];
+  const { path, done: pastTense, noun } = BULK_ACTIONS[action];
   const filter = { tag, name, state, target, all, task_id: taskId };
   let [matched, done, failed] = [0, 0, 0];
   let cursor: string | null = options.cursor ?? null;
-  let awayMs = 0;
-  const said = (): string => {
-    const many = dryRun ? matched : done;
-    return `${inWords(many)} ${many === 1 ? things.slice(0, -1) : things} ${dryRun ? 'would be ' : ''}${doneInWords}`;
+  let unavailableMs = 0;
+  const formatSummary = (): string => {
+    const affected = dryRun ? matched : done;
+    return `${formatCount(affected)} ${affected === 1 ? noun.slice(0, -1) : noun} ${dryRun ? 'would be ' : ''}${pastTense}`;
   };
   let total: number | null = null;
-  const what = `${things} ${dryRun ? 'counted' : doneInWords}`;
-  const endProgress = showProgress(terminal, () => ({ done: matched, total, what }));
-  // Only a person wants to know how much there is to do, and counting it costs the node something.
+  const label = `${noun} ${dryRun ? 'counted' : pastTense}`;
+  const stopProgress = showProgress(terminal, () => ({ done: matched, total, label }));
+  // Count the total only for an interactive progress bar, because counting puts load on the node.
   if (terminal.redraw !== undefined && !dryRun)
     countMatching(client, path, filter).then(
-      (counted) => {
-        total = counted;
+      (matchCount) => {
+        total = matchCount;
       },
       () => {},
     );
   try {
     do {
       const body = JSON.stringify({ filter, cursor, dry_run: dryRun });
-      const { answer } = await sendWithRetries(
+      const { response } = await sendWithRetries(
         client,
-        { method: 'POST', path, body, tells: 'matched' },
-        verb !== 'run',
+        { method: 'POST', path, body, expectedField: 'matched' },
+        action !== 'run',
       );
-      if (!answer.ok && answer.exit === EXIT.unavailable && cursor !== null && awayMs < AWAY_MS_MAX) {
-        await delay(AWAY_LOOK_MS);
-        awayMs += AWAY_LOOK_MS;
+      if (
+        !response.ok &&
+        response.exit === EXIT.unavailable &&
+        cursor !== null &&
+        unavailableMs < UNAVAILABLE_WAIT_MS_MAX
+      ) {
+        await delay(UNAVAILABLE_RETRY_MS);
+        unavailableMs += UNAVAILABLE_RETRY_MS;
         continue;
       }
-      awayMs = 0;
-      if (!answer.ok) {
-        const exit = sayFailure(terminal, answer);
-        // The first request may have failed because of the options, and then nothing has to be continued.
-        if (cursor !== null) terminal.err(`${said()} before that. ${howToContinue(verb, cursor)}`);
+      unavailableMs = 0;
+      if (!response.ok) {
+        const exit = printFailure(terminal, response);
+        // If the first request failed, possibly because of the options, there is nothing to resume.
+        if (cursor !== null) terminal.err(`${formatSummary()} before that. ${formatResumeHint(action, cursor)}`);
         return exit;
       }
-      matched += count(answer.json, 'matched');
-      done += count(answer.json, 'done');
-      failed += sayFailed(answer.json, failed, terminal);
-      cursor = readPage(answer.json).nextCursor;
+      matched += getCount(response.json, 'matched');
+      done += getCount(response.json, 'done');
+      failed += printFailedItems(response.json, failed, terminal);
+      cursor = readPage(response.json).nextCursor;
     } while (cursor !== null);
   } finally {
-    endProgress();
+    stopProgress();
   }
-  if (matched > 0 || options.isQuiet !== true) terminal.out(said());
+  if (matched > 0 || options.isQuiet !== true) terminal.out(formatSummary());
   if (failed === 0) return EXIT.done;
-  terminal.err(`xcron: ${inWords(failed)} ${things} may not have been ${doneInWords}`);
+  terminal.err(`xcron: ${formatCount(failed)} ${noun} may not have been ${pastTense}`);
   return EXIT.unknown;
 }
 
-/** How many match now. Null if the node does not tell. */
+/** Counts the tasks that currently match the filter, with a dry run. Returns null if a request fails. */
 async function countMatching(client: ApiClient, path: string, filter: object): Promise<number | null> {
   let matched = 0;
   let cursor: string | null = null;
   do {
     const body = JSON.stringify({ filter, cursor, dry_run: true });
-    const answer = await client.send({ method: 'POST', path, body, tells: 'matched' });
-    if (!answer.ok) return null;
-    matched += count(answer.json, 'matched');
-    cursor = readPage(answer.json).nextCursor;
+    const response = await client.send({ method: 'POST', path, body, expectedField: 'matched' });
+    if (!response.ok) return null;
+    matched += getCount(response.json, 'matched');
+    cursor = readPage(response.json).nextCursor;
   } while (cursor !== null);
   return matched;
 }
 
-const howToContinue = (verb: BulkVerb, cursor: string): string =>
-  verb === 'run' ? `To continue, add --cursor ${cursor}` : 'Repeat the command to continue.';
+const formatResumeHint = (action: BulkAction, cursor: string): string =>
+  action === 'run' ? `To continue, add --cursor ${cursor}` : 'Repeat the command to continue.';
 
-function sayFailed(json: unknown, before: number, terminal: Terminal): number {
-  const failed = member(json, 'failed');
+function printFailedItems(json: unknown, printedCount: number, terminal: Terminal): number {
+  const failed = getField(json, 'failed');
   if (!Array.isArray(failed)) return 0;
-  for (const one of failed.slice(0, Math.max(0, FAILURES_SAID_MAX - before)))
-    terminal.err(`task ${printable(text(one, 'task_id'))}: ${printable(text(member(one, 'error'), 'detail'))}`);
+  for (const item of failed.slice(0, Math.max(0, PRINTED_FAILURES_MAX - printedCount)))
+    terminal.err(
+      `task ${toPrintable(getText(item, 'task_id'))}: ${toPrintable(getText(getField(item, 'error'), 'detail'))}`,
+    );
   return failed.length;
 }
 
-export const count = (json: unknown, key: string): number => {
-  const value = member(json, key);
+export const getCount = (json: unknown, key: string): number => {
+  const value = getField(json, key);
   return typeof value === 'number' ? value : 0;
 };
 
-const inWords = (number: number): string => number.toLocaleString('en-US');
+const formatCount = (number: number): string => number.toLocaleString('en-US');

@@ -1,62 +1,72 @@
 /**
- * Finds out whether a user stands before each command, as in /etc/crontab and /etc/cron.d. The lines alone do not always
- * tell: `deploy /srv/tick` is a command for a user called deploy, or a command called deploy.
+ * Detects whether a crontab has a user column, as /etc/crontab and the files in /etc/cron.d do. A line alone can be
+ * ambiguous: `deploy /srv/tick` is either a command for the user deploy, or a command named deploy.
  */
 
-/** The parts of a crontab that may tell whether it has users. */
-export interface Clues {
-  /** Empty for standard input. */
+/** The parts of a crontab that may indicate whether it has a user column. */
+export interface CrontabHints {
+  /** The path of the file, or an empty string for standard input. */
   readonly path: string;
   readonly comments: readonly string[];
   readonly commands: readonly { readonly line: number; readonly command: string; readonly hasYear: boolean }[];
 }
 
-export type Users =
+export type UserColumnDetection =
   | { readonly kind: 'all' | 'none' }
-  /** Somebody has to say whether this word is a user. */
+  /** The user must specify whether this word is a user name. */
   | { readonly kind: 'unclear'; readonly line: number; readonly word: string };
 
-/** A copy may lie anywhere, such as in the sources of an image. */
-const SYSTEM_FILE = /(?:^|\/)(?:etc\/crontab$|cron\.d\/)/;
-/** The comment with the column names in system crontabs of Debian, Red Hat and BSD. */
-const USER_COLUMN = /^#.*\b(?:dow|wday|week)\b.*\b(?:user|user-name|who)\b.*\bcommand\b/i;
-/** Files in /etc/cron.d begin by saying where they are: `# /etc/cron.d/php: crontab fragment for PHP`. */
-const OWN_PATH = /^#+\s*\/etc\/(?:crontab|cron\.d\/[\w.@-]+)(?:\s*(?:[:-]|$))/;
-/** Names that are users, but not commands. */
+/** Not anchored at the root, because a copy may be anywhere, such as in the sources of a container image. */
+const SYSTEM_CRONTAB_PATH = /(?:^|\/)(?:etc\/crontab$|cron\.d\/)/;
+/** Matches the column header comment in the system crontabs of Debian, Red Hat and BSD. */
+const USER_COLUMN_HEADER = /^#.*\b(?:dow|wday|week)\b.*\b(?:user|user-name|who)\b.*\bcommand\b/i;
+/**
+ * Files in /etc/cron.d often start with a comment that names their own path: `# /etc/cron.d/php: crontab fragment for
+ * PHP`.
+ */
+const SYSTEM_PATH_COMMENT = /^#+\s*\/etc\/(?:crontab|cron\.d\/[\w.@-]+)(?:\s*(?:[:-]|$))/;
+/** Common user names that are not also commands. */
 const KNOWN_USER = /^(?:root|nobody|www-data|daemon|postgres)$/;
-/** Programs that often begin a command, and are no users. */
-const PROGRAM =
+/** Common programs that are not also user names. */
+const KNOWN_PROGRAM =
   /^(?:cd|echo|printf|test|exec|eval|export|source|if|for|while|env|sudo|su|doas|nice|ionice|nohup|setsid|timeout|time|flock|chronic|sleep|logger|run-parts|(?:ba|da|z|k|c|fi)?sh|(?:php|python|perl|ruby|java)[\d.]*|node|deno|bun|npm|npx|yarn|pnpm|make|find|rm|cp|mv|ln|ls|cat|touch|mkdir|chmod|chown|tar|gzip|gunzip|zip|unzip|rsync|scp|ssh|curl|wget|grep|sed|awk|tail|head|mysql|mysqldump|psql|pg_dump|mongodump|redis-cli|dotnet|composer|bundle|rake|aws|gcloud|mail|docker|docker-compose|podman|kubectl|systemctl|service|certbot|rclone|restic|borg)$/;
-/** A path, a variable or a bracket. Commands begin with these, and arguments can be some as well. */
+/** Matches a path, a variable or a parenthesis. These can start a command, but can also be arguments. */
 const COMMAND_START = /^(?:["']?(?:~|\.{1,2})?\/|[$(]|[A-Z_]+=)/;
-/** Signs that follow a command, and never a user: an option, another file for its output, or another command. */
+/** Matches tokens that can follow a command but never a user name: an option, a redirection or a control operator. */
 const AFTER_COMMAND = /^(?:-(?![nqs]+$)|\d?>|[<|&;])/;
 
-/** Crontabs of users also have copied lines of system crontabs, so one command that has no user speaks for all. */
-export function usersIn({ path, comments, commands }: Clues): Users {
-  if (SYSTEM_FILE.test(path) || comments.some((line) => USER_COLUMN.test(line))) return { kind: 'all' };
-  if (commands.some(({ command }) => !mayHaveUser(command))) return { kind: 'none' };
-  if (comments.some((line) => OWN_PATH.test(line)) || commands.some(({ command }) => knownUser(command) !== null))
+/**
+ * Detects whether a crontab has a user column. User crontabs often contain lines copied from system crontabs, so a
+ * single command without a user decides for the entire file.
+ */
+export function detectUserColumn({ path, comments, commands }: CrontabHints): UserColumnDetection {
+  if (SYSTEM_CRONTAB_PATH.test(path) || comments.some((line) => USER_COLUMN_HEADER.test(line))) return { kind: 'all' };
+  if (commands.some(({ command }) => !mayStartWithUser(command))) return { kind: 'none' };
+  if (
+    comments.some((line) => SYSTEM_PATH_COMMENT.test(line)) ||
+    commands.some(({ command }) => findLeadingUser(command) !== null)
+  )
     return { kind: 'all' };
-  // `crontab -l` has no users, and programs read its output from standard input. Nor have the files that it prints.
+  // The output of `crontab -l`, which is typically piped to standard input, has no user column. Neither do the spool
+  // files that it prints.
   if (path === '' || /(?:^|\/)crontabs\//.test(path)) return { kind: 'none' };
   for (const { line, command } of commands) {
     const [word = '', next = ''] = command.split(/\s+/, 2);
-    if (COMMAND_START.test(next) || PROGRAM.test(next)) return { kind: 'unclear', line, word };
+    if (COMMAND_START.test(next) || KNOWN_PROGRAM.test(next)) return { kind: 'unclear', line, word };
   }
   return { kind: 'none' };
 }
 
-/** Whether the first word can be a user, and the rest a command. */
-export function mayHaveUser(command: string): boolean {
+/** Whether the first word could be a user name, and the rest a command. */
+export function mayStartWithUser(command: string): boolean {
   const [word = '', next = ''] = command.split(/\s+/, 2);
-  return next !== '' && /^[\w.-]+$/.test(word) && !PROGRAM.test(word) && !AFTER_COMMAND.test(next);
+  return next !== '' && /^[\w.-]+$/.test(word) && !KNOWN_PROGRAM.test(word) && !AFTER_COMMAND.test(next);
 }
 
-/** The first word of a command if it is a user without doubt. */
-export function knownUser(command: string): string | null {
+/** Returns the first word of a command if it is certainly a user name, otherwise null. */
+export function findLeadingUser(command: string): string | null {
   const [word = '', next = ''] = command.split(/\s+/, 2);
-  // No program takes these as arguments.
-  const isBeforeCommand = /^(?:cd|\[)$/.test(next) && mayHaveUser(command);
+  // No program takes `cd` or `[` as its first argument.
+  const isBeforeCommand = /^(?:cd|\[)$/.test(next) && mayStartWithUser(command);
   return isBeforeCommand || (KNOWN_USER.test(word) && next !== '') ? word : null;
 }

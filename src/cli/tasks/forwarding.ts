@@ -1,38 +1,50 @@
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import { pipeline } from 'node:stream/promises';
 
-/** These headers are about one connection, and there are two. */
-const OF_CONNECTION = new Set(['connection', 'content-length', 'host', 'keep-alive', 'transfer-encoding', 'upgrade']);
+/** Hop-by-hop headers. They apply to a single connection, so they are not forwarded. */
+const HOP_BY_HOP_HEADERS = new Set([
+  'connection',
+  'content-length',
+  'host',
+  'keep-alive',
+  'transfer-encoding',
+  'upgrade',
+]);
 
-const withoutConnection = (headers: OutgoingHttpHeaders) =>
+const stripHopByHopHeaders = (headers: OutgoingHttpHeaders) =>
   Object.fromEntries(
     Object.entries(headers).flatMap(([name, value]) =>
-      value === undefined || OF_CONNECTION.has(name) ? [] : [[name, typeof value === 'number' ? `${value}` : value]],
+      value === undefined || HOP_BY_HOP_HEADERS.has(name)
+        ? []
+        : [[name, typeof value === 'number' ? `${value}` : value]],
     ),
   );
 
-/** Sends a callback on to the server at `url`, and its answer back. Returns why there is none, or null. */
-export async function forward(
+/**
+ * Proxies a callback to the server at `url`, and streams its response back. Returns the reason if that fails, otherwise
+ * null.
+ */
+export async function forwardCallback(
   url: string,
   request: IncomingMessage,
   body: Buffer,
   response: ServerResponse,
 ): Promise<string | null> {
-  const left = new AbortController();
-  response.once('close', () => left.abort());
+  const clientClosed = new AbortController();
+  response.once('close', () => clientClosed.abort());
   try {
     const { request: call } = await import('undici');
-    const answer = await call(`${url.replace(/\/+$/, '')}${request.url}`, {
+    const upstream = await call(`${url.replace(/\/+$/, '')}${request.url}`, {
       method: (request.method ?? 'POST') as 'POST',
-      headers: withoutConnection(request.headers),
+      headers: stripHopByHopHeaders(request.headers),
       body: body.length === 0 ? null : body,
-      signal: left.signal,
-      // The node knows how long a callback may take.
+      signal: clientClosed.signal,
+      // No timeouts here: the node enforces the callback timeout.
       headersTimeout: 0,
       bodyTimeout: 0,
     });
-    response.writeHead(answer.statusCode, withoutConnection(answer.headers));
-    await pipeline(answer.body, response);
+    response.writeHead(upstream.statusCode, stripHopByHopHeaders(upstream.headers));
+    await pipeline(upstream.body, response);
     return null;
   } catch (error) {
     const { name, message } = error as Error;

@@ -2,88 +2,104 @@ import { isDeepStrictEqual } from 'node:util';
 import { shellWord } from '../../shell-word.ts';
 import { type FieldValidators, formatFieldValue } from '../../tasks/fields/kinds.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
-import { member, text } from '../client/task-answer.ts';
-import { listed } from '../terminal.ts';
-import { type MadeTask, plainSchedule } from './import-plan.ts';
+import { getField, getText } from '../client/task-answer.ts';
+import { formatNameList } from '../terminal.ts';
+import { type ImportedTask, normalizeSchedule } from './import-plan.ts';
 import type { ImportLine } from './import-requests.ts';
 import { isSameZone } from './machine-zone.ts';
 
-/** Something that a task has in another way than its line would create it now. */
-interface Change {
-  /** The value of the task. */
-  readonly now: string;
-  /** The value in the file. Empty if `now` tells enough. */
-  readonly wanted: string;
-  /** The option of `xcron task update` that changes it. Null for a pause, which has commands of its own. */
+/** A difference between an existing task and the task that its line would create now. */
+interface TaskDrift {
+  /** The current value of the task. */
+  readonly current: string;
+  /** The value in the file. Empty if `current` describes the difference on its own. */
+  readonly desired: string;
+  /**
+   * The `xcron task update` option that removes the difference. Null for the paused state, which has its own commands.
+   */
   readonly option: string | null;
 }
 
 /**
- * Compares all that the import sets, but for the key, the tags and the name, which do not change what a task does. Fields
- * that only the task has are those of its owner.
+ * Compares every field that the import sets, except for the key, the tags and the name, which do not affect behaviour.
+ * Fields that only the task has were set by its owner, and are ignored.
  */
-export function changesOf({ body, job, isPaused }: ImportLine, task: MadeTask): readonly Change[] {
-  const changes: Change[] = [];
-  const asked: unknown = JSON.parse(body);
-  const compare = (name: string, now: string, wanted: string, isSame = now === wanted, option = name): void => {
+export function findTaskDrift({ body, job, isPaused }: ImportLine, task: ImportedTask): readonly TaskDrift[] {
+  const changes: TaskDrift[] = [];
+  const requested: unknown = JSON.parse(body);
+  const compare = (
+    name: string,
+    current: string,
+    desired: string,
+    isSame = current === desired,
+    option = name,
+  ): void => {
     if (isSame) return;
-    const had = now === '' ? `no ${name}` : `${name} ${now}`;
-    changes.push({ now: had, wanted, option: `--${option.replaceAll('_', '-')} ${shellWord(wanted)}` });
+    const description = current === '' ? `no ${name}` : `${name} ${current}`;
+    changes.push({ current: description, desired, option: `--${option.replaceAll('_', '-')} ${shellWord(desired)}` });
   };
 
-  const isSameTime = plainSchedule(job.schedule) === plainSchedule(task.schedule);
-  compare('schedule', task.schedule, job.schedule, isSameTime);
-  const [timezone, dst] = [text(asked, 'timezone'), text(asked, 'dst')];
-  // An interval has neither, and a line that begins with a zone goes by that one.
+  const isSameSchedule = normalizeSchedule(job.schedule) === normalizeSchedule(task.schedule);
+  compare('schedule', task.schedule, job.schedule, isSameSchedule);
+  const [timezone, dst] = [getText(requested, 'timezone'), getText(requested, 'dst')];
+  // An interval has neither a time zone nor a DST policy, and a schedule with a zone prefix uses that zone.
   if (timezone !== '' && task.timezone !== '' && !/^(?:CRON_)?TZ=/.test(job.schedule))
     compare('timezone', task.timezone, timezone, isSameZone(timezone, task.timezone));
-  if (dst !== '' && text(task.item, 'dst') !== '') compare('dst', text(task.item, 'dst'), dst);
-  const attempts = text(member(asked, 'retry'), 'attempts');
+  if (dst !== '' && getText(task.item, 'dst') !== '') compare('dst', getText(task.item, 'dst'), dst);
+  const attempts = getText(getField(requested, 'retry'), 'attempts');
   if (attempts !== '')
-    compare('attempts', text(member(task.item, 'retry'), 'attempts'), attempts, undefined, 'retry-attempts');
+    compare('attempts', getText(getField(task.item, 'retry'), 'attempts'), attempts, undefined, 'retry-attempts');
   for (const [name, field] of TASK_FIELD_ENTRIES) {
-    const [given, has] = [member(asked, name), member(task.item, name)];
-    // An older node does not know all fields.
-    if (given === undefined || given === null || has === undefined) continue;
-    const read = field.read(given, UNCHECKED);
-    compare(name, formatFieldValue(has), formatFieldValue(read.ok ? field.show(read.value ?? undefined) : given));
+    const [given, existing] = [getField(requested, name), getField(task.item, name)];
+    // An older node does not return all fields.
+    if (given === undefined || given === null || existing === undefined) continue;
+    const read = field.read(given, NO_CHECKS);
+    compare(name, formatFieldValue(existing), formatFieldValue(read.ok ? field.show(read.value ?? undefined) : given));
   }
 
-  const [sent, sends] = [asked, task.item].map((one) => member(member(one, 'callback'), 'body'));
-  if (!isDeepStrictEqual(sent, sends)) {
-    const names = Object.keys({ ...Object(sends), ...Object(sent) });
-    const others = names.filter((name) => !isDeepStrictEqual(member(sent, name), member(sends, name)));
-    const isOther = typeof sends === 'object' && others.length > 0;
-    const now = `another ${isOther ? listed(others) : 'body'}`;
-    changes.push({ now, wanted: '', option: `--body ${shellWord(JSON.stringify(sent))}` });
+  const [desiredBody, currentBody] = [requested, task.item].map((one) => getField(getField(one, 'callback'), 'body'));
+  if (!isDeepStrictEqual(desiredBody, currentBody)) {
+    const names = Object.keys({ ...Object(currentBody), ...Object(desiredBody) });
+    const differingKeys = names.filter(
+      (name) => !isDeepStrictEqual(getField(desiredBody, name), getField(currentBody, name)),
+    );
+    const hasDifferingKeys = typeof currentBody === 'object' && differingKeys.length > 0;
+    const current = `another ${hasDifferingKeys ? formatNameList(differingKeys) : 'body'}`;
+    changes.push({ current, desired: '', option: `--body ${shellWord(JSON.stringify(desiredBody))}` });
   }
   if (isPaused !== null && isPaused !== (task.state === 'paused'))
-    changes.push({ now: isPaused ? 'not paused' : 'paused', wanted: '', option: null });
+    changes.push({ current: isPaused ? 'not paused' : 'paused', desired: '', option: null });
   return changes;
 }
 
-/** The node checks what it is given; here both sides only have to be written alike. */
-const UNCHECKED: FieldValidators = {
+/** Validation is the node's job. Here, both sides only need to be normalized in the same way. */
+const NO_CHECKS: FieldValidators = {
   validateUrl: () => null,
   validateHeaders: () => [],
   validateSignature: () => null,
   readInstant: (instant) => Date.parse(instant) || null,
 };
 
-/** Names the differences, with the commands that remove them. `where` is the option for the namespace. */
-export function changesInWords(changes: readonly Change[], { id }: MadeTask, where: string): readonly string[] {
+/** Describes the differences, with the commands that remove them. `namespaceFlag` is inserted into those commands. */
+export function describeTaskDrift(
+  changes: readonly TaskDrift[],
+  { id }: ImportedTask,
+  namespaceFlag: string,
+): readonly string[] {
   const fields = changes.filter(({ option }) => option !== null);
-  const said = fields.map(({ now, wanted }) => (wanted === '' ? now : `${now} instead of ${wanted}`));
-  const update = `xcron task update ${id}${where} ${fields.map(({ option }) => option).join(' ')}`;
+  const descriptions = fields.map(({ current, desired }) =>
+    desired === '' ? current : `${current} instead of ${desired}`,
+  );
+  const update = `xcron task update ${id}${namespaceFlag} ${fields.map(({ option }) => option).join(' ')}`;
   const pause = changes.find(({ option }) => option === null);
   return [
-    ...(fields.length === 0 ? [] : [`the task exists, with ${said.join(', ')}. To change that: ${update}`]),
+    ...(fields.length === 0 ? [] : [`the task exists, with ${descriptions.join(', ')}. To change that: ${update}`]),
     ...(pause === undefined
       ? []
       : [
-          pause.now === 'paused'
-            ? `the task exists and is paused, but the CronJob is not suspended. To change that: xcron task resume ${id}${where}`
-            : `the task exists and is not paused, but the CronJob is suspended. To change that: xcron task pause ${id}${where}`,
+          pause.current === 'paused'
+            ? `the task exists and is paused, but the CronJob is not suspended. To change that: xcron task resume ${id}${namespaceFlag}`
+            : `the task exists and is not paused, but the CronJob is suspended. To change that: xcron task pause ${id}${namespaceFlag}`,
         ]),
   ];
 }

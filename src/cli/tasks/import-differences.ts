@@ -1,10 +1,16 @@
 import { createDstComparer, type SchedulerDialect } from '../../schedule/elsewhere.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
-import type { LineReason } from './import-entry.ts';
+import type { LineMessage } from './import-entry.ts';
 import type { ImportLine } from './import-requests.ts';
 
-/** The lines that fire at other times than they did, each with the first day on which that happens. */
-export function differencesOf(lines: readonly ImportLine[], system: SchedulerDialect | null): readonly LineReason[] {
+/**
+ * Returns the lines that fire at different times in xcron than in their source scheduler, each with the first day on
+ * which they differ.
+ */
+export function findScheduleDifferences(
+  lines: readonly ImportLine[],
+  system: SchedulerDialect | null,
+): readonly LineMessage[] {
   if (system === null) return [];
   const nowMs = Date.now();
   const compare = createDstComparer(system, nowMs);

@@ -1,69 +1,72 @@
 import type { SchedulerDialect } from '../../schedule/elsewhere.ts';
-import { member, text } from '../client/task-answer.ts';
+import { getField, getText } from '../client/task-answer.ts';
 
-/** Something that runs at times elsewhere, and becomes a task: a line of a crontab, a CronJob, or a time of a timer. */
-export interface Entry {
-  /** Counted from 1. */
+/**
+ * A scheduled job of another scheduler that becomes one task: a crontab line, a CronJob, or one trigger of a systemd
+ * timer.
+ */
+export interface ImportEntry {
+  /** The 1-based line number. */
   readonly line: number;
-  /** From the file; null if nothing there names one. */
+  /** The time zone from the file, or null if the file specifies none. */
   readonly timezone: string | null;
-  readonly job: Job;
-  /** The same as xcron 0.1.0 read it. */
-  readonly earlierJob?: Job;
+  readonly job: ImportedJob;
+  /** The job as xcron 0.1.0 parsed it, used to match the tasks that this version imported. */
+  readonly earlierJob?: ImportedJob;
   /** The body of the callback. */
   readonly body: Readonly<Record<string, unknown>>;
-  /** Other fields of the task. */
+  /** Additional fields of the task. */
   readonly fields?: Readonly<Record<string, unknown>>;
-  /** Only what can be suspended there says so. */
+  /** Whether the job is suspended. Only set for sources that support suspension. */
   readonly isPaused?: boolean;
 }
 
-/** Two entries count as the same if all of these are equal. */
-export interface Job {
+/** The identity of an imported job. Two entries are the same if all of these fields are equal. */
+export interface ImportedJob {
   readonly schedule: string;
-  /** The command that runs there, or the name of a CronJob. The task gets this name. */
+  /** The command that the source scheduler runs, or the name of a CronJob. It becomes the task name. */
   readonly command: string;
   readonly stdin?: string | undefined;
 }
 
-export interface LineReason {
+export interface LineMessage {
   readonly line: number;
   readonly reason: string;
 }
 
-/** The content of a crontab, of manifests or of timers. */
+/** The parsed content of a crontab, of Kubernetes manifests or of systemd timers. */
 export interface ImportFile {
-  readonly kind: Kind;
-  /** The scheduler that they come from, if its times can differ from xcron's. */
+  readonly kind: ImportKind;
+  /** The source scheduler, if its fire times can differ from xcron's. */
   readonly system: SchedulerDialect | null;
-  readonly entries: readonly Entry[];
-  readonly refused: readonly Refused[];
+  readonly entries: readonly ImportEntry[];
+  readonly refused: readonly RejectedEntry[];
   /** Settings that have no effect on tasks. */
-  readonly unused: readonly Unused[];
-  /** Remarks on the whole file. */
+  readonly unused: readonly UnusedSetting[];
+  /** Notes about the file as a whole. */
   readonly notes: readonly string[];
 }
 
-export interface Unused extends LineReason {
+export interface UnusedSetting extends LineMessage {
   readonly name: string;
 }
 
-export interface Refused extends LineReason {
-  /** What runs there, if that can be read. Its task from an earlier import goes on. */
+export interface RejectedEntry extends LineMessage {
+  /** The command of the entry, if it could be parsed. Its task from an earlier import keeps running. */
   readonly command?: string;
 }
 
-/** The command of a task, or the name of its CronJob, from the body of the callback. */
-export function commandIn(body: unknown): string {
-  const command = member(body, 'command');
+/** Returns the command of an imported task, or the name of its CronJob, from the callback body. */
+export function commandOfCallbackBody(body: unknown): string {
+  const command = getField(body, 'command');
   if (typeof command === 'string') return command;
-  const namespace = text(body, 'namespace');
-  return `${namespace === '' ? '' : `${namespace}/`}${text(body, 'name')}`;
+  const namespace = getText(body, 'namespace');
+  return `${namespace === '' ? '' : `${namespace}/`}${getText(body, 'name')}`;
 }
 
-export const KINDS = {
-  crontab: { one: 'crontab', column: 'COMMAND', open: 'Lines without a CRON_TZ= above them' },
-  cronjob: { one: 'file', column: 'CRONJOB', open: 'CronJobs without a timeZone' },
-  timer: { one: 'file', column: 'COMMAND', open: 'Timers without a time zone' },
+export const IMPORT_KIND_LABELS = {
+  crontab: { noun: 'crontab', column: 'COMMAND', withoutZone: 'Lines without a CRON_TZ= above them' },
+  cronjob: { noun: 'file', column: 'CRONJOB', withoutZone: 'CronJobs without a timeZone' },
+  timer: { noun: 'file', column: 'COMMAND', withoutZone: 'Timers without a time zone' },
 } as const;
-type Kind = keyof typeof KINDS;
+type ImportKind = keyof typeof IMPORT_KIND_LABELS;

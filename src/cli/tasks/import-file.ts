@@ -2,21 +2,24 @@ import { plainLineEnds } from '../../decoded-text.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { type SchedulerDialect, translateDayFields } from '../../schedule/elsewhere.ts';
 import { type CrontabTask, parseCrontabFile } from './crontab-file.ts';
-import { readCronJobs } from './import-cronjobs.ts';
-import type { Entry, ImportFile } from './import-entry.ts';
-import { readTimers } from './import-timers.ts';
+import { parseCronJobs } from './import-cronjobs.ts';
+import type { ImportEntry, ImportFile } from './import-entry.ts';
+import { parseSystemdTimers } from './import-timers.ts';
 
-interface About {
-  /** Empty for standard input. */
+interface ImportFileOptions {
+  /** The path of the file, or an empty string for standard input. */
   readonly path: string;
   readonly users?: boolean | undefined;
 }
 
-/** Reads a crontab, CronJobs or timers, whichever the text has. The error is a question, or names another kind of file. */
-export function readImportFile(given: string, { path, users }: About): Result<ImportFile, string> {
-  const text = plainLineEnds(given.replace(/^\uFEFF/, ''));
-  if (/^[ \t]*\[Timer\]/m.test(text)) return ok(readTimers(text.split('\n'), path));
-  if (/^[ \t]*(?:- +|\{ *)?["']?(?:apiVersion|kind)["']? *:/m.test(text)) return ok(readCronJobs(text));
+/**
+ * Detects the format of a text, and parses it as a crontab, CronJobs or systemd timers. The error is either a question
+ * for the user, or says that this is another kind of file.
+ */
+export function parseImportFile(source: string, { path, users }: ImportFileOptions): Result<ImportFile, string> {
+  const text = plainLineEnds(source.replace(/^\uFEFF/, ''));
+  if (/^[ \t]*\[Timer\]/m.test(text)) return ok(parseSystemdTimers(text.split('\n'), path));
+  if (/^[ \t]*(?:- +|\{ *)?["']?(?:apiVersion|kind)["']? *:/m.test(text)) return ok(parseCronJobs(text));
   if (/^(?:tasks *:|[ \t]*- +key *:|\[\[tasks\]\])/m.test(text))
     return refused('this is a file of tasks, and no crontab: use "xcron apply"');
   const crontab = parseCrontabFile(text, { path, users });
@@ -25,7 +28,7 @@ export function readImportFile(given: string, { path, users }: About): Result<Im
   return ok({
     kind: 'crontab',
     system,
-    entries: crontab.tasks.map((task) => entryOf(task, system)),
+    entries: crontab.tasks.map((task) => toImportEntry(task, system)),
     refused: crontab.refused,
     unused: settings.map(({ line, reason: name }) => ({
       ...{ line, name },
@@ -35,7 +38,7 @@ export function readImportFile(given: string, { path, users }: About): Result<Im
   });
 }
 
-function entryOf(task: CrontabTask, system: SchedulerDialect | null): Entry {
+function toImportEntry(task: CrontabTask, system: SchedulerDialect | null): ImportEntry {
   const { line, timezone, schedule, command, stdin, written, delayMinutes, isSingle } = task;
   return {
     ...{ line, timezone, body: { command, stdin } },

@@ -1,78 +1,94 @@
 import { EXIT } from '../action.ts';
-import { type ApiClient, type Failure, sendWithRetries } from '../client/api-client.ts';
-import { inParallel } from '../client/in-parallel.ts';
+import { type ApiClient, type ApiFailure, sendWithRetries } from '../client/api-client.ts';
+import { forEachConcurrently } from '../client/in-parallel.ts';
 import { isSetTag, tagOfSet } from '../client/sets.ts';
 import { taskPath } from '../client/task-requests.ts';
 import { showProgress, type Terminal } from '../terminal.ts';
-import type { LineReason } from './import-entry.ts';
-import { ENDED_TAG, type GoneTask, type ImportPlan } from './import-plan.ts';
+import type { LineMessage } from './import-entry.ts';
+import { type ImportPlan, LINE_REMOVED_TAG, type RemovedTask } from './import-plan.ts';
 import type { ImportLine } from './import-requests.ts';
 
-export interface Created {
+export interface ImportCreateResult {
   readonly created: number;
-  /** Those of the created tasks that are paused. */
+  /** How many of the created tasks are paused. */
   readonly paused: number;
-  /** Lines whose tasks somebody else has created in this moment. */
+  /** The number of lines whose tasks another client created concurrently. */
   readonly existing: number;
-  readonly refused: readonly LineReason[];
-  readonly unknown: readonly LineReason[];
-  /** Lines that were not sent because the import stopped. */
-  readonly notTried: number;
-  /** The reason why the import stopped early; null if it finished. */
-  readonly stopped: Failure | null;
+  readonly refused: readonly LineMessage[];
+  readonly unknown: readonly LineMessage[];
+  /** The number of lines that were not sent because the import stopped. */
+  readonly notAttempted: number;
+  /** The failure that stopped the import early, or null if it finished. */
+  readonly stopped: ApiFailure | null;
 }
 
 /**
- * Creates the tasks of lines. A refused line does not stop the others. The import stops if the node is unavailable or
- * does not accept this caller.
+ * Creates the tasks for the given lines. A rejected line does not affect the others. The import stops if the node is
+ * unavailable or does not accept this caller.
  */
-export async function createAll(client: ApiClient, lines: readonly ImportLine[], terminal: Terminal): Promise<Created> {
-  const refused: LineReason[] = [];
-  const unknown: LineReason[] = [];
+export async function createImportedTasks(
+  client: ApiClient,
+  lines: readonly ImportLine[],
+  terminal: Terminal,
+): Promise<ImportCreateResult> {
+  const refused: LineMessage[] = [];
+  const unknown: LineMessage[] = [];
   let created = 0;
   let createdPaused = 0;
   let existing = 0;
-  const tried = (): number => created + existing + refused.length + unknown.length;
-  const endProgress = showProgress(terminal, () => ({ done: tried(), total: lines.length, what: 'lines imported' }));
-  const stopped = await inParallel(lines, async ({ line, body, key, isPaused }) => {
-    const request = { method: 'POST', path: '/v1/tasks', body, tells: 'id' } as const;
-    const { answer, isMaybeDone } = await sendWithRetries(client, request);
-    if (answer.ok || (answer.code === 'key_taken' && isMaybeDone)) {
+  const countAttempted = (): number => created + existing + refused.length + unknown.length;
+  const stopProgress = showProgress(terminal, () => ({
+    done: countAttempted(),
+    total: lines.length,
+    label: 'lines imported',
+  }));
+  const stopped = await forEachConcurrently(lines, async ({ line, body, key, isPaused }) => {
+    const request = { method: 'POST', path: '/v1/tasks', body, expectedField: 'id' } as const;
+    const { response, mayHaveExecuted } = await sendWithRetries(client, request);
+    if (response.ok || (response.code === 'key_taken' && mayHaveExecuted)) {
       const path = `${taskPath(`key:${key}`)}/pause`;
-      const paused = isPaused ? (await sendWithRetries(client, { method: 'POST', path })).answer : answer;
+      const paused = isPaused ? (await sendWithRetries(client, { method: 'POST', path })).response : response;
       if (isPaused && !paused.ok && paused.code !== 'task_paused')
         unknown.push({ line, reason: `the task was created, but not paused: ${paused.message}` });
       else {
         created += 1;
         if (isPaused) createdPaused += 1;
       }
-    } else if (answer.code === 'key_taken') existing += 1;
-    else if (answer.exit === EXIT.unknown) unknown.push({ line, reason: answer.message.split('\n')[0] ?? '' });
-    else if (answer.exit === EXIT.refused && !answer.isAboutCaller)
-      refused.push({ line, reason: answer.message.replaceAll('\n', ' ') });
-    else return answer;
+    } else if (response.code === 'key_taken') existing += 1;
+    else if (response.exit === EXIT.unknown) unknown.push({ line, reason: response.message.split('\n')[0] ?? '' });
+    else if (response.exit === EXIT.refused && !response.affectsAllRequests)
+      refused.push({ line, reason: response.message.replaceAll('\n', ' ') });
+    else return response;
     return null;
-  }).finally(endProgress);
-  return { created, paused: createdPaused, existing, refused, unknown, notTried: lines.length - tried(), stopped };
+  }).finally(stopProgress);
+  return {
+    created,
+    paused: createdPaused,
+    existing,
+    refused,
+    unknown,
+    notAttempted: lines.length - countAttempted(),
+    stopped,
+  };
 }
 
-/** A task that stands in more crontabs than this is forgotten by the first ones. A node allows 20 tags. */
-const SETS_OF_TASK_MAX = 5;
+/** The maximum number of set tags on a task; beyond it, the oldest are dropped. A node allows 20 tags in total. */
+const SETS_PER_TASK_MAX = 5;
 
 /**
- * Notes that the tasks belong to this crontab, too, and gives a key to those of xcron 0.1.0. If this fails, they are
- * found as they were this time.
+ * Tags existing tasks as members of this crontab's set, and assigns keys to tasks imported by xcron 0.1.0. Failures are
+ * ignored, because the next import finds the tasks in the same way as this one did.
  */
-export async function keepInSet(client: ApiClient, found: ImportPlan['found'], set: string): Promise<void> {
-  const own = tagOfSet(set);
-  const unmarked = [...found].filter(
-    ([, { state, tags }]) => state !== 'cancelled' && (!tags.includes(own) || tags.includes(ENDED_TAG)),
+export async function addTasksToSet(client: ApiClient, found: ImportPlan['found'], set: string): Promise<void> {
+  const setTag = tagOfSet(set);
+  const untagged = [...found].filter(
+    ([, { state, tags }]) => state !== 'cancelled' && (!tags.includes(setTag) || tags.includes(LINE_REMOVED_TAG)),
   );
-  await inParallel(unmarked, async ([line, { id, key, tags }]) => {
-    const others = tags.filter((tag) => tag !== own && tag !== ENDED_TAG);
-    const sets = [...others.filter(isSetTag), own].slice(-SETS_OF_TASK_MAX);
+  await forEachConcurrently(untagged, async ([line, { id, key, tags }]) => {
+    const otherTags = tags.filter((tag) => tag !== setTag && tag !== LINE_REMOVED_TAG);
+    const sets = [...otherTags.filter(isSetTag), setTag].slice(-SETS_PER_TASK_MAX);
     const changes = {
-      tags: [...others.filter((tag) => !isSetTag(tag)), ...sets],
+      tags: [...otherTags.filter((tag) => !isSetTag(tag)), ...sets],
       ...(key === '' ? { key: line.key } : {}),
     };
     await client.send({ method: 'PATCH', path: taskPath(id), body: JSON.stringify(changes) });
@@ -80,23 +96,31 @@ export async function keepInSet(client: ApiClient, found: ImportPlan['found'], s
   });
 }
 
-/** Ends tasks whose lines are gone. One that other crontabs have as well only leaves this one. */
-export async function endAll(
+/**
+ * Cancels the tasks whose lines were removed. A task that another crontab also contains is only removed from this set.
+ */
+export async function pruneRemovedTasks(
   client: ApiClient,
-  gone: readonly GoneTask[],
+  removedTasks: readonly RemovedTask[],
   set: string,
-): Promise<{ readonly gone: readonly GoneTask[]; readonly stopped: Failure | null }> {
-  const own = tagOfSet(set);
-  const left = new Set(gone.filter(({ isEnded }) => isEnded));
-  const stopped = await inParallel([...left], async (one) => {
-    const { id, tags } = one.task;
-    const isShared = one.sharedWith !== null;
-    const body = JSON.stringify({ tags: isShared ? tags.filter((tag) => tag !== own) : [...tags, ENDED_TAG] });
-    const marked = await client.send({ method: 'PATCH', path: taskPath(id), body });
-    const answer = isShared || !marked.ok ? marked : await client.send({ method: 'DELETE', path: taskPath(id) });
-    if (!answer.ok) return answer;
-    left.delete(one);
+): Promise<{ readonly gone: readonly RemovedTask[]; readonly stopped: ApiFailure | null }> {
+  const setTag = tagOfSet(set);
+  const pending = new Set(removedTasks.filter(({ isPruned }) => isPruned));
+  const stopped = await forEachConcurrently([...pending], async (removed) => {
+    const { id, tags } = removed.task;
+    const isShared = removed.sharedWith !== null;
+    const body = JSON.stringify({
+      tags: isShared ? tags.filter((tag) => tag !== setTag) : [...tags, LINE_REMOVED_TAG],
+    });
+    const tagResponse = await client.send({ method: 'PATCH', path: taskPath(id), body });
+    const response =
+      isShared || !tagResponse.ok ? tagResponse : await client.send({ method: 'DELETE', path: taskPath(id) });
+    if (!response.ok) return response;
+    pending.delete(removed);
     return null;
   });
-  return { gone: gone.map((one) => (left.has(one) ? { ...one, isEnded: false } : one)), stopped };
+  return {
+    gone: removedTasks.map((removed) => (pending.has(removed) ? { ...removed, isPruned: false } : removed)),
+    stopped,
+  };
 }

@@ -2,40 +2,40 @@ import { hash } from 'node:crypto';
 import { NAME_CHARS_MAX } from '../../http/limits.ts';
 import { SCHEDULER_DIALECTS } from '../../schedule/elsewhere.ts';
 import { tagOfSet } from '../client/sets.ts';
-import { shortened } from '../terminal.ts';
-import type { Entry, ImportFile, Job } from './import-entry.ts';
+import { truncateText } from '../terminal.ts';
+import type { ImportEntry, ImportedJob, ImportFile } from './import-entry.ts';
 
-/** An entry of the file, and the request that creates its task. */
+/** An entry of the imported file, with the request that creates its task. */
 export interface ImportLine {
   readonly line: number;
   readonly body: string;
   readonly key: string;
   readonly timezone: string | undefined;
   readonly dst: string;
-  readonly job: Job;
-  readonly earlierJob: Job;
-  /** Null if the file cannot say it. */
+  readonly job: ImportedJob;
+  readonly earlierJob: ImportedJob;
+  /** Whether the task should be paused, or null if the file format cannot express this. */
   readonly isPaused: boolean | null;
 }
 
 export interface ImportFields {
   readonly url: string;
-  /** The crontab, or other file, that the tasks belong to. */
+  /** The name of the set that the tasks belong to, which identifies the crontab or other file. */
   readonly set: string;
   readonly timezone?: string;
   readonly timeout?: string;
   readonly signature?: string;
 }
 
-export const jobText = ({ schedule, command, stdin }: Job): string =>
+export const serializeJob = ({ schedule, command, stdin }: ImportedJob): string =>
   JSON.stringify([schedule, command, stdin ?? null]);
 
 /**
- * The key of a task is made from its entry, the URL, and the number of equal entries before it in the file. So an import
- * can be repeated at any time, and creates only the missing tasks. The time zone is not part of the key: naming another
- * one in the next import must not create every task twice. `salt` gives different keys.
+ * Builds the create request for each entry. The task key is a hash of the entry, the URL and the number of identical
+ * entries before it, so an import is idempotent: repeating it creates only the missing tasks. The time zone is not part
+ * of the key, because importing again with another zone must not duplicate every task. `salt` produces different keys.
  */
-export function importLines(
+export function buildImportLines(
   { kind, system, entries }: Pick<ImportFile, 'kind' | 'system' | 'entries'>,
   options: ImportFields,
   salt: string,
@@ -44,15 +44,15 @@ export function importLines(
   const tags = [tagOfSet(options.set)];
   const dst = system === null ? undefined : SCHEDULER_DIALECTS[system].dst;
   const seen = new Map<string, number>();
-  return entries.map((entry: Entry) => {
+  return entries.map((entry: ImportEntry) => {
     const { line, job, earlierJob = job, fields, isPaused = null } = entry;
-    const text = jobText(job);
-    const before = seen.get(text) ?? 0;
-    seen.set(text, before + 1);
-    const key = `${kind}-${hash('sha256', JSON.stringify([salt, url, text, before]), 'hex').slice(0, KEY_DIGITS)}`;
+    const text = serializeJob(job);
+    const occurrence = seen.get(text) ?? 0;
+    seen.set(text, occurrence + 1);
+    const key = `${kind}-${hash('sha256', JSON.stringify([salt, url, text, occurrence]), 'hex').slice(0, KEY_DIGITS)}`;
     const timezone = entry.timezone ?? options.timezone;
     const task = {
-      ...{ key, name: nameOf(job.command), tags, schedule: job.schedule, timezone, dst },
+      ...{ key, name: taskNameOfCommand(job.command), tags, schedule: job.schedule, timezone, dst },
       ...{ ...fields, timeout: timeout ?? fields?.timeout, signature },
       callback: { url, body: entry.body },
     };
@@ -60,8 +60,12 @@ export function importLines(
   });
 }
 
-/** 128 bits. */
+/** The number of hex digits in a task key (128 bits). */
 const KEY_DIGITS = 32;
 
-/** A command may be longer than a name and may contain tabs. The body has the command unchanged. */
-export const nameOf = (command: string): string => shortened(command.replace(/\p{Cc}+/gu, ' '), NAME_CHARS_MAX);
+/**
+ * Derives a valid task name from a command, which may be too long or contain tabs. The callback body has the command
+ * unchanged.
+ */
+export const taskNameOfCommand = (command: string): string =>
+  truncateText(command.replace(/\p{Cc}+/gu, ' '), NAME_CHARS_MAX);

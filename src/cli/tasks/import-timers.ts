@@ -2,20 +2,20 @@ import { basename } from 'node:path';
 import { printDuration } from '../../duration.ts';
 import { JITTER_MAX_MS } from '../../schedule/bounds.ts';
 import { shellWord } from '../../shell-word.ts';
-import { readCalendar } from './import-calendar.ts';
-import type { Entry, ImportFile, Refused, Unused } from './import-entry.ts';
+import { convertCalendarEvent } from './import-calendar.ts';
+import type { ImportEntry, ImportFile, RejectedEntry, UnusedSetting } from './import-entry.ts';
 
 /**
- * Reads timers of systemd: a file, several of them one behind the other, or what `systemctl cat` prints. A task starts
- * the unit of its timer, once for each OnCalendar=.
+ * Parses systemd timers from one file, several concatenated files, or the output of `systemctl cat`. Each OnCalendar=
+ * becomes one task that starts the timer's unit.
  */
-export function readTimers(lines: readonly string[], path: string): ImportFile {
-  const units = unitsIn(lines, /\.timer$/.test(path) ? basename(path) : '');
-  const entries: Entry[] = [];
-  const refused: Refused[] = [];
-  const unused: Unused[] = [];
+export function parseSystemdTimers(lines: readonly string[], path: string): ImportFile {
+  const units = parseTimerUnits(lines, /\.timer$/.test(path) ? basename(path) : '');
+  const entries: ImportEntry[] = [];
+  const refused: RejectedEntry[] = [];
+  const unused: UnusedSetting[] = [];
   for (const unit of units) {
-    const command = commandOf(unit);
+    const command = startCommandOf(unit);
     if (command === null) {
       const reason = unit.file.includes('@.')
         ? `${unit.file} is a template: add a line below it with an instance, such as Unit=backup@home.service`
@@ -23,15 +23,15 @@ export function readTimers(lines: readonly string[], path: string): ImportFile {
       refused.push({ line: unit.line, reason });
       continue;
     }
-    const { times, jitterMs, persistent } = settingsOf(unit);
-    const isRepeated = times.some(({ name }) => REPEATS.test(name));
-    for (const { line, name, value } of times) {
-      const isStart = /^On(?:Boot|Startup|Active)Sec$/.test(name);
-      if (isStart && isRepeated) {
+    const { triggers, jitterMs, persistent } = readTimerSettings(unit);
+    const isRecurring = triggers.some(({ name }) => RECURRING_TRIGGER.test(name));
+    for (const { line, name, value } of triggers) {
+      const isStartupTrigger = /^On(?:Boot|Startup|Active)Sec$/.test(name);
+      if (isStartupTrigger && isRecurring) {
         unused.push({ line, name, reason: 'a task belongs to no machine that starts' });
         continue;
       }
-      const read = name === 'OnCalendar' ? readCalendar(value) : intervalOf(name, value);
+      const read = name === 'OnCalendar' ? convertCalendarEvent(value) : convertInterval(name, value);
       if (!read.ok) {
         refused.push({ line, reason: `${name}=${value}: ${read.error}`, command: command.text });
         continue;
@@ -41,14 +41,14 @@ export function readTimers(lines: readonly string[], path: string): ImportFile {
         ...{ line, timezone, job: { schedule, command: command.text } },
         body: { command: command.text, unit: command.unit },
         fields: {
-          // A unit that is still active is not started again.
+          // systemd does not start a unit that is still active.
           overlap: 'skip',
           misfire: persistent === null ? undefined : persistent ? 'latest' : 'skip',
           jitter: jitterMs === null ? undefined : printDuration(Math.min(jitterMs, JITTER_MAX_MS)),
         },
       });
     }
-    if (times.length === 0)
+    if (triggers.length === 0)
       refused.push({
         line: unit.line,
         reason: 'this timer has no OnCalendar=, and so no times',
@@ -58,37 +58,37 @@ export function readTimers(lines: readonly string[], path: string): ImportFile {
   return { kind: 'timer', system: 'systemd', entries, refused, unused, notes: [] };
 }
 
-interface Setting {
+interface TimerSetting {
   readonly line: number;
   readonly name: string;
   readonly value: string;
 }
 
-interface Unit {
-  /** That of `[Timer]`. */
+interface TimerUnit {
+  /** The line number of the `[Timer]` section. */
   readonly line: number;
   readonly file: string;
-  readonly settings: Setting[];
+  readonly settings: TimerSetting[];
 }
 
-/** `systemctl cat` and `tail` write the name of each file above it. */
-const HEADING = /^(?:#|==>)\s*(\S+\.(?:timer|service|conf|path|socket|target|mount))(?:\s*<==)?$/;
+/** Matches the file name that `systemctl cat` and `tail` print above each file. */
+const FILE_HEADING = /^(?:#|==>)\s*(\S+\.(?:timer|service|conf|path|socket|target|mount))(?:\s*<==)?$/;
 
-function unitsIn(lines: readonly string[], name: string): readonly Unit[] {
-  const units: Unit[] = [];
+function parseTimerUnits(lines: readonly string[], name: string): readonly TimerUnit[] {
+  const units: TimerUnit[] = [];
   let file = name;
-  let isHeaded = false;
-  let unit: Unit | null = null;
+  let hasHeadings = false;
+  let unit: TimerUnit | null = null;
   let section = '';
   for (let index = 0; index < lines.length; index += 1) {
     const line = index + 1;
     let content = (lines[index] ?? '').slice(0, LINE_CHARS_MAX).trim();
-    const [, path] = HEADING.exec(content) ?? [];
+    const [, path] = FILE_HEADING.exec(content) ?? [];
     if (path !== undefined) {
-      // What stands in backup.timer.d changes backup.timer.
-      const headed = basename(path.replace(/\.d\/[^/]+$/, ''));
-      if (headed !== file) unit = null;
-      [file, isHeaded] = [headed, true];
+      // A drop-in file in backup.timer.d overrides backup.timer.
+      const headingFile = basename(path.replace(/\.d\/[^/]+$/, ''));
+      if (headingFile !== file) unit = null;
+      [file, hasHeadings] = [headingFile, true];
     }
     while (content.endsWith('\\') && index + 1 < lines.length && content.length < LINE_CHARS_MAX) {
       index += 1;
@@ -97,8 +97,8 @@ function unitsIn(lines: readonly string[], name: string): readonly Unit[] {
     if (content === '' || /^(?:[#;]|==>)/.test(content)) continue;
     if (content.startsWith('[')) {
       section = content;
-      // Without headings, each file begins with this section.
-      if (section === '[Unit]' && unit !== null && !isHeaded) [unit, file] = [null, ''];
+      // Without file headings, a `[TimerUnit]` section marks the start of the next file.
+      if (section === '[Unit]' && unit !== null && !hasHeadings) [unit, file] = [null, ''];
       if (section !== '[Timer]' || unit !== null) continue;
       unit = { line, file, settings: [] };
       units.push(unit);
@@ -114,49 +114,49 @@ function unitsIn(lines: readonly string[], name: string): readonly Unit[] {
   }
   return units;
 }
-/** No setting that xcron reads is as long. */
+/** Longer than any setting that xcron reads. */
 const LINE_CHARS_MAX = 4_096;
 
-/** Letters, digits and a few signs, as systemd.unit(5) allows them. A template, with nothing behind its @, cannot start. */
-const UNIT = /^[\w:.\\@-]+(?<!@)\.[a-z]+$/;
+/** A valid unit name according to systemd.unit(5). A template without an instance after the @ cannot be started. */
+const UNIT_NAME = /^[\w:.\\@-]+(?<!@)\.[a-z]+$/;
 
-function commandOf({ file, settings }: Unit): { readonly unit: string; readonly text: string } | null {
+function startCommandOf({ file, settings }: TimerUnit): { readonly unit: string; readonly text: string } | null {
   const [, instance = '%i'] = /@(.+)\.timer$/.exec(file) ?? [];
   const named = settings.findLast(({ name }) => name === 'Unit')?.value ?? file.replace(/\.timer$/, '.service');
   const unit = named.replace(/%[iI]/g, instance);
-  return UNIT.test(unit) ? { unit, text: `systemctl start ${shellWord(unit)}` } : null;
+  return UNIT_NAME.test(unit) ? { unit, text: `systemctl start ${shellWord(unit)}` } : null;
 }
 
-const REPEATS = /^On(?:Calendar|UnitActiveSec|UnitInactiveSec)$/;
+const RECURRING_TRIGGER = /^On(?:Calendar|UnitActiveSec|UnitInactiveSec)$/;
 
-function settingsOf({ settings }: Unit) {
-  let times: Setting[] = [];
+function readTimerSettings({ settings }: TimerUnit) {
+  let triggers: TimerSetting[] = [];
   let jitterMs: number | null = null;
   let persistent: boolean | null = null;
   for (const setting of settings) {
     const { name, value } = setting;
-    // An empty value takes back all times above it.
-    if (/^On\w+Sec$|^OnCalendar$/.test(name)) times = value === '' ? [] : [...times, setting];
-    else if (name === 'RandomizedDelaySec') jitterMs = timeSpanMs(value);
+    // An empty value resets all preceding triggers.
+    if (/^On\w+Sec$|^OnCalendar$/.test(name)) triggers = value === '' ? [] : [...triggers, setting];
+    else if (name === 'RandomizedDelaySec') jitterMs = parseTimeSpanMs(value);
     else if (name === 'Persistent') persistent = /^(?:1|yes|y|true|t|on)$/i.test(value);
   }
-  return { times, jitterMs, persistent };
+  return { triggers, jitterMs, persistent };
 }
 
-type Interval = ReturnType<typeof readCalendar>;
+type Interval = ReturnType<typeof convertCalendarEvent>;
 
-function intervalOf(name: string, value: string): Interval {
-  const ms = timeSpanMs(value);
-  const no = (error: string): Interval => ({ ok: false, error });
+function convertInterval(name: string, value: string): Interval {
+  const ms = parseTimeSpanMs(value);
+  const reject = (error: string): Interval => ({ ok: false, error });
   if (name === 'OnUnitInactiveSec')
-    return no('this counts from the end of the run before: write OnUnitActiveSec, which counts from its start');
-  if (name !== 'OnUnitActiveSec') return no('this is no time: it counts from the start of one machine');
+    return reject('this counts from the end of the run before: write OnUnitActiveSec, which counts from its start');
+  if (name !== 'OnUnitActiveSec') return reject('this is no time: it counts from the start of one machine');
   return ms === null
-    ? no('this is no time span: see systemd.time(7)')
+    ? reject('this is no time span: see systemd.time(7)')
     : { ok: true, value: { schedule: `@every ${printDuration(ms)}`, timezone: null } };
 }
 
-const SPANS: readonly (readonly [RegExp, number])[] = [
+const TIME_UNITS_MS: readonly (readonly [RegExp, number])[] = [
   [/^(?:usec|us|µs|μs)$/, 0.001],
   [/^(?:msec|ms)$/, 1],
   [/^(?:seconds?|sec|s|)$/, 1_000],
@@ -168,14 +168,14 @@ const SPANS: readonly (readonly [RegExp, number])[] = [
   [/^(?:years?|y)$/, 365.25 * 86_400_000],
 ];
 
-const SPAN = /(\d+(?:\.\d+)?)\s*([a-zA-Zµμ]*)/g;
+const TIME_SPAN_PART = /(\d+(?:\.\d+)?)\s*([a-zA-Zµμ]*)/g;
 
-/** A time span of systemd.time(7), such as `1h 30min`, or `90` for seconds. Null if it is none. */
-function timeSpanMs(text: string): number | null {
-  if (text === '' || text.replace(SPAN, '').trim() !== '') return null;
+/** Parses a systemd.time(7) time span, such as `1h 30min`, or `90` for seconds. Returns null if it is invalid. */
+function parseTimeSpanMs(text: string): number | null {
+  if (text === '' || text.replace(TIME_SPAN_PART, '').trim() !== '') return null;
   let ms = 0;
-  for (const [, number, unit = ''] of text.matchAll(SPAN)) {
-    const unitMs = SPANS.find(([name]) => name.test(unit))?.[1];
+  for (const [, number, unit = ''] of text.matchAll(TIME_SPAN_PART)) {
+    const unitMs = TIME_UNITS_MS.find(([name]) => name.test(unit))?.[1];
     if (unitMs === undefined) return null;
     ms += Number(number) * unitMs;
   }

@@ -1,17 +1,17 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { type Asked, EXIT, type ExitCode, type Run } from '../action.ts';
-import { openClient, type ServerOptions, sayUsage, withTaskServerOptions } from '../client/server-options.ts';
-import { endOfPrinting, endProcess } from '../end-process.ts';
-import { listenProblem, urlOf } from '../serve/listening.ts';
-import { printable, shortened, type Terminal } from '../terminal.ts';
-import { forward } from './forwarding.ts';
+import { type ActionRunner, type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { addTaskServerOptions, openClient, printUsageError, type ServerOptions } from '../client/server-options.ts';
+import { exitImmediately, waitForStopOrClosedPipe } from '../end-process.ts';
+import { describeListenError, formatHttpUrl } from '../serve/listening.ts';
+import { type Terminal, toPrintable, truncateText } from '../terminal.ts';
+import { forwardCallback } from './forwarding.ts';
 
-export function addListenCommand(program: Command, run: Run): void {
-  withTaskServerOptions(program.command('listen'))
+export function addListenCommand(program: Command, run: ActionRunner): void {
+  addTaskServerOptions(program.command('listen'))
     .description('print every callback that arrives and how late it is: a target to try out xcron')
-    .option('--port <PORT>', 'port to listen on; 0 means any free port', within(0, 65_535), 9000)
+    .option('--port <PORT>', 'port to listen on; 0 means any free port', integerInRange(0, 65_535), 9000)
     .option('--host <ADDRESS>', 'address to listen on', '127.0.0.1')
     .addOption(
       new Option(
@@ -22,12 +22,17 @@ export function addListenCommand(program: Command, run: Run): void {
     .addOption(
       new Option('--forward <URL>', 'with --as: send them on to this server, and its answers back').conflicts('status'),
     )
-    .option('--status <CODE>', 'HTTP status to answer with, for example 500 to see retries', within(200, 599), 200)
+    .option(
+      '--status <CODE>',
+      'HTTP status to answer with, for example 500 to see retries',
+      integerInRange(200, 599),
+      200,
+    )
     .option('--json', 'print a JSON object for each callback')
-    .action((options: ListenOptions) => run((asked) => listen(options, asked)));
+    .action((options: ListenOptions) => run((context) => listen(options, context)));
 }
 
-const within =
+const integerInRange =
   (min: number, max: number) =>
   (value: string): number => {
     const number = /^\d{1,5}$/.test(value) ? Number(value) : Number.NaN;
@@ -44,12 +49,15 @@ interface ListenOptions extends ServerOptions {
   readonly json?: true;
 }
 
-interface Received {
+interface ReceivedCallback {
   readonly at: string;
   readonly taskId: string;
   readonly execution: string;
   readonly attempt: string;
-  /** Null if the request has no scheduled time, so it did not come from xcron. */
+  /**
+   * The delay after the scheduled time. Null if the request has no scheduled time, in which case it did not come from
+   * xcron.
+   */
   readonly latenessMs: number | null;
   readonly method: string;
   readonly path: string;
@@ -59,19 +67,23 @@ interface Received {
 }
 
 const BODY_BYTES_READ_MAX = 1_024 * 1_024;
-const BODY_CHARS_SHOWN = 400;
-const PATH_CHARS_SHOWN = 120;
-/** How many executions are remembered to recognize repeated callbacks. The oldest are forgotten first. */
-const EXECUTIONS_REMEMBERED = 100_000;
+const BODY_SHOWN_CHARS_MAX = 400;
+const PATH_SHOWN_CHARS_MAX = 120;
+/** How many execution ids are tracked to detect duplicate callbacks. The oldest are evicted first. */
+const TRACKED_EXECUTIONS_MAX = 100_000;
 
-async function listen(options: ListenOptions, asked: Asked): Promise<ExitCode> {
-  const { terminal } = asked;
-  const counts = createCounts();
+async function listen(options: ListenOptions, context: CommandContext): Promise<ExitCode> {
+  const { terminal } = context;
+  const stats = createCallbackStats();
   const listener = (request: IncomingMessage, response: ServerResponse): void => {
-    take(request, response, options, terminal).then(
+    handleCallback(request, response, options, terminal).then(
       (received) => {
-        counts.add(received);
-        terminal.out(options.json === true ? asJson(received) : inWords(received, options.forward !== undefined));
+        stats.add(received);
+        terminal.out(
+          options.json === true
+            ? formatCallbackJson(received)
+            : formatCallback(received, options.forward !== undefined),
+        );
       },
       // The sender closed the connection before the request was complete.
       () => response.destroy(),
@@ -79,91 +91,96 @@ async function listen(options: ListenOptions, asked: Asked): Promise<ExitCode> {
   };
   const code = await (options.as === undefined
     ? listenAtPort(options, terminal, listener)
-    : listenAs(options.as, options, asked, listener));
-  if (code === EXIT.done) counts.say(terminal);
+    : listenAsReceiver(options.as, options, context, listener));
+  if (code === EXIT.done) stats.print(terminal);
   return code;
 }
 
 async function listenAtPort(options: ListenOptions, terminal: Terminal, listener: RequestListener): Promise<ExitCode> {
-  if (options.forward !== undefined) return sayUsage(terminal, '--forward needs --as NAME, the name in xcron://NAME/');
-  // Loaded here, because it would add 25 ms to the start of every command.
+  if (options.forward !== undefined)
+    return printUsageError(terminal, '--forward needs --as NAME, the name in xcron://NAME/');
+  // Imported lazily, because it would add 25 ms to the startup of every command.
   const { createServer } = await import('node:http');
   const server = createServer(listener);
-  const failed = await new Promise<NodeJS.ErrnoException | null>((resolve) => {
+  const listenError = await new Promise<NodeJS.ErrnoException | null>((resolve) => {
     server.once('error', resolve);
     server.listen(options.port, options.host, () => resolve(null));
   });
-  if (failed !== null) return sayUsage(terminal, listenProblem(failed, options.host, options.port));
+  if (listenError !== null)
+    return printUsageError(terminal, describeListenError(listenError, options.host, options.port));
   const { port } = server.address() as AddressInfo;
-  terminal.err(`listening on ${urlOf(options.host, port)} · Ctrl-C ends`);
-  await endOfPrinting(terminal);
+  terminal.err(`listening on ${formatHttpUrl(options.host, port)} · Ctrl-C ends`);
+  await waitForStopOrClosedPipe(terminal);
   server.closeAllConnections();
   await new Promise((resolve) => server.close(resolve));
   return EXIT.done;
 }
 
-/** As many callbacks at a time as a small server on a laptop would get. */
-const AT_ONCE = 8;
+/** The number of concurrent callbacks, suitable for a small development server. */
+const RECEIVER_CONCURRENCY = 8;
 
-async function listenAs(
+async function listenAsReceiver(
   name: string,
   options: ListenOptions,
-  asked: Asked,
+  context: CommandContext,
   listener: RequestListener,
 ): Promise<ExitCode> {
-  const { terminal } = asked;
+  const { terminal } = context;
   const { forward } = options;
   if (forward !== undefined && !/^https?:$/.test(URL.parse(forward)?.protocol ?? ''))
-    return sayUsage(terminal, `--forward is "${printable(forward)}"; allowed: a URL such as http://127.0.0.1:3000`);
-  const client = openClient(options, asked);
+    return printUsageError(
+      terminal,
+      `--forward is "${toPrintable(forward)}"; allowed: a URL such as http://127.0.0.1:3000`,
+    );
+  const client = openClient(options, context);
   if (client === null) return EXIT.usage;
   const { server, token, namespace } = client;
   const { receive } = await import('../../client/receive.ts');
   const refused = Promise.withResolvers<ExitCode>();
-  const program = receive(
+  const receiver = receive(
     {
       url: [server],
       name,
       token: token ?? undefined,
       namespace: namespace ?? undefined,
-      atOnce: AT_ONCE,
+      atOnce: RECEIVER_CONCURRENCY,
       onProblem(message, status) {
-        terminal.err(printable(message));
+        terminal.err(toPrintable(message));
         if (status !== null && status < 500) refused.resolve(EXIT.refused);
       },
     },
     listener,
   );
-  void program.ready.then(() => {
-    const to = forward === undefined ? '' : ` for ${printable(forward)}`;
+  void receiver.ready.then(() => {
+    const to = forward === undefined ? '' : ` for ${toPrintable(forward)}`;
     terminal.err(`getting the callbacks of xcron://${name}/ from ${server}${to} · Ctrl-C ends`);
   });
-  const stopped = endOfPrinting(terminal, () => endProcess(EXIT.unknown)).then(() => EXIT.done);
+  const stopped = waitForStopOrClosedPipe(terminal, () => exitImmediately(EXIT.unknown)).then(() => EXIT.done);
   const code = await Promise.race([stopped, refused.promise]);
-  await program.stop();
+  await receiver.stop();
   return code;
 }
 
-async function take(
+async function handleCallback(
   request: IncomingMessage,
   response: ServerResponse,
   { status, forward: to }: ListenOptions,
   terminal: Terminal,
-): Promise<Received> {
+): Promise<ReceivedCallback> {
   const atMs = Date.now();
-  const kept: Buffer[] = [];
+  const chunks: Buffer[] = [];
   let bodyBytes = 0;
   for await (const chunk of request) {
     bodyBytes += chunk.length;
-    if (bodyBytes <= BODY_BYTES_READ_MAX) kept.push(chunk);
+    if (bodyBytes <= BODY_BYTES_READ_MAX) chunks.push(chunk);
   }
-  const body = Buffer.concat(kept);
+  const body = Buffer.concat(chunks);
   if (to === undefined) {
-    // A 204 or 304 answer must not have a body (RFC 9110 §15).
+    // A 204 or 304 response must not have a body (RFC 9110 §15).
     response.writeHead(status).end(status === 204 || status === 304 ? undefined : '{}');
   } else {
-    const problem = await forward(to, request, body, response);
-    if (problem !== null) terminal.err(`xcron: ${printable(to)}: ${printable(problem)}`);
+    const problem = await forwardCallback(to, request, body, response);
+    if (problem !== null) terminal.err(`xcron: ${toPrintable(to)}: ${toPrintable(problem)}`);
   }
   const header = (name: string): string => String(request.headers[name] ?? '');
   const scheduledAtMs = Date.parse(header('xcron-scheduled-at'));
@@ -181,10 +198,10 @@ async function take(
   };
 }
 
-function inWords(received: Received, isForwarded: boolean): string {
+function formatCallback(received: ReceivedCallback, isForwarded: boolean): string {
   const { at, taskId, execution, attempt, latenessMs, method, path, body, status } = received;
   const late = latenessMs === null ? 'not from xcron' : `${latenessMs >= 0 ? '+' : ''}${latenessMs} ms`;
-  const known = [
+  const identifiers = [
     taskId === '' ? '' : `task ${taskId}`,
     execution === '' ? '' : `execution ${execution}`,
     attempt === '' ? '' : `attempt ${attempt}`,
@@ -192,18 +209,18 @@ function inWords(received: Received, isForwarded: boolean): string {
   const parts = [
     at,
     late,
-    ...known,
-    `${method} ${shortened(path, PATH_CHARS_SHOWN)}`,
-    shortened(body, BODY_CHARS_SHOWN),
+    ...identifiers,
+    `${method} ${truncateText(path, PATH_SHOWN_CHARS_MAX)}`,
+    truncateText(body, BODY_SHOWN_CHARS_MAX),
     isForwarded ? `→ ${status}` : '',
   ];
   return parts
     .filter((part) => part !== '')
-    .map(printable)
+    .map(toPrintable)
     .join('  ');
 }
 
-const asJson = (received: Received): string =>
+const formatCallbackJson = (received: ReceivedCallback): string =>
   JSON.stringify({
     at: received.at,
     task_id: received.taskId,
@@ -217,26 +234,26 @@ const asJson = (received: Received): string =>
     status: received.status,
   });
 
-function createCounts() {
+function createCallbackStats() {
   const executions = new Set<string>();
   let callbacks = 0;
   let repeated = 0;
-  let latestMs: number | null = null;
+  let maxLatenessMs: number | null = null;
   return {
-    add({ execution, latenessMs }: Received): void {
+    add({ execution, latenessMs }: ReceivedCallback): void {
       callbacks += 1;
-      if (latenessMs !== null) latestMs = Math.max(latestMs ?? latenessMs, latenessMs);
+      if (latenessMs !== null) maxLatenessMs = Math.max(maxLatenessMs ?? latenessMs, latenessMs);
       if (execution === '') return;
       if (executions.has(execution)) repeated += 1;
       executions.add(execution);
-      if (executions.size > EXECUTIONS_REMEMBERED)
+      if (executions.size > TRACKED_EXECUTIONS_MAX)
         for (const oldest of executions.values()) {
           executions.delete(oldest);
           break;
         }
     },
-    say(terminal: Terminal): void {
-      const latest = latestMs === null ? '' : ` · latest by ${latestMs} ms`;
+    print(terminal: Terminal): void {
+      const latest = maxLatenessMs === null ? '' : ` · latest by ${maxLatenessMs} ms`;
       terminal.err(`${callbacks} callbacks · ${repeated} repeated${latest}`);
     },
   };

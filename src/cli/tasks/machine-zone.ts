@@ -1,14 +1,17 @@
 import { realpathSync } from 'node:fs';
 import { findZone } from '../../schedule/time-zone.ts';
 
-/** The time zone of crontab lines on this machine. `UTC` if Node does not know the zone. */
-export const zoneOfMachine = (): string => findZone(Intl.DateTimeFormat().resolvedOptions().timeZone)?.name ?? 'UTC';
+/**
+ * Returns the time zone of this machine, which applies to its crontab lines. Falls back to `UTC` if Node does not know
+ * the zone.
+ */
+export const machineTimeZone = (): string => findZone(Intl.DateTimeFormat().resolvedOptions().timeZone)?.name ?? 'UTC';
 
 /**
- * The variable TZ wins over /etc/localtime. But somebody may have set it for this shell alone, and cron, which the system
- * starts, does not know of it. Returns the zone of the system if it is another one.
+ * Returns the zone of /etc/localtime if it differs from `zone`, otherwise null. The TZ variable overrides
+ * /etc/localtime, but it may be set only in this shell, and cron, which the system starts, does not see it.
  */
-export function otherZoneOfSystem(zone: string, localtime = '/etc/localtime'): string | null {
+export function findConflictingSystemZone(zone: string, localtime = '/etc/localtime'): string | null {
   try {
     const name = /\/zoneinfo\/(?:posix\/|right\/)?(.+)$/.exec(realpathSync(localtime))?.[1] ?? zone;
     return isSameZone(name, zone) ? null : name;
@@ -17,10 +20,10 @@ export function otherZoneOfSystem(zone: string, localtime = '/etc/localtime'): s
   }
 }
 
-/** Zones may have several names, such as Asia/Calcutta and Asia/Kolkata. */
-export const isSameZone = (one: string, other: string): boolean => canonical(one) === canonical(other);
+/** Whether two names refer to the same time zone, such as Asia/Calcutta and Asia/Kolkata. */
+export const isSameZone = (one: string, other: string): boolean => canonicalZoneName(one) === canonicalZoneName(other);
 
-function canonical(zone: string): string {
+function canonicalZoneName(zone: string): string {
   try {
     return new Intl.DateTimeFormat('en-US', { timeZone: zone }).resolvedOptions().timeZone;
   } catch {

@@ -1,129 +1,135 @@
-import { type Asked, EXIT, type ExitCode } from '../action.ts';
+import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
 import type { ApiClient, ApiRequest } from '../client/api-client.ts';
-import { openClient, sayFailure, sayUsage } from '../client/server-options.ts';
-import { readTask, text } from '../client/task-answer.ts';
+import { openClient, printFailure, printUsageError } from '../client/server-options.ts';
+import { getText, readTask } from '../client/task-answer.ts';
 import { taskPath } from '../client/task-requests.ts';
-import { printable } from '../terminal.ts';
-import { changeMatching, count, type FilterOptions, hasFilter } from './bulk-change.ts';
-import { readBody } from './task-request.ts';
+import { toPrintable } from '../terminal.ts';
+import { type FilterOptions, getCount, hasTaskFilter, runBulkAction } from './bulk-change.ts';
+import { readBodyOption } from './task-request.ts';
 import type { ShowOptions } from './task-show.ts';
 
-type Verb = 'pause' | 'resume' | 'run' | 'cancel';
+type TaskAction = 'pause' | 'resume' | 'run' | 'cancel';
 
-const DONE: Readonly<Record<Verb, string>> = {
+const PAST_TENSE: Readonly<Record<TaskAction, string>> = {
   pause: 'paused',
   resume: 'resumed',
   run: 'started once',
   cancel: 'cancelled',
 };
 
-function requestOf(verb: Verb, id: string, body: string | null): ApiRequest {
+function buildActionRequest(action: TaskAction, id: string, body: string | null): ApiRequest {
   const path = taskPath(id);
-  if (verb === 'cancel') return { method: 'DELETE', path };
-  return { method: 'POST', path: `${path}/${verb}`, ...(body === null ? {} : { body: `{"body":${body}}` }) };
+  if (action === 'cancel') return { method: 'DELETE', path };
+  return { method: 'POST', path: `${path}/${action}`, ...(body === null ? {} : { body: `{"body":${body}}` }) };
 }
 
 interface ChangeOptions extends ShowOptions, FilterOptions {
-  /** Only for `run`. */
+  /** The callback body for a manual run. Only used by `run`. */
   readonly body?: string;
 }
 
 /**
- * Changes the tasks one after another. If one task is refused, the next is still tried. If the node is unavailable, the
- * command ends.
+ * Applies an action to the tasks one at a time. If the node rejects it for one task, the command continues with the
+ * next. If the node is unavailable, the command stops.
  */
 export async function changeTasks(
-  verb: Verb,
+  action: TaskAction,
   ids: readonly string[],
   options: ChangeOptions,
-  asked: Asked,
+  context: CommandContext,
 ): Promise<ExitCode> {
-  const { terminal } = asked;
-  if (ids.length === 0 && options.body !== undefined) return sayUsage(terminal, '--body needs the ids of tasks');
-  if (ids.length === 0) return changeMatching(verb, options, asked);
-  if (hasFilter(options) || options.dryRun === true)
-    return sayUsage(terminal, 'give either task ids or a filter such as --tag, not both');
-  const client = openClient(options, asked);
+  const { terminal } = context;
+  if (ids.length === 0 && options.body !== undefined) return printUsageError(terminal, '--body needs the ids of tasks');
+  if (ids.length === 0) return runBulkAction(action, options, context);
+  if (hasTaskFilter(options) || options.dryRun === true)
+    return printUsageError(terminal, 'give either task ids or a filter such as --tag, not both');
+  const client = openClient(options, context);
   if (client === null) return EXIT.usage;
-  const body = options.body === undefined ? null : readBody(options.body);
-  if (body?.ok === false) return sayUsage(terminal, body.error);
+  const body = options.body === undefined ? null : readBodyOption(options.body);
+  if (body?.ok === false) return printUsageError(terminal, body.error);
   let exit: ExitCode = EXIT.done;
   for (const id of ids) {
-    const answer = await client.send(requestOf(verb, id, body?.value ?? null));
-    if (!answer.ok) {
-      exit = worse(exit, sayFailure(terminal, answer, ids.length > 1 ? printable(id) : ''));
+    const response = await client.send(buildActionRequest(action, id, body?.value ?? null));
+    if (!response.ok) {
+      exit = worseExitCode(exit, printFailure(terminal, response, ids.length > 1 ? toPrintable(id) : ''));
       if (exit === EXIT.unavailable) return exit;
       continue;
     }
-    if (options.json === true) terminal.out(answer.text.trimEnd());
+    if (options.json === true) terminal.out(response.text.trimEnd());
     else {
-      const { nextAt } = readTask(answer.json);
-      const next = verb === 'resume' && nextAt !== '' ? `, next at ${printable(nextAt)}` : '';
-      terminal.out(`task ${printable(id)} ${DONE[verb]}${next}`);
+      const { nextAt } = readTask(response.json);
+      const next = action === 'resume' && nextAt !== '' ? `, next at ${toPrintable(nextAt)}` : '';
+      terminal.out(`task ${toPrintable(id)} ${PAST_TENSE[action]}${next}`);
     }
   }
-  if (verb === 'run' && exit === EXIT.done) await sayWhetherPaused(client, asked);
+  if (action === 'run' && exit === EXIT.done) await warnIfSchedulingPaused(client, context);
   return exit;
 }
 
-/** Retries one run, all failed runs of a task, or all that match. */
+/** Retries one run, all failed runs of a task, or all runs that match a filter. */
 export async function retryRuns(
   id: string | undefined,
   run: number | undefined,
   options: FilterOptions,
-  asked: Asked,
+  context: CommandContext,
 ): Promise<ExitCode> {
-  const { terminal } = asked;
-  if (id === undefined) return retryMatching(options, asked);
-  if (hasFilter(options)) return sayUsage(terminal, 'give either a task or a filter such as --tag, not both');
+  const { terminal } = context;
+  if (id === undefined) return retryMatching(options, context);
+  if (hasTaskFilter(options))
+    return printUsageError(terminal, 'give either a task or a filter such as --tag, not both');
   if (run !== undefined && options.dryRun === true)
-    return sayUsage(terminal, '--dry-run counts runs: leave out the number of the run');
-  const client = openClient(options, asked);
+    return printUsageError(terminal, '--dry-run counts runs: leave out the number of the run');
+  const client = openClient(options, context);
   if (client === null) return EXIT.usage;
   const path = taskPath(id);
   if (run === undefined) {
-    // The filter takes ids only, and a task that does not exist should be an error, not "0 runs".
+    // Fetch the task first: the filter accepts only ids, and a nonexistent task should be an error rather than "0
+    // runs".
     const found = await client.send({ method: 'GET', path });
-    if (!found.ok) return sayFailure(terminal, found);
+    if (!found.ok) return printFailure(terminal, found);
     const taskId = readTask(found.json).id;
-    const isQuiet = await retryWaiting(client, taskId, options, asked);
-    return changeMatching('retry', { ...options, taskId, isQuiet }, asked);
+    const isQuiet = await retryWaiting(client, taskId, options, context);
+    return runBulkAction('retry', { ...options, taskId, isQuiet }, context);
   }
-  const answer = await client.send({ method: 'POST', path: `${path}/executions/${run}/retry` });
-  if (!answer.ok) return sayFailure(terminal, answer);
-  terminal.out(`run ${run} of task ${printable(id)} starts again`);
+  const response = await client.send({ method: 'POST', path: `${path}/executions/${run}/retry` });
+  if (!response.ok) return printFailure(terminal, response);
+  terminal.out(`run ${run} of task ${toPrintable(id)} starts again`);
   return EXIT.done;
 }
 
-async function retryMatching(options: FilterOptions, asked: Asked): Promise<ExitCode> {
+async function retryMatching(options: FilterOptions, context: CommandContext): Promise<ExitCode> {
   const { waiting, target } = options;
   if (waiting === true && target !== undefined)
-    return sayUsage(asked.terminal, 'for runs that wait for a target, use "xcron target retry URL"');
-  const exit = await changeMatching('retry', options, asked);
-  return waiting === true && exit === EXIT.done ? changeMatching('hurry', options, asked) : exit;
+    return printUsageError(context.terminal, 'for runs that wait for a target, use "xcron target retry URL"');
+  const exit = await runBulkAction('retry', options, context);
+  return waiting === true && exit === EXIT.done ? runBulkAction('hurry', options, context) : exit;
 }
 
-/** Returns whether any run of the task was waiting. */
+/** Retries the waiting runs of a task immediately. Returns whether there were any. */
 async function retryWaiting(
   client: ApiClient,
   taskId: string,
   { dryRun: isDryRun }: FilterOptions,
-  { terminal }: Asked,
+  { terminal }: CommandContext,
 ): Promise<boolean> {
   const body = JSON.stringify({ filter: { ids: [taskId] }, dry_run: isDryRun === true });
-  const answer = await client.send({ method: 'POST', path: '/v1/tasks/bulk/retry', body });
-  // An older node does not know this, and all others will say the same again about the runs that have failed.
-  const isWaiting = answer.ok && count(answer.json, isDryRun === true ? 'matched' : 'done') > 0;
+  const response = await client.send({ method: 'POST', path: '/v1/tasks/bulk/retry', body });
+  // Failures are ignored: an older node lacks this route, and any other error is reported by the following request for
+  // the failed runs.
+  const isWaiting = response.ok && getCount(response.json, isDryRun === true ? 'matched' : 'done') > 0;
   if (isWaiting) terminal.out(`waiting runs ${isDryRun === true ? 'would be' : 'are'} tried now`);
   return isWaiting;
 }
 
-/** A manual run also waits while all scheduling is paused. */
-async function sayWhetherPaused(client: ApiClient, { terminal }: Asked): Promise<void> {
+/** Warns if all scheduling is paused, because that also holds back manual runs. */
+async function warnIfSchedulingPaused(client: ApiClient, { terminal }: CommandContext): Promise<void> {
   const status = await client.send({ method: 'GET', path: '/v1/cluster' });
-  if (status.ok && text(status.json, 'scheduling') === 'paused')
+  if (status.ok && getText(status.json, 'scheduling') === 'paused')
     terminal.err('All scheduling is paused: the callback is sent after "xcron cluster resume".');
 }
 
-/** An unknown outcome is worse than a refusal, because a script must check before it continues. */
-const worse = (one: ExitCode, other: ExitCode): ExitCode => (one > other ? one : other);
+/**
+ * Returns the more severe exit code. An unknown outcome is worse than a rejection, because a script must check the
+ * state before it continues.
+ */
+const worseExitCode = (one: ExitCode, other: ExitCode): ExitCode => (one > other ? one : other);

@@ -2,19 +2,19 @@ import { hash, randomUUID } from 'node:crypto';
 import { hostname, userInfo } from 'node:os';
 import { resolve } from 'node:path';
 import { TAG_CHARS_MAX } from '../../http/limits.ts';
-import { type Asked, EXIT, type ExitCode } from '../action.ts';
-import { readTextBounded } from '../bounded-text.ts';
-import { openClient, type ServerOptions, sayNode, sayUsage } from '../client/server-options.ts';
+import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { readTextFileWithLimit } from '../bounded-text.ts';
+import { openClient, printTargetNode, printUsageError, type ServerOptions } from '../client/server-options.ts';
 import { tagOfSet } from '../client/sets.ts';
-import { listed, printable, shortened } from '../terminal.ts';
-import { differencesOf } from './import-differences.ts';
-import type { Entry, ImportFile, Refused } from './import-entry.ts';
-import { readImportFile } from './import-file.ts';
-import { createAll, endAll, keepInSet } from './import-lines.ts';
-import { outcomeJson, sayOutcome } from './import-outcome.ts';
-import { goneTasks, type ImportPlan, planImport } from './import-plan.ts';
-import { type ImportFields, type ImportLine, importLines } from './import-requests.ts';
-import { zoneOfMachine } from './machine-zone.ts';
+import { formatNameList, toPrintable, truncateText } from '../terminal.ts';
+import { findScheduleDifferences } from './import-differences.ts';
+import type { ImportEntry, ImportFile, RejectedEntry } from './import-entry.ts';
+import { parseImportFile } from './import-file.ts';
+import { addTasksToSet, createImportedTasks, pruneRemovedTasks } from './import-lines.ts';
+import { formatImportOutcomeJson, printImportOutcome } from './import-outcome.ts';
+import { type ImportPlan, planImport, toRemovedTasks } from './import-plan.ts';
+import { buildImportLines, type ImportFields, type ImportLine } from './import-requests.ts';
+import { machineTimeZone } from './machine-zone.ts';
 
 export interface ImportOptions extends ServerOptions, Omit<ImportFields, 'set' | 'url'> {
   readonly url?: string;
@@ -26,95 +26,115 @@ export interface ImportOptions extends ServerOptions, Omit<ImportFields, 'set' |
   readonly json?: true;
 }
 
-/** Far more than an import of 100,000 lines needs. */
+/** Far larger than an import of 100,000 lines needs. */
 const FILE_BYTES_MAX = 64 * 1_024 * 1_024;
 
-export async function importTasks(file: string, options: ImportOptions, asked: Asked): Promise<ExitCode> {
-  const { terminal } = asked;
+export async function importTasks(file: string, options: ImportOptions, context: CommandContext): Promise<ExitCode> {
+  const { terminal } = context;
   const { url, prune: isPruning = false } = options;
-  const client = openClient(options, asked);
+  const client = openClient(options, context);
   if (client === null) return EXIT.usage;
-  // Somebody may pipe in the crontabs of several users, and each would end the tasks of the others.
+  // A user may pipe in the crontabs of several accounts. Under the same default set name, each import would cancel the
+  // tasks of the others.
   if (isPruning && options.set === undefined && file === '-')
-    return sayUsage(terminal, `--prune has to know which crontab this is: add --set "${printable(setOfSource(file))}"`);
-  if (isPruning) sayNode(terminal, client);
-  const text = await readTextBounded(file, FILE_BYTES_MAX);
-  if (!text.ok) return sayUsage(terminal, text.error);
-  const source = file === '-' ? 'standard input' : printable(file);
-  const found = readImportFile(text.value, { path: file === '-' ? '' : resolve(file), users: options.users });
-  if (!found.ok) return sayUsage(terminal, `${source}: ${found.error}`);
-  const { kind, entries } = found.value;
-  if (url === undefined) return sayUsage(terminal, whyUrl(entries));
-  const set = options.set ?? setOfSource(file, kind);
-  // Cron and systemd go by the time zone of their machine. A cluster has one of its own, which is nearly always UTC.
-  const timezone = options.timezone ?? (kind === 'cronjob' ? 'UTC' : zoneOfMachine());
-  const isAnew = options.repeat === true;
-  const lines = importLines(found.value, { ...options, url, timezone, set }, isAnew ? randomUUID() : '');
+    return printUsageError(
+      terminal,
+      `--prune has to know which crontab this is: add --set "${toPrintable(defaultSetName(file))}"`,
+    );
+  if (isPruning) printTargetNode(terminal, client);
+  const text = await readTextFileWithLimit(file, FILE_BYTES_MAX);
+  if (!text.ok) return printUsageError(terminal, text.error);
+  const source = file === '-' ? 'standard input' : toPrintable(file);
+  const parsed = parseImportFile(text.value, { path: file === '-' ? '' : resolve(file), users: options.users });
+  if (!parsed.ok) return printUsageError(terminal, `${source}: ${parsed.error}`);
+  const { kind, entries } = parsed.value;
+  if (url === undefined) return printUsageError(terminal, formatMissingUrlError(entries));
+  const set = options.set ?? defaultSetName(file, kind);
+  // Cron and systemd use the time zone of their machine. A Kubernetes cluster has its own, which is almost always UTC.
+  const timezone = options.timezone ?? (kind === 'cronjob' ? 'UTC' : machineTimeZone());
+  const isRepeat = options.repeat === true;
+  const lines = buildImportLines(parsed.value, { ...options, url, timezone, set }, isRepeat ? randomUUID() : '');
 
-  const read = isAnew ? nothingThere(lines) : await planImport(client, lines, { url, set });
-  const plan = read.ok ? read : nothingThere(lines);
-  const unread = read.ok ? null : read;
-  const made =
+  const planResult = isRepeat ? planWithoutExistingTasks(lines) : await planImport(client, lines, { url, set });
+  const plan = planResult.ok ? planResult : planWithoutExistingTasks(lines);
+  const lookupFailure = planResult.ok ? null : planResult;
+  const result =
     options.dryRun === true
-      ? (await import('./import-dry-run.ts')).rehearse(lines, plan)
-      : unread === null
-        ? await createAll(client, plan.missing, terminal)
-        : { ...NOTHING_MADE, notTried: lines.length, stopped: unread };
-  const refused = [...found.value.refused, ...made.refused].sort((one, other) => one.line - other.line);
-  const isWhole = made.stopped === null && made.unknown.length === 0 && lines.length > 0;
-  // The task of a line with a mistake goes on as it was.
-  const written = text.value.split(/\r\n?|\n/);
+      ? (await import('./import-dry-run.ts')).dryRunImport(lines, plan)
+      : lookupFailure === null
+        ? await createImportedTasks(client, plan.missing, terminal)
+        : { ...NOTHING_CREATED, notAttempted: lines.length, stopped: lookupFailure };
+  const refused = [...parsed.value.refused, ...result.refused].sort((one, other) => one.line - other.line);
+  const isComplete = result.stopped === null && result.unknown.length === 0 && lines.length > 0;
+  // The task of a rejected line is not pruned, and keeps running unchanged.
+  const sourceLines = text.value.split(/\r\n?|\n/);
   const commands = new Map(lines.map(({ line, job }) => [line, job.command]));
-  const misread = refused.flatMap(({ line, command = commands.get(line) ?? '' }: Refused) => [
-    (written[line - 1] ?? '').replaceAll('\\%', '%'),
+  const rejectedTexts = refused.flatMap(({ line, command = commands.get(line) ?? '' }: RejectedEntry) => [
+    (sourceLines[line - 1] ?? '').replaceAll('\\%', '%'),
     command,
   ]);
-  const unlisted = goneTasks(
+  const removedTasks = toRemovedTasks(
     plan,
     set,
-    (command) => isPruning && isWhole && !misread.some((line) => line.includes(command)),
+    (command) => isPruning && isComplete && !rejectedTexts.some((line) => line.includes(command)),
   );
-  const isDone = options.dryRun !== true && made.stopped === null;
-  if (isDone) await keepInSet(client, plan.found, set);
-  const { gone, stopped } = isDone ? await endAll(client, unlisted, set) : { gone: unlisted, stopped: made.stopped };
+  const shouldWrite = options.dryRun !== true && result.stopped === null;
+  if (shouldWrite) await addTasksToSet(client, plan.found, set);
+  const { gone, stopped } = shouldWrite
+    ? await pruneRemovedTasks(client, removedTasks, set)
+    : { gone: removedTasks, stopped: result.stopped };
 
-  const notMade = new Set(refused.map(({ line }) => line));
-  const created = plan.missing.filter(({ line }) => !notMade.has(line));
-  const differences = stopped === null ? differencesOf(created, found.value.system) : [];
-  const outcome = { ...made, stopped, refused, gone, plan, differences, file: found.value, timezone, unread };
-  if (options.json === true) terminal.out(outcomeJson(outcome, { ...options, set, namespace: client.namespace }));
-  else sayOutcome(outcome, { ...options, url, file, set, namespace: client.namespace }, terminal);
+  const rejectedLines = new Set(refused.map(({ line }) => line));
+  const created = plan.missing.filter(({ line }) => !rejectedLines.has(line));
+  const differences = stopped === null ? findScheduleDifferences(created, parsed.value.system) : [];
+  const outcome = {
+    ...result,
+    stopped,
+    refused,
+    removedTasks: gone,
+    plan,
+    differences,
+    file: parsed.value,
+    timezone,
+    lookupFailure,
+  };
+  if (options.json === true)
+    terminal.out(formatImportOutcomeJson(outcome, { ...options, set, namespace: client.namespace }));
+  else printImportOutcome(outcome, { ...options, url, file, set, namespace: client.namespace }, terminal);
   if (stopped !== null) return stopped.exit;
   if (text.value.trim() === '') {
-    // An empty input usually means that the command before the pipe failed.
+    // Empty input usually means that the command before the pipe failed.
     terminal.err(`xcron: ${source} is empty`);
     return EXIT.refused;
   }
-  if (made.unknown.length > 0) return EXIT.unknown;
+  if (result.unknown.length > 0) return EXIT.unknown;
   return refused.length > 0 ? EXIT.refused : EXIT.done;
 }
 
-const WORK_CHARS_SHOWN = 60;
+const JOB_SHOWN_CHARS_MAX = 60;
 
-/** Names the commands, images or units whose work the URL has to do. */
-function whyUrl(entries: readonly Entry[]): string {
-  const works = new Set(entries.map(({ body, job }) => String(body.image ?? body.unit ?? job.command)));
-  const named = listed([...works].map((work) => printable(shortened(work, WORK_CHARS_SHOWN))));
-  return `--url is missing: xcron calls a URL, and what answers there does the work${named === '' ? '' : ` of ${named}`}`;
+/** Formats the error for a missing `--url`, naming the commands, images or units whose work the URL must do. */
+function formatMissingUrlError(entries: readonly ImportEntry[]): string {
+  const jobs = new Set(entries.map(({ body, job }) => String(body.image ?? body.unit ?? job.command)));
+  const jobList = formatNameList([...jobs].map((jobName) => toPrintable(truncateText(jobName, JOB_SHOWN_CHARS_MAX))));
+  return `--url is missing: xcron calls a URL, and what answers there does the work${jobList === '' ? '' : ` of ${jobList}`}`;
 }
 
-const NOTHING_MADE = { created: 0, paused: 0, existing: 0, refused: [], unknown: [] };
+const NOTHING_CREATED = { created: 0, paused: 0, existing: 0, refused: [], unknown: [] };
 
-const nothingThere = (missing: readonly ImportLine[]): ImportPlan => ({
-  ...{ ok: true, missing, gone: [] },
-  ...{ found: new Map(), alike: new Map() },
+const planWithoutExistingTasks = (missing: readonly ImportLine[]): ImportPlan => ({
+  ...{ ok: true, missing, removed: [] },
+  ...{ found: new Map(), similar: new Map() },
 });
 
 const SET_CHARS_MAX = TAG_CHARS_MAX - tagOfSet('').length;
 const HASH_CHARS = 8;
 
-/** Each crontab is a set of its own: that of a user, and each file of each machine. */
-function setOfSource(file: string, kind: ImportFile['kind'] = 'crontab'): string {
+/**
+ * Returns the default set name. Each crontab is its own set: one per user for standard input, and one per file and
+ * machine otherwise.
+ */
+function defaultSetName(file: string, kind: ImportFile['kind'] = 'crontab'): string {
   const piped = `${kind === 'crontab' ? '' : `${kind}s of `}${userInfo().username}@${hostname()}`;
   const source = file === '-' ? piped : `${hostname()}:${resolve(file)}`;
   if (source.length <= SET_CHARS_MAX) return source;

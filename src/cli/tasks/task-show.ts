@@ -2,20 +2,20 @@ import { EXECUTION_PAGE_ITEMS_MAX, PAGE_ITEMS_MAX } from '../../http/limits.ts';
 import { formatFieldValue } from '../../tasks/fields/kinds.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { isPathOfOrigin, parseTargetKeys, targetCoversUrl } from '../../tasks/outage.ts';
-import { type Asked, EXIT, type ExitCode } from '../action.ts';
+import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
-import { openClient, type ServerOptions, sayFailure, sayUsage } from '../client/server-options.ts';
+import { openClient, printFailure, printUsageError, type ServerOptions } from '../client/server-options.ts';
 import {
-  type ExecutionAnswer,
-  member,
+  type ExecutionView,
+  getField,
+  getText,
   readExecution,
   readPage,
   readTask,
-  type TaskAnswer,
-  text,
+  type TaskView,
 } from '../client/task-answer.ts';
-import { queryOf, taskPath } from '../client/task-requests.ts';
-import { printable, shortened, type Terminal, table } from '../terminal.ts';
+import { taskPath, toQueryString } from '../client/task-requests.ts';
+import { formatTable, type Terminal, toPrintable, truncateText } from '../terminal.ts';
 
 export interface ShowOptions extends ServerOptions {
   readonly json?: true;
@@ -30,20 +30,23 @@ export interface ListOptions extends ShowOptions {
   readonly all?: true;
 }
 
-const NAME_CHARS_SHOWN = 48;
-const ANSWER_CHARS_SHOWN = 60;
+const NAME_SHOWN_CHARS_MAX = 48;
+const RESPONSE_SHOWN_CHARS_MAX = 60;
 
-export async function listTasks(options: ListOptions, asked: Asked): Promise<ExitCode> {
-  const { terminal } = asked;
-  const client = openClient(options, asked);
+export async function listTasks(options: ListOptions, context: CommandContext): Promise<ExitCode> {
+  const { terminal } = context;
+  const client = openClient(options, context);
   if (client === null) return EXIT.usage;
   if (options.limit < 1 || options.limit > PAGE_ITEMS_MAX) {
-    return sayUsage(terminal, `--limit is ${options.limit}; allowed: 1 to ${PAGE_ITEMS_MAX} (--all lists everything)`);
+    return printUsageError(
+      terminal,
+      `--limit is ${options.limit}; allowed: 1 to ${PAGE_ITEMS_MAX} (--all lists everything)`,
+    );
   }
   let cursor: string | null = null;
   let shown = 0;
   do {
-    const query = queryOf({
+    const query = toQueryString({
       state: options.state,
       tag: options.tag,
       key: options.key,
@@ -51,17 +54,17 @@ export async function listTasks(options: ListOptions, asked: Asked): Promise<Exi
       limit: String(options.all === true ? PAGE_ITEMS_MAX : options.limit),
       cursor: cursor ?? undefined,
     });
-    const answer = await client.send({ method: 'GET', path: `/v1/tasks${query}` });
-    if (!answer.ok) return sayFailure(terminal, answer);
-    const page = readPage(answer.json);
+    const response = await client.send({ method: 'GET', path: `/v1/tasks${query}` });
+    if (!response.ok) return printFailure(terminal, response);
+    const page = readPage(response.json);
     cursor = page.nextCursor;
-    if (options.json === true) terminal.out(answer.text.trimEnd());
+    if (options.json === true) terminal.out(response.text.trimEnd());
     else if (page.items.length > 0) {
-      const lines = taskTable(page.items.map(readTask), client.namespace);
-      // The heading is printed only once.
+      const lines = formatTaskTable(page.items.map(readTask), client.namespace);
+      // Print the header row only once.
       for (const line of shown === 0 ? lines : lines.slice(1)) terminal.out(line);
     }
-    if (terminal.unread.aborted) return EXIT.done;
+    if (terminal.stdoutClosed.aborted) return EXIT.done;
     shown += page.items.length;
   } while (options.all === true && cursor !== null);
   if (options.json === true) return EXIT.done;
@@ -70,73 +73,78 @@ export async function listTasks(options: ListOptions, asked: Asked): Promise<Exi
   return EXIT.done;
 }
 
-const shownOr = (value: string, otherwise: string): string => (value === '' ? otherwise : printable(value));
+const formatCell = (value: string, fallback: string): string => (value === '' ? fallback : toPrintable(value));
 
-/** In a list of several namespaces, each task has its own before its name. */
-function nameIn({ namespace, name, key }: TaskAnswer, only: string | null): string {
-  const shown = shownOr(shortened(name === '' && key !== '' ? `key:${key}` : name, NAME_CHARS_SHOWN), '-');
-  return namespace === '' || only !== null ? shown : `${printable(namespace)}/${shown}`;
+/** Formats the name of a task, prefixed with its namespace if the list spans several namespaces. */
+function formatTaskName({ namespace, name, key }: TaskView, selectedNamespace: string | null): string {
+  const shown = formatCell(truncateText(name === '' && key !== '' ? `key:${key}` : name, NAME_SHOWN_CHARS_MAX), '-');
+  return namespace === '' || selectedNamespace !== null ? shown : `${toPrintable(namespace)}/${shown}`;
 }
 
-function taskTable(tasks: readonly TaskAnswer[], only: string | null): readonly string[] {
+function formatTaskTable(tasks: readonly TaskView[], selectedNamespace: string | null): readonly string[] {
   const rows = tasks.map((task) => [
-    printable(task.id),
-    printable(task.state),
-    shownOr(task.nextAt, '-'),
-    printable(task.schedule),
-    nameIn(task, only),
-    shownOr(`${task.lastRun.state} ${task.lastRun.answer}`.trim(), '-'),
+    toPrintable(task.id),
+    toPrintable(task.state),
+    formatCell(task.nextAt, '-'),
+    toPrintable(task.schedule),
+    formatTaskName(task, selectedNamespace),
+    formatCell(`${task.lastRun.state} ${task.lastRun.response}`.trim(), '-'),
   ]);
-  return table(['ID', 'STATE', 'NEXT', 'SCHEDULE', 'NAME', 'LAST RUN'], rows);
+  return formatTable(['ID', 'STATE', 'NEXT', 'SCHEDULE', 'NAME', 'LAST RUN'], rows);
 }
 
-export async function showTask(id: string, options: ShowOptions, asked: Asked): Promise<ExitCode> {
-  const client = openClient(options, asked);
+export async function showTask(id: string, options: ShowOptions, context: CommandContext): Promise<ExitCode> {
+  const client = openClient(options, context);
   if (client === null) return EXIT.usage;
-  const answer = await client.send({ method: 'GET', path: taskPath(id) });
-  if (!answer.ok) return sayFailure(asked.terminal, answer);
+  const response = await client.send({ method: 'GET', path: taskPath(id) });
+  if (!response.ok) return printFailure(context.terminal, response);
   if (options.json === true) {
-    asked.terminal.out(answer.text.trimEnd());
+    context.terminal.out(response.text.trimEnd());
     return EXIT.done;
   }
-  const task = readTask(answer.json);
-  const away = task.state === 'scheduled' ? await awayTargetOf(task, client) : undefined;
-  sayTask(asked.terminal, task, away, fieldRows(answer.json));
+  const task = readTask(response.json);
+  const downTarget = task.state === 'scheduled' ? await findDownTarget(task, client) : undefined;
+  printTask(context.terminal, task, downTarget, formatFieldRows(response.json));
   return EXIT.done;
 }
 
-/** A token for some of the tasks may not see this. Then there is none. */
-async function awayTargetOf({ url }: TaskAnswer, client: ApiClient): Promise<unknown> {
-  const answer = await client.send({ method: 'GET', path: '/v1/targets' });
-  const targets = answer.ok ? readPage(answer.json).items : [];
-  const checks = answer.ok ? member(answer.json, 'health_checks') : undefined;
-  const prefixes = Array.isArray(checks) ? checks.map((check) => text(check, 'prefix')) : [];
+/**
+ * Returns the task's target if it is down. Returns undefined if the request fails, as it may for a token that is
+ * restricted to some tasks.
+ */
+async function findDownTarget({ url }: TaskView, client: ApiClient): Promise<unknown> {
+  const response = await client.send({ method: 'GET', path: '/v1/targets' });
+  const targets = response.ok ? readPage(response.json).items : [];
+  const checks = response.ok ? getField(response.json, 'health_checks') : undefined;
+  const prefixes = Array.isArray(checks) ? checks.map((check) => getText(check, 'prefix')) : [];
   const covers = (name: string): boolean =>
     targetCoversUrl(name, url) ||
     (prefixes.includes(name) && isPathOfOrigin(`${parseTargetKeys(url).location}/`, name));
-  return targets.find((target) => text(target, 'state') === 'down' && covers(text(target, 'target')));
+  return targets.find((target) => getText(target, 'state') === 'down' && covers(getText(target, 'target')));
 }
 
-/** The reason why a task is due and does not run. */
-const outageInWords = (target: unknown): string =>
-  `has been down since ${text(target, 'since')} (${text(target, 'reason')}), so runs may be delayed`;
+/** Describes the outage that explains why a due task is not running. */
+const describeOutage = (target: unknown): string =>
+  `has been down since ${getText(target, 'since')} (${getText(target, 'reason')}), so runs may be delayed`;
 
-function lastRunOf({ lastRun: { state, at, answer, attempts } }: TaskAnswer): string {
-  const tries = Number(attempts) > 1 ? `${attempts} attempts` : '';
-  return [state, at, answer, tries].filter((part) => part !== '').join(' · ');
+function formatLastRun({ lastRun: { state, at, response, attempts } }: TaskView): string {
+  const attemptCount = Number(attempts) > 1 ? `${attempts} attempts` : '';
+  return [state, at, response, attemptCount].filter((part) => part !== '').join(' · ');
 }
 
 type Row = readonly [label: string, value: string];
 
-/** The fields of the table (task-fields.ts) that are set, and those that matter for every task. */
-const fieldRows = (answer: unknown): readonly Row[] =>
+/**
+ * Formats the fields from the table in `task-fields.ts`: those that are set, and those that are relevant to every task.
+ */
+const formatFieldRows = (response: unknown): readonly Row[] =>
   TASK_FIELD_ENTRIES.flatMap(([name, { label, show }]) => {
-    const value = formatFieldValue(member(answer, name));
-    const isTold = value !== '' && (label === undefined || value !== formatFieldValue(show(undefined)));
-    return isTold ? [[name.replaceAll('_', ' '), value]] : [];
+    const value = formatFieldValue(getField(response, name));
+    const isShown = value !== '' && (label === undefined || value !== formatFieldValue(show(undefined)));
+    return isShown ? [[name.replaceAll('_', ' '), value]] : [];
   });
 
-function sayTask(terminal: Terminal, task: TaskAnswer, away: unknown, fields: readonly Row[]): void {
+function printTask(terminal: Terminal, task: TaskView, downTarget: unknown, fields: readonly Row[]): void {
   const rows: readonly Row[] = [
     ['task', task.id],
     ...(task.namespace === '' ? [] : [['namespace', task.namespace] as const]),
@@ -146,8 +154,8 @@ function sayTask(terminal: Terminal, task: TaskAnswer, away: unknown, fields: re
     ['schedule', task.schedule],
     ['timezone', task.timezone],
     ['next', task.nextAt],
-    ...(away === undefined ? [] : [['target', outageInWords(away)] as const]),
-    ['last run', lastRunOf(task)],
+    ...(downTarget === undefined ? [] : [['target', describeOutage(downTarget)] as const]),
+    ['last run', formatLastRun(task)],
     ...(task.backfills === '' ? [] : [['backfill', task.backfills] as const]),
     ['callback', `${task.method} ${task.url}`.trim()],
     ['tags', task.tags],
@@ -156,72 +164,78 @@ function sayTask(terminal: Terminal, task: TaskAnswer, away: unknown, fields: re
     ['created', task.createdAt],
   ];
   const width = Math.max(...rows.map(([label]) => label.length));
-  for (const [label, value] of rows) terminal.out(`${label.padEnd(width)}  ${shownOr(value, '-')}`);
+  for (const [label, value] of rows) terminal.out(`${label.padEnd(width)}  ${formatCell(value, '-')}`);
 }
 
 export async function showHistory(
   id: string,
   options: ShowOptions & { readonly limit: number },
-  asked: Asked,
+  context: CommandContext,
 ): Promise<ExitCode> {
-  const { terminal } = asked;
-  const client = openClient(options, asked);
+  const { terminal } = context;
+  const client = openClient(options, context);
   if (client === null) return EXIT.usage;
   if (options.limit < 1 || options.limit > EXECUTION_PAGE_ITEMS_MAX) {
-    return sayUsage(terminal, `--limit is ${options.limit}; allowed: 1 to ${EXECUTION_PAGE_ITEMS_MAX}`);
+    return printUsageError(terminal, `--limit is ${options.limit}; allowed: 1 to ${EXECUTION_PAGE_ITEMS_MAX}`);
   }
-  const path = `${taskPath(id)}/executions${queryOf({ limit: String(options.limit) })}`;
-  const answer = await client.send({ method: 'GET', path });
-  if (!answer.ok) return sayFailure(terminal, answer);
+  const path = `${taskPath(id)}/executions${toQueryString({ limit: String(options.limit) })}`;
+  const response = await client.send({ method: 'GET', path });
+  if (!response.ok) return printFailure(terminal, response);
   if (options.json === true) {
-    terminal.out(answer.text.trimEnd());
+    terminal.out(response.text.trimEnd());
     return EXIT.done;
   }
-  const page = readPage(answer.json);
+  const page = readPage(response.json);
   const executions = page.items.map(readExecution);
-  const lines = table(
+  const lines = formatTable(
     ['RUN', 'SCHEDULED', 'EXECUTION', 'STATE', 'ATTEMPT', 'RESULT', 'ANSWER', 'STARTED', 'TOOK', 'NODE'],
-    executions.flatMap(historyRows),
+    executions.flatMap(formatHistoryRows),
   );
   if (page.items.length === 0) terminal.err('no executions yet');
   else for (const line of lines) terminal.out(line);
   if (page.nextCursor !== null) terminal.err('there are older executions; for more, give --limit N');
-  const reason = newestReason(page.items);
+  const reason = describeLatestFailure(page.items);
   if (reason !== null) terminal.err(reason);
-  if (executions.some(({ attempts }) => attempts.some(({ answer }) => TOO_LATE.has(answer)))) terminal.err(MORE_TIME);
+  if (executions.some(({ attempts }) => attempts.some(({ response }) => TIMEOUT_ERRORS.has(response))))
+    terminal.err(TIMEOUT_HINT);
   return EXIT.done;
 }
 
-/** Why the newest attempt had no answer, which is too long for a table. Null if no attempt tells. */
-function newestReason(executions: readonly unknown[]): string | null {
+/**
+ * Describes why the latest failed attempt got no response, which is too long for the table. Returns null if no attempt
+ * has such a reason.
+ */
+function describeLatestFailure(executions: readonly unknown[]): string | null {
   for (const execution of executions) {
-    const attempts = member(execution, 'attempts');
+    const attempts = getField(execution, 'attempts');
     const last: unknown = Array.isArray(attempts) ? attempts.at(-1) : undefined;
-    const reason = text(last, 'status') === '' ? text(last, 'excerpt') : '';
+    const reason = getText(last, 'status') === '' ? getText(last, 'excerpt') : '';
     if (reason !== '')
-      return `Run ${printable(text(execution, 'run'))}, ${printable(text(last, 'error'))}: ${printable(reason)}`;
+      return `Run ${toPrintable(getText(execution, 'run'))}, ${toPrintable(getText(last, 'error'))}: ${toPrintable(reason)}`;
   }
   return null;
 }
 
-const TOO_LATE: ReadonlySet<string> = new Set(['headers_timeout', 'total_timeout']);
-/** The target knows nothing of the timeout. It may do the whole work again with each attempt. */
-const MORE_TIME =
+const TIMEOUT_ERRORS: ReadonlySet<string> = new Set(['headers_timeout', 'total_timeout']);
+/** The target is unaware of the timeout, so it may repeat the entire job on each attempt. */
+const TIMEOUT_HINT =
   'Some attempts took longer than the timeout of the task, and their work may be done again: give it more time (xcron task update ID --timeout 10m), or let the target report when it is done (--completion report).';
 
-/** A row for the execution and its first attempt, and one row for each further attempt. */
-function historyRows(execution: ExecutionAnswer): readonly (readonly string[])[] {
-  const head = [execution.run, execution.scheduledAt, execution.id, execution.state].map((cell) => shownOr(cell, '-'));
+/** Formats one row for the execution and its first attempt, and one row for each further attempt. */
+function formatHistoryRows(execution: ExecutionView): readonly (readonly string[])[] {
+  const head = [execution.run, execution.scheduledAt, execution.id, execution.state].map((cell) =>
+    formatCell(cell, '-'),
+  );
   if (execution.attempts.length === 0) return [head];
   return execution.attempts.map((attempt, position) => [
     ...(position === 0 ? head : ['', '', '', '']),
     ...[
       attempt.number,
       attempt.result,
-      shortened(attempt.answer, ANSWER_CHARS_SHOWN),
+      truncateText(attempt.response, RESPONSE_SHOWN_CHARS_MAX),
       attempt.startedAt,
       attempt.durationMs,
       attempt.node,
-    ].map((cell) => shownOr(cell, '-')),
+    ].map((cell) => formatCell(cell, '-')),
   ]);
 }

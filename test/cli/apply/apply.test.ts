@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { nodeHere } from '../node-here.ts';
-import { runHere, temporaryDirectory } from '../running.ts';
+import { startInMemoryNode } from '../node-here.ts';
+import { createTemporaryDirectory, runCliInProcess } from '../running.ts';
 
 const FILE = `set: billing
 defaults:
@@ -15,14 +15,14 @@ tasks:
     schedule: */5 * * * *
 `;
 
-async function applying(t: TestContext) {
-  const { api, url } = await nodeHere(t);
-  const file = join(temporaryDirectory(t), 'tasks.yaml');
+async function setUpApply(t: TestContext) {
+  const { api, url } = await startInMemoryNode(t);
+  const file = join(createTemporaryDirectory(t), 'tasks.yaml');
   const run = async (args: readonly string[], text = FILE) => {
     writeFileSync(file, text);
-    const { err, ...ran } = await runHere([...args, '--server', url]);
+    const { err, ...result } = await runCliInProcess([...args, '--server', url]);
     return {
-      ...ran,
+      ...result,
       err: err.replace(/^xcron: the node is http\S+\n?/, ''),
       isNodeNamed: err.includes(url),
     };
@@ -31,10 +31,10 @@ async function applying(t: TestContext) {
   return { run, file, states, api };
 }
 
-test('a file is applied, and applied again it changes nothing', async (t) => {
-  const { run, file, states } = await applying(t);
-  const tried = await run(['apply', file, '--dry-run']);
-  assert.match(tried.out, /^2 created · 0 changed · 0 unchanged · 0 cancelled \(nothing was done: --dry-run\)$/m);
+test('apply creates the tasks of a file, and applying it again changes nothing', async (t) => {
+  const { run, file, states } = await setUpApply(t);
+  const dryRun = await run(['apply', file, '--dry-run']);
+  assert.match(dryRun.out, /^2 created · 0 changed · 0 unchanged · 0 cancelled \(nothing was done: --dry-run\)$/m);
   assert.deepEqual(states(), []);
   const first = await run(['apply', file]);
   assert.ok(first.isNodeNamed);
@@ -48,8 +48,8 @@ test('a file is applied, and applied again it changes nothing', async (t) => {
   assert.equal((await run(['apply', file], exported.out)).out, '0 created · 0 changed · 2 unchanged · 0 cancelled');
 });
 
-test('changes are named, and tasks that the file has no more are cancelled with --prune alone', async (t) => {
-  const { run, file, states } = await applying(t);
+test('apply reports changed fields, and cancels tasks missing from the file only with --prune', async (t) => {
+  const { run, file, states } = await setUpApply(t);
   await run(['apply', file]);
   const shorter = FILE.slice(0, FILE.indexOf('  - key: often')).replace('0 3', '0 4');
   const kept = await run(['apply', file], shorter);
@@ -61,8 +61,8 @@ test('changes are named, and tasks that the file has no more are cancelled with 
   assert.deepEqual(states(), ['nightly scheduled', 'often cancelled']);
 });
 
-test('a task that has only got another key stays the same one with --prune, and is another one without it', async (t) => {
-  const { run, file, states, api } = await applying(t);
+test('apply treats a changed key as a rename with --prune, and as a new task without it', async (t) => {
+  const { run, file, states, api } = await setUpApply(t);
   await run(['apply', file]);
   const ids = [...api.node.tasks.keys()];
   let text = FILE;
@@ -85,8 +85,8 @@ test('a task that has only got another key stays the same one with --prune, and 
   assert.match(other.err, /go on running: very-often/);
 });
 
-test('one bad task: nothing is changed, and its line is named', async (t) => {
-  const { run, file, states } = await applying(t);
+test('apply changes nothing if one task is invalid, and reports its line', async (t) => {
+  const { run, file, states } = await setUpApply(t);
   const bad = await run(['apply', file], FILE.replace('*/5 * * * *', '*/70 * * * *'));
   assert.equal(bad.code, 1);
   assert.match(bad.err, /tasks\.yaml:8: schedule: .*70/);
@@ -94,8 +94,8 @@ test('one bad task: nothing is changed, and its line is named', async (t) => {
   assert.deepEqual(states(), []);
 });
 
-test('a set that gets another name leaves tasks behind, and the command says which and how to cancel them', async (t) => {
-  const { run, file, states } = await applying(t);
+test('apply warns about tasks taken from a renamed set, and says how to cancel the rest', async (t) => {
+  const { run, file, states } = await setUpApply(t);
   await run(['apply', file]);
   const renamed = FILE.slice(0, FILE.indexOf('  - key: often')).replace('set: billing', 'set: money');
   const { code, err } = await run(['apply', file, '--prune'], renamed);
@@ -115,8 +115,8 @@ tasks:
     callback: {url: "http://127.0.0.1:9000/mail"}
 `;
 
-test('what it takes from another set or from an application is named, and --keep-foreign leaves it alone', async (t) => {
-  const { run, file, api } = await applying(t);
+test('apply reports tasks taken over from another owner, and --keep-foreign leaves them unchanged', async (t) => {
+  const { run, file, api } = await setUpApply(t);
   const [first = ''] = MAIL.split('  - key: often');
   await run(['apply', file], first);
   await api.inject('PUT', '/v1/tasks/key:often', {
@@ -137,8 +137,8 @@ test('what it takes from another set or from an application is named, and --keep
   assert.equal((await run(['apply', file, '--keep-foreign'])).out, '0 created · 0 changed · 2 unchanged · 0 cancelled');
 });
 
-test('--dry-run shows both sides of what changes: long bodies where they differ, and no header', async (t) => {
-  const { run, file } = await applying(t);
+test('apply --dry-run shows old and new values, truncates long bodies and redacts headers', async (t) => {
+  const { run, file } = await setUpApply(t);
   await run(['apply', file], MAIL);
   const changed = MAIL.replace('hidden', 'other').replace('b"}', 'cd"}').replace('@hourly', '@daily');
   const { out } = await run(['apply', file, '--dry-run'], changed);
@@ -152,8 +152,8 @@ test('--dry-run shows both sides of what changes: long bodies where they differ,
   ]);
 });
 
-test('--json has the same for scripts, also if a file is refused', async (t) => {
-  const { run, file } = await applying(t);
+test('apply --json prints the result as JSON, including validation errors', async (t) => {
+  const { run, file } = await setUpApply(t);
   await run(['apply', file]);
   const shorter = FILE.slice(0, FILE.indexOf('  - key: often')).replace('0 3', '0 4');
   const { out } = await run(['apply', file, '--dry-run', '--prune', '--json'], shorter);
@@ -167,8 +167,8 @@ test('--json has the same for scripts, also if a file is refused', async (t) => 
   assert.match(JSON.parse(bad.out).refused[0], /tasks\.yaml:6: schedule: /);
 });
 
-test('a file with more text than a node takes at once is sent in parts', async (t) => {
-  const { run, file } = await applying(t);
+test('apply sends a file that exceeds the request size limit in several batches', async (t) => {
+  const { run, file } = await setUpApply(t);
   const body = '表'.repeat(40_000);
   const tasks = Array.from({ length: 20 }, (_, at) => ({
     ...{ key: `key ${at}`, schedule: '@daily' },
@@ -178,16 +178,16 @@ test('a file with more text than a node takes at once is sent in parts', async (
   assert.match(out, /^20 created /m, err);
 });
 
-test('--prune without a set is refused, and so is a file without tasks', async (t) => {
-  const { run, file, states } = await applying(t);
+test('apply rejects --prune without a set, and a file without tasks', async (t) => {
+  const { run, file, states } = await setUpApply(t);
   await run(['apply', file]);
   assert.equal((await run(['apply', file, '--prune'], FILE.replace('set: billing\n', ''))).code, 2);
   assert.equal((await run(['apply', file, '--prune'], 'set: billing\ntasks: []\n')).code, 1);
   assert.equal(states().length, 2);
 });
 
-test('tasks that were over long ago are shown with their date, so that a wrong year can be seen', async (t) => {
-  const { run, file, states } = await applying(t);
+test('apply shows the end date of tasks that finished long ago, which reveals a mistyped year', async (t) => {
+  const { run, file, states } = await setUpApply(t);
   const callback = { url: 'http://127.0.0.1:9000/' };
   const tasks = [
     { key: 'typo', schedule: '2016-12-24T09:00:00+01:00', callback },

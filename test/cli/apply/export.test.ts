@@ -8,23 +8,28 @@ import { rawJsonAt, rawJsonItemsAt } from '../../../src/http/requests/json-body.
 import { TASK_FIELD_ENTRIES } from '../../../src/tasks/fields/task-fields.ts';
 import { anyCharacter } from '../../any-character.ts';
 import { isThorough } from '../../thorough.ts';
-import { nodeHere } from '../node-here.ts';
-import { runHere, temporaryDirectory } from '../running.ts';
+import { startInMemoryNode } from '../node-here.ts';
+import { createTemporaryDirectory, runCliInProcess } from '../running.ts';
 
-/** Texts that a format, or somebody who reads it carelessly, takes for something else. */
-const ODD_TEXTS = [
+/** Strings that a file format, or a careless parser, could misinterpret. */
+const TRICKY_STRINGS = [
   ...['1.0', '0x10', '0o7', '1e3', '289057701458138645', '1_000', '.inf', 'NaN', '-', '~', 'null', 'true', 'No', 'y'],
   ...['2027-01-01', '2027-01-01T09:00:00Z', '12:30:45', '<<', '=', '*a', '&a', '!a', '%a', '@a', '`a`', '"', "'", '#'],
   ...['a: b', 'a #b', '- a', '? a', '{a}', '[a]', '---', '...', 'a\\nb', 'C:\\data', 'caf\ufffd', '👩‍👩‍👧 é', '表'],
   ...['\u0085', '\u009b31m', '\u2028', '\u202eabc', '\ufeffa', 'a\u00a0b', 'x'.repeat(190), '__proto__', 'constructor'],
 ];
-const oddText = fc.oneof(fc.constantFrom(...ODD_TEXTS), fc.string({ unit: anyCharacter, minLength: 1, maxLength: 60 }));
-/** Names and tags may have all but the control characters of ASCII, so also blanks at their ends. */
-const printed = oddText.map((text) => text.replace(/[^\P{Cc}\x80-\x9f]/gu, '·'));
+const trickyString = fc.oneof(
+  fc.constantFrom(...TRICKY_STRINGS),
+  fc.string({ unit: anyCharacter, minLength: 1, maxLength: 60 }),
+);
+/** Names and tags may contain anything except ASCII control characters, including leading and trailing whitespace. */
+const nameOrTag = trickyString.map((text) => text.replace(/[^\P{Cc}\x80-\x9f]/gu, '·'));
 
 const URL = 'http://127.0.0.1:9000/';
 const CALL = { url: URL, headers: { 'X-1': 'no' }, format: 'chat' };
-/** Several values of each field. `deadline` needs a completion, and the others an own schedule that repeats. */
+/**
+ * Sample values for each field. `deadline` requires `completion`, and the other fields require a recurring schedule.
+ */
 const VALUES: Readonly<Record<string, readonly unknown[]>> = {
   timeout: ['30s', '90s', '1h'],
   misfire: ['latest', 'skip', 'all'],
@@ -50,15 +55,15 @@ const VALUES: Readonly<Record<string, readonly unknown[]>> = {
 
 const INSTANTS = ['2099-12-24T09:00:00+01:00', '4102444800'];
 
-const blanks = fc.constantFrom('', '', ' ', '\t', '\n', '\r\n', '\r');
+const whitespace = fc.constantFrom('', '', ' ', '\t', '\n', '\r\n', '\r');
 const jsonText = fc.oneof(
-  oddText.map((text) => JSON.stringify(text)),
+  trickyString.map((text) => JSON.stringify(text)),
   fc.constantFrom('"\\/\\u00e9"', '"a\\r\\nb\\n"', `"${'x'.repeat(3_000)} y"`),
 );
-/** JSON as people and programs write it: with blanks, line breaks, and names that are used twice. */
+/** Generates JSON as users and programs write it: with whitespace, line breaks and duplicate keys. */
 const { json } = fc.letrec<{ json: string }>((tie) => {
-  const value = fc.tuple(blanks, tie('json'), blanks).map((parts) => parts.join(''));
-  const member = fc.tuple(fc.oneof(jsonText, fc.constantFrom('"a"', '"<<"')), blanks, value);
+  const value = fc.tuple(whitespace, tie('json'), whitespace).map((parts) => parts.join(''));
+  const member = fc.tuple(fc.oneof(jsonText, fc.constantFrom('"a"', '"<<"')), whitespace, value);
   return {
     json: fc.oneof(
       { maxDepth: 3 },
@@ -74,9 +79,9 @@ const { json } = fc.letrec<{ json: string }>((tie) => {
 
 const task = fc
   .record({
-    name: fc.option(printed),
+    name: fc.option(nameOrTag),
     tags: fc.uniqueArray(
-      printed.map((text) => text.slice(0, 9).toWellFormed()),
+      nameOrTag.map((text) => text.slice(0, 9).toWellFormed()),
       { maxLength: 3 },
     ),
     schedule: fc.constantFrom('*/5 * * * *', '0 9 * * 1-5', '@every 90s', '@daily', ...INSTANTS),
@@ -91,7 +96,7 @@ const task = fc
     method: fc.constantFrom('POST', 'PUT'),
     headers: fc.constantFrom(
       {},
-      ...ODD_TEXTS.filter((text) => /^[!-~]+$/.test(text)).map((text) => ({ no: text })),
+      ...TRICKY_STRINGS.filter((text) => /^[!-~]+$/.test(text)).map((text) => ({ no: text })),
       { 'content-type': 'text/plain' },
       { 'Content-Type': 'application/json' },
     ),
@@ -99,18 +104,18 @@ const task = fc
   })
   .map(({ own, url, method, headers, body, ...others }) => {
     const callback = JSON.stringify({ url, method, headers });
-    const whole = body === null ? callback : `${callback.slice(0, -1)},"body":${body}}`;
-    // An interval has no days to which a run could move, and no time of day.
+    const callbackJson = body === null ? callback : `${callback.slice(0, -1)},"body":${body}}`;
+    // An interval schedule has no days to which a run could move, and no time of day.
     const { otherwise, workdays, expect, ...any } = own;
     const moved = otherwise === 'next_workday' ? { otherwise, workdays } : {};
-    const ofDays = others.schedule.startsWith('@every') ? {} : { ...moved, expect };
-    const fields = INSTANTS.includes(others.schedule) ? others : { ...others, ...any, ...ofDays };
-    return (key: string) => `${JSON.stringify({ key, ...fields }).slice(0, -1)},"callback":${whole}}`;
+    const dayFields = others.schedule.startsWith('@every') ? {} : { ...moved, expect };
+    const fields = INSTANTS.includes(others.schedule) ? others : { ...others, ...any, ...dayFields };
+    return (key: string) => `${JSON.stringify({ key, ...fields }).slice(0, -1)},"callback":${callbackJson}}`;
   });
 
-type Api = Awaited<ReturnType<typeof nodeHere>>['api'];
+type Api = Awaited<ReturnType<typeof startInMemoryNode>>['api'];
 
-/** What each task is, with its body as the node keeps it. */
+/** Returns the definition of each task, including its body exactly as the node stores it. */
 async function definitions(api: Api) {
   const { text } = await api.inject('GET', '/v1/tasks?limit=1000');
   const all = rawJsonItemsAt(text, ['items']).map((item) => {
@@ -120,7 +125,7 @@ async function definitions(api: Api) {
   return all.toSorted((one, other) => (one.key < other.key ? -1 : 1));
 }
 
-test('applied again, what was exported is unchanged, and on another node it makes the same tasks', async (t) => {
+test('export round-trips: applying it changes nothing, and creates identical tasks on another node', async (t) => {
   assert.deepEqual(
     Object.keys(VALUES),
     TASK_FIELD_ENTRIES.map(([name]) => name),
@@ -128,22 +133,22 @@ test('applied again, what was exported is unchanged, and on another node it make
   const seed = Number(process.env.SEED ?? Date.now() % 1e6);
   t.diagnostic(`SEED=${seed}`);
   const tasks = fc.sample(task, { seed, numRuns: isThorough ? 900 : 90 });
-  const { api, url } = await nodeHere(t);
+  const { api, url } = await startInMemoryNode(t);
   for (const name of ['no', '1.0']) await api.inject('POST', '/v1/cluster/set-limit', { json: { name, rate: '10/s' } });
-  const keys = [...new Set(ODD_TEXTS.map((text) => text.replace(/\p{Cc}|^\s|\s$/gu, '·')))];
+  const keys = [...new Set(TRICKY_STRINGS.map((text) => text.replace(/\p{Cc}|^\s|\s$/gu, '·')))];
   for (const [at, write] of tasks.entries()) {
     const { status, text } = await api.inject('POST', '/v1/tasks', { text: write(keys[at] ?? `key ${at}`) });
     assert.equal(status, 201, text);
   }
   for (const format of FILE_FORMATS) {
-    const file = join(temporaryDirectory(t), `tasks.${format}`);
-    writeFileSync(file, (await runHere(['export', '--format', format, '--server', url])).out);
-    const again = await runHere(['apply', file, '--server', url]);
+    const file = join(createTemporaryDirectory(t), `tasks.${format}`);
+    writeFileSync(file, (await runCliInProcess(['export', '--format', format, '--server', url])).out);
+    const again = await runCliInProcess(['apply', file, '--server', url]);
     assert.equal(again.out, `0 created · 0 changed · ${tasks.length} unchanged · 0 cancelled`, again.err);
-    const other = await nodeHere(t);
+    const other = await startInMemoryNode(t);
     for (const name of ['no', '1.0'])
       await other.api.inject('POST', '/v1/cluster/set-limit', { json: { name, rate: '10/s' } });
-    const { code, err } = await runHere(['apply', file, '--server', other.url]);
+    const { code, err } = await runCliInProcess(['apply', file, '--server', other.url]);
     assert.equal(code, 0, err);
     assert.deepEqual(await definitions(other.api), await definitions(api));
   }

@@ -1,21 +1,21 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { readTaskFile } from '../../../src/cli/apply/task-files.ts';
+import { parseTaskFile } from '../../../src/cli/apply/task-files.ts';
 import { UNDECODED } from '../../../src/decoded-text.ts';
 
-function tasksOf(file: string, text: string, set: string | null = null) {
-  const read = readTaskFile(file, text, set);
+function parseTasks(file: string, text: string, set: string | null = null) {
+  const read = parseTaskFile(file, text, set);
   assert.ok(read.ok, JSON.stringify(read));
   return read.value.tasks;
 }
 
-function problemsOf(file: string, text: string): readonly string[] {
-  const read = readTaskFile(file, text, null);
-  assert.equal(read.ok, false, 'it was taken');
+function parseErrors(file: string, text: string): readonly string[] {
+  const read = parseTaskFile(file, text, null);
+  assert.equal(read.ok, false, 'the file was accepted');
   return read.ok ? [] : read.error;
 }
 
-const WANTED = [
+const EXPECTED_TASKS = [
   {
     key: 'nightly',
     schedule: '*/5 * * * *',
@@ -23,7 +23,7 @@ const WANTED = [
   },
 ];
 
-describe('the same tasks, however a file says them', () => {
+describe('parseTaskFile reads the same task from every supported format', () => {
   const files: readonly (readonly [name: string, text: string])[] = [
     [
       'list.yaml',
@@ -68,14 +68,14 @@ describe('the same tasks, however a file says them', () => {
   ];
   for (const [name, text] of files) {
     test(name, () => {
-      const tasks = tasksOf(name, text).map(({ json }) => JSON.parse(json) as unknown);
-      assert.deepEqual(tasks, WANTED);
+      const tasks = parseTasks(name, text).map(({ json }) => JSON.parse(json) as unknown);
+      assert.deepEqual(tasks, EXPECTED_TASKS);
     });
   }
 });
 
-describe('YAML that somebody copied', () => {
-  const wanted = {
+describe('parseTaskFile with pasted YAML', () => {
+  const expected = {
     key: 'a',
     schedule: '0 9 * * *',
     max_runs: 5,
@@ -91,33 +91,33 @@ describe('YAML that somebody copied', () => {
     '      kind: x y',
     '',
   ].join('\n');
-  const read = (text: string, file = 'a.yaml') => JSON.parse(tasksOf(file, text)[0]?.json ?? '');
-  for (const [name, blank] of [
+  const read = (text: string, file = 'a.yaml') => JSON.parse(parseTasks(file, text)[0]?.json ?? '');
+  for (const [name, space] of [
     ['no-break spaces', '\u00a0'],
     ['narrow no-break spaces', '\u202f'],
     ['ideographic spaces', '\u3000'],
   ] as const)
-    test(`${name} count as blanks where a blank has a meaning, and stay between words`, () => {
-      const within = { ...wanted, callback: { ...wanted.callback, body: { kind: `x${blank}y` } } };
-      assert.deepEqual(read(clean.replaceAll(': ', `:${blank}`)), wanted);
-      assert.deepEqual(read(clean.replace(/^ +/gm, (indent) => blank.repeat(indent.length))), wanted);
-      assert.deepEqual(read(clean.replace(/(?<=.)$/gm, blank)), wanted);
-      assert.deepEqual(read(clean.replace('- ', `-${blank}`)), wanted);
-      assert.deepEqual(read(clean.replace('x y', `x${blank}y`)), within);
-      assert.deepEqual(read(clean.replace('x y', `"x${blank}y"`)), within);
-      const flow = `- {key: a, schedule: "0 9 * * *", max_runs:${blank}5, callback: {url: "http://127.0.0.1:9/a",${blank}body: {kind: x y}}}`;
-      assert.deepEqual(read(flow), wanted);
+    test(`${name} in YAML are treated as whitespace next to syntax, and are preserved between words`, () => {
+      const withInnerSpace = { ...expected, callback: { ...expected.callback, body: { kind: `x${space}y` } } };
+      assert.deepEqual(read(clean.replaceAll(': ', `:${space}`)), expected);
+      assert.deepEqual(read(clean.replace(/^ +/gm, (indent) => space.repeat(indent.length))), expected);
+      assert.deepEqual(read(clean.replace(/(?<=.)$/gm, space)), expected);
+      assert.deepEqual(read(clean.replace('- ', `-${space}`)), expected);
+      assert.deepEqual(read(clean.replace('x y', `x${space}y`)), withInnerSpace);
+      assert.deepEqual(read(clean.replace('x y', `"x${space}y"`)), withInnerSpace);
+      const flow = `- {key: a, schedule: "0 9 * * *", max_runs:${space}5, callback: {url: "http://127.0.0.1:9/a",${space}body: {kind: x y}}}`;
+      assert.deepEqual(read(flow), expected);
     });
-  test('marks that nobody sees are no part of a name or a value', () => {
-    assert.deepEqual(read(clean.replaceAll(': ', ':\u200b ').replace('- ', '- \u2060')), wanted);
+  test('zero-width characters are stripped from YAML keys and values', () => {
+    assert.deepEqual(read(clean.replaceAll(': ', ':\u200b ').replace('- ', '- \u2060')), expected);
   });
-  test('a blank that cannot be mended is named with its line', () => {
+  test('a no-break space that cannot be repaired is reported with its line number', () => {
     const text = clean.replace('x y', 'costs:\u00a05');
-    assert.match(problemsOf('a.yaml', text)[0] ?? '', /^a\.yaml:7: a no-break space \(U\+00A0\), .* quotation marks$/);
+    assert.match(parseErrors('a.yaml', text)[0] ?? '', /^a\.yaml:7: a no-break space \(U\+00A0\), .* quotation marks$/);
     assert.equal(read(clean.replace('x y', '"costs:\u00a05"')).callback.body.kind, 'costs:\u00a05');
     assert.equal(read(clean.replace('x y', 'costs\u00a0:\u00a05')).callback.body.kind, 'costs\u00a0:\u00a05');
   });
-  test('lines of backticks around the file are left out, others are named', () => {
+  test('a code fence around a task file is ignored, and other backticks are reported', () => {
     for (const [start, end] of [
       ['```yaml', '```'],
       ['\n```', '```\n\n'],
@@ -125,34 +125,34 @@ describe('YAML that somebody copied', () => {
       ['```yml', ''],
       ['# `tasks.yaml`\n---\n```', '```'],
     ])
-      assert.deepEqual(read(`${start}\n${clean}${end}`), wanted);
-    assert.deepEqual(read(`  \`\`\`\n${clean.replace(/^(?=.)/gm, '  ')}  \`\`\``), wanted);
-    const json = JSON.stringify([wanted]);
-    assert.deepEqual(read(`\`\`\`json\r\n${json}\r\n\`\`\``, 'a.json'), wanted);
+      assert.deepEqual(read(`${start}\n${clean}${end}`), expected);
+    assert.deepEqual(read(`  \`\`\`\n${clean.replace(/^(?=.)/gm, '  ')}  \`\`\``), expected);
+    const json = JSON.stringify([expected]);
+    assert.deepEqual(read(`\`\`\`json\r\n${json}\r\n\`\`\``, 'a.json'), expected);
     assert.match(
-      problemsOf('-', `\`\`\`\n${json.replace('5', '5 // a')}\n\`\`\``)[0] ?? '',
+      parseErrors('-', `\`\`\`\n${json.replace('5', '5 // a')}\n\`\`\``)[0] ?? '',
       /:2:\d+: this is not JSON: a comment/,
     );
-    assert.match(problemsOf('a.yaml', `Here it is:\n\`\`\`\n${clean}`)[0] ?? '', /^a\.yaml:2: a line of backticks/);
-    assert.match(problemsOf('a.yaml', clean.replace('key: a', 'key: `a`'))[0] ?? '', /^a\.yaml:1: a backtick/);
+    assert.match(parseErrors('a.yaml', `Here it is:\n\`\`\`\n${clean}`)[0] ?? '', /^a\.yaml:2: a line of backticks/);
+    assert.match(parseErrors('a.yaml', clean.replace('key: a', 'key: `a`'))[0] ?? '', /^a\.yaml:1: a backtick/);
   });
-  test('a text in the file keeps its own backticks', () => {
+  test('a code fence inside a YAML string is preserved', () => {
     const text = clean.replace('kind: x y', 'kind: |\n        ```\n        x:\u00a0y\n        ```');
     assert.equal(read(text).callback.body.kind, '```\nx:\u00a0y\n```\n');
   });
 });
 
-test('a body that is JSON is sent with its own characters', () => {
+test('a callback body that is written as JSON in a task file is sent verbatim', () => {
   const body = '{"b": 1.0, "a": 289057701458138645}';
-  const [task] = tasksOf(
+  const [task] = parseTasks(
     'a.yaml',
     `- key: a\n  schedule: "@daily"\n  callback:\n    url: http://127.0.0.1:9/\n    body: ${body}\n`,
   );
   assert.ok(task?.json.endsWith(`"body":${body}}}`), task?.json);
 });
 
-test('an instant may be a number, and long numbers keep their digits', () => {
-  const [task] = tasksOf(
+test('a task file may give a Unix timestamp as a number, and long numbers stay exact', () => {
+  const [task] = parseTasks(
     'a.yaml',
     '- key: a\n  schedule: 1798761605\n  callback: {url: http://127.0.0.1:9/, body: {id: 289057701458138645, x: y}}\n',
   );
@@ -160,22 +160,22 @@ test('an instant may be a number, and long numbers keep their digits', () => {
   assert.match(task?.json ?? '', /"id":289057701458138645/);
 });
 
-test('a set is a tag; the one that is asked for counts more than the one in the file', () => {
+test('the set becomes a tag on each task, and --set overrides the set in the file', () => {
   const text = 'set: billing\ntasks:\n  - key: a\n    tags: [x]\n    schedule: "@daily"\n';
-  assert.match(tasksOf('a.yaml', text)[0]?.json ?? '', /"tags":\["x","set:billing"\]/);
-  assert.match(tasksOf('a.yaml', text, 'other')[0]?.json ?? '', /"tags":\["x","set:other"\]/);
+  assert.match(parseTasks('a.yaml', text)[0]?.json ?? '', /"tags":\["x","set:billing"\]/);
+  assert.match(parseTasks('a.yaml', text, 'other')[0]?.json ?? '', /"tags":\["x","set:other"\]/);
 });
 
-test('a place names the line of a field, and of the task where the field is missing', () => {
-  const [task] = tasksOf('a.yaml', '- key: a\n  schedule: "@daily"\n  callback:\n    url: nowhere\n');
-  assert.equal(task?.where('/callback/url'), 'a.yaml:4');
-  assert.equal(task?.where('/timezone'), 'a.yaml:1');
-  const [, second] = tasksOf('a.toml', '[[tasks]]\nkey = "a"\n\n[[tasks]]\nkey = "b"\nschedule = "x"\n');
-  assert.equal(second?.where('/schedule'), 'a.toml:6');
+test('a task locates a field by its line, or by the task’s line if the field is missing', () => {
+  const [task] = parseTasks('a.yaml', '- key: a\n  schedule: "@daily"\n  callback:\n    url: nowhere\n');
+  assert.equal(task?.locate('/callback/url'), 'a.yaml:4');
+  assert.equal(task?.locate('/timezone'), 'a.yaml:1');
+  const [, second] = parseTasks('a.toml', '[[tasks]]\nkey = "a"\n\n[[tasks]]\nkey = "b"\nschedule = "x"\n');
+  assert.equal(second?.locate('/schedule'), 'a.toml:6');
 });
 
-describe('what is wrong is said with its line', () => {
-  const wrong: readonly (readonly [text: string, problem: RegExp])[] = [
+describe('parseTaskFile reports each error with its line number', () => {
+  const invalidCases: readonly (readonly [text: string, problem: RegExp])[] = [
     ['- schedule: "@daily"\n', /^a\.yaml:1: the task needs a "key"/],
     ['- key: a\n- 5\n', /^a\.yaml:2: a task must be an object with fields/],
     ['- key: a\n  schedule: b: c\n', /^a\.yaml:2: /],
@@ -186,43 +186,43 @@ describe('what is wrong is said with its line', () => {
     ['- key:a\n  schedule: "@daily"\n', /^a\.yaml:1: .* lacks the blank behind the colon/],
     ['- &a [x, x, x]\n- *b\n', /^a\.yaml: .*b$/],
   ];
-  for (const [text, problem] of wrong)
-    test(JSON.stringify(text), () => assert.match(problemsOf('a.yaml', text)[0] ?? '', problem));
-  test('TOML', () =>
-    assert.match(problemsOf('a.toml', '[[tasks]]\nkey = nightly\n')[0] ?? '', /^a\.toml:2: .*quotation marks/));
+  for (const [text, problem] of invalidCases)
+    test(JSON.stringify(text), () => assert.match(parseErrors('a.yaml', text)[0] ?? '', problem));
+  test('an unquoted TOML string is reported with its line number and a hint', () =>
+    assert.match(parseErrors('a.toml', '[[tasks]]\nkey = nightly\n')[0] ?? '', /^a\.toml:2: .*quotation marks/));
 });
 
-test('a manifest of Kubernetes is named as what it is, with the command that takes a CronJob', () => {
+test('a Kubernetes manifest in a task file is rejected by kind, and a CronJob suggests task import', () => {
   const cronJob = 'apiVersion: batch/v1\nkind: CronJob\nmetadata:\n  name: a\nspec:\n  schedule: */5 * * * *\n';
-  const problems = problemsOf('a.yaml', `${cronJob}---\napiVersion: v1\nkind: ConfigMap\n`);
+  const problems = parseErrors('a.yaml', `${cronJob}---\napiVersion: v1\nkind: ConfigMap\n`);
   assert.match(problems[0] ?? '', /^a\.yaml:1: this is a CronJob of Kubernetes: "xcron task import"/);
   assert.match(problems[1] ?? '', /^a\.yaml:8: this is a ConfigMap of Kubernetes, and no task/);
   const list = JSON.stringify({ apiVersion: 'v1', kind: 'List', items: [{ apiVersion: 'batch/v1', kind: 'CronJob' }] });
-  assert.match(problemsOf('a.json', list)[0] ?? '', /^a\.json:1: this is a CronJob/);
+  assert.match(parseErrors('a.json', list)[0] ?? '', /^a\.json:1: this is a CronJob/);
 });
 
-test('a file that is nearly JSON is not read as YAML', () => {
+test('a task file with almost-valid JSON is rejected instead of being parsed as YAML', () => {
   const task = (body: string) =>
     `[{"key": "a",\n"schedule": "@daily", "callback": {"url": "http://127.0.0.1:9/", "body": ${body}}}]`;
-  const wrong = [
+  const invalidCases = [
     ['{"batch": 50 // at most 100\n}', /^a\.json:2:\d+: this is not JSON: a comment/],
     ['{"limit": NaN}', /^a\.json:2:\d+: this is not JSON: a value that JSON does not have/],
     ['{"owner": None}', /^a\.json:2:\d+: this is not JSON: a Python value/],
     ['[00742]', /^a\.json:2:\d+: this is not JSON: a number/],
   ] as const;
-  for (const [body, problem] of wrong) {
-    assert.match(problemsOf('a.json', task(body))[0] ?? '', problem);
-    assert.match(problemsOf('-', task(body))[0] ?? '', /^standard input:2:\d+: this is not JSON/);
+  for (const [body, problem] of invalidCases) {
+    assert.match(parseErrors('a.json', task(body))[0] ?? '', problem);
+    assert.match(parseErrors('-', task(body))[0] ?? '', /^standard input:2:\d+: this is not JSON/);
   }
-  assert.match(problemsOf('a.json', task('1, "url": ""'))[0] ?? '', /^a\.json:2: .*unique/);
+  assert.match(parseErrors('a.json', task('1, "url": ""'))[0] ?? '', /^a\.json:2: .*unique/);
 });
 
-test('a body that the format cannot say stands as JSON in a text', () => {
-  const bodyOf = (file: string, text: string) => /"body":(.*)\}\}$/s.exec(tasksOf(file, text)[0]?.json ?? '')?.[1];
+test('body_json holds a callback body that the file format cannot represent', () => {
+  const bodyOf = (file: string, text: string) => /"body":(.*)\}\}$/s.exec(parseTasks(file, text)[0]?.json ?? '')?.[1];
   const toml = '[[tasks]]\nkey = "a"\nschedule = "@daily"\n[tasks.callback]\nurl = "http://127.0.0.1:9/"\n';
   assert.equal(bodyOf('a.toml', `${toml}body_json = '{"a": null, "b": 1.0}'\n`), '{"a": null, "b": 1.0}');
   assert.match(
-    problemsOf('a.toml', `${toml}body_json = '{"a": nothing}'\n`)[0] ?? '',
+    parseErrors('a.toml', `${toml}body_json = '{"a": nothing}'\n`)[0] ?? '',
     /^a\.toml:\d: callback\.body_json must be JSON: a word without quotation marks/,
   );
   const defaults = 'defaults:\n  callback: {body_json: "1.0"}\ntasks:\n  - key: a\n    callback: ';

@@ -4,26 +4,26 @@ import { Command } from 'commander';
 import { Agent, getGlobalDispatcher, setGlobalDispatcher } from 'undici';
 import { createApiClient } from '../../../src/cli/client/api-client.ts';
 import { addClusterCommands } from '../../../src/cli/cluster/cluster-commands.ts';
-import { FollowedServers } from '../../../src/cli/cluster/events.ts';
+import { FailoverServerList } from '../../../src/cli/cluster/events.ts';
 import { ADMIN_OPERATIONS } from '../../../src/control/verbs.ts';
 import { createSelfSigned } from '../../dispatch/self-signed.ts';
-import { type FakeAnswer, fakeNode, problem, runHere } from '../running.ts';
+import { type FakeResponse, problemResponse, runCliInProcess, startFakeNode } from '../running.ts';
 
-const ok = (json: object): FakeAnswer => ({ status: 200, body: JSON.stringify(json) });
+const ok = (json: object): FakeResponse => ({ status: 200, body: JSON.stringify(json) });
 
-test('there is a command for each verb, and a verb for each command', () => {
+test('CLI commands and admin operations correspond one to one', () => {
   const program = new Command();
   addClusterCommands(program, async () => {});
   const commands = program.commands[0]?.commands.map((command) => command.name()) ?? [];
-  // These are `xcron target set`, `list` and `retry`.
+  // These three operations are exposed as `xcron target set`, `list` and `retry`.
   assert.deepEqual(
     [...commands, 'set-target', 'targets', 'retry-target'].toSorted(),
     ADMIN_OPERATIONS.map(({ name }) => name).toSorted(),
   );
 });
 
-test('what is asked goes to the node as the API has it, and what came of it is said', async (t) => {
-  const node = await fakeNode(t, () => ok({ changed: true }));
+test('xcron cluster commands send the matching API request and print the result', async (t) => {
+  const node = await startFakeNode(t, () => ok({ changed: true }));
   const server = ['--server', node.url];
   for (const [args, path, body] of [
     [['pause'], '/v1/cluster/pause', {}],
@@ -38,62 +38,62 @@ test('what is asked goes to the node as the API has it, and what came of it is s
     ],
     [['trace', 'off'], '/v1/cluster/trace', { on: false }],
   ] as const) {
-    const { code, out } = await runHere(['cluster', ...args, ...server]);
-    const asked = node.requests.at(-1);
-    assert.deepEqual([code, asked?.method, asked?.url], [0, 'POST', path]);
-    assert.deepEqual(JSON.parse(asked?.body ?? ''), body);
+    const { code, out } = await runCliInProcess(['cluster', ...args, ...server]);
+    const request = node.requests.at(-1);
+    assert.deepEqual([code, request?.method, request?.url], [0, 'POST', path]);
+    assert.deepEqual(JSON.parse(request?.body ?? ''), body);
     assert.match(out, new RegExp(`^${args[0]}: done`));
   }
 });
 
-test('a warning that comes with the answer is said apart from it', async (t) => {
-  const node = await fakeNode(t, () => ok({ changed: true, warning: 'n4 was not heard' }));
-  const { code, out, err } = await runHere(['cluster', 'add', 'n4', '--instance', 'i4', '--server', node.url]);
+test('xcron cluster prints a warning from the response to stderr', async (t) => {
+  const node = await startFakeNode(t, () => ok({ changed: true, warning: 'n4 was not heard' }));
+  const { code, out, err } = await runCliInProcess(['cluster', 'add', 'n4', '--instance', 'i4', '--server', node.url]);
   assert.deepEqual([code, out, err], [0, 'add: done', 'xcron: n4 was not heard']);
 });
 
-test('the audit is a table of what was asked for and what came of it', async (t) => {
+test('xcron cluster audit prints a table of operations and their outcomes', async (t) => {
   const record = { at: '2027-01-01T00:00:00.000Z', by: 'token', details: { node_id: 'n2' } };
   const items = [
     { ...record, operation: 'promote-member', outcome: 'refused', reason: 'it has not caught up' },
     { ...record, operation: 'drain-node', outcome: 'done', reason: null },
     { ...record, operation: 'remove-member', outcome: null, reason: null },
   ];
-  const node = await fakeNode(t, () => ok({ items }));
-  const { out } = await runHere(['cluster', 'audit', '--server', node.url]);
+  const node = await startFakeNode(t, () => ok({ items }));
+  const { out } = await runCliInProcess(['cluster', 'audit', '--server', node.url]);
   assert.match(out, /promote-member +refused: it has not caught up +\{"node_id":"n2"\}/);
   assert.match(out, /drain-node +done /);
   assert.match(out, /remove-member +unknown /);
 });
 
-test('a verb about another node goes to that node', async (t) => {
-  const other = await fakeNode(t, () => ok({ node_id: 'n2', audited: true, level: 'debug', before: 'info' }));
-  const first = await fakeNode(t, () =>
+test('--node sends a node operation to the URL that the node advertises', async (t) => {
+  const other = await startFakeNode(t, () => ok({ node_id: 'n2', audited: true, level: 'debug', before: 'info' }));
+  const first = await startFakeNode(t, () =>
     ok({ node_id: 'n1', members: [{ node_id: 'n2', http_url: other.url }, { node_id: 'n3' }] }),
   );
   const level = ['cluster', 'log-level', 'debug', '--server', first.url];
-  const { code, out } = await runHere([...level, '--node', 'n2']);
+  const { code, out } = await runCliInProcess([...level, '--node', 'n2']);
   assert.deepEqual([code, out], [0, 'log-level: done  node_id=n2  audited=true  level=debug  before=info']);
   assert.deepEqual(JSON.parse(other.requests[0]?.body ?? ''), { level: 'debug', node_id: 'n2' });
-  const unknown = await runHere([...level, '--node', 'n3']);
+  const unknown = await runCliInProcess([...level, '--node', 'n3']);
   assert.deepEqual(
     [unknown.code, unknown.err],
     [1, 'xcron: n3 does not report its HTTP address: ask that node directly, with --server URL'],
   );
 });
 
-test('what was asked through https goes to no other node in the open, and neither does the token', async (t) => {
+test('a request made over HTTPS, and its token, are never forwarded to a node over plain HTTP', async (t) => {
   const tls = createSelfSigned('localhost');
   const before = getGlobalDispatcher();
-  const trusting = new Agent({ connect: { ca: tls.cert } });
-  setGlobalDispatcher(trusting);
+  const trustingAgent = new Agent({ connect: { ca: tls.cert } });
+  setGlobalDispatcher(trustingAgent);
   t.after(() => {
     setGlobalDispatcher(before);
-    return trusting.destroy();
+    return trustingAgent.destroy();
   });
-  const plain = await fakeNode(t, () => ok({ node_id: 'n2' }));
-  const secure = await fakeNode(t, () => ok({ node_id: 'n3' }), tls);
-  const proxy = await fakeNode(
+  const plain = await startFakeNode(t, () => ok({ node_id: 'n2' }));
+  const secure = await startFakeNode(t, () => ok({ node_id: 'n3' }), tls);
+  const proxy = await startFakeNode(
     t,
     () =>
       ok({
@@ -106,41 +106,41 @@ test('what was asked through https goes to no other node in the open, and neithe
     tls,
   );
   const backup = (node: string) =>
-    runHere(['cluster', 'backup', '--server', proxy.url, '--node', node], { XCRON_API_TOKEN: 'sesame' });
+    runCliInProcess(['cluster', 'backup', '--server', proxy.url, '--node', node], { XCRON_API_TOKEN: 'sesame' });
   const { code, err } = await backup('n2');
   assert.deepEqual([code, plain.requests], [1, []]);
   assert.match(err, /^xcron: n2 is at http:.* ask that node directly, with --server URL$/);
   assert.equal((await backup('n3')).code, 0);
   assert.equal(secure.requests[0]?.headers.authorization, 'Bearer sesame');
 
-  const servers = new FollowedServers(createApiClient({ server: proxy.url, token: 'sesame', namespace: null }));
-  const over = new AbortController();
-  const learning = servers.keepLearning(servers.current, over.signal);
+  const servers = new FailoverServerList(createApiClient({ server: proxy.url, token: 'sesame', namespace: null }));
+  const stopDiscovery = new AbortController();
+  const discovery = servers.runDiscovery(servers.current, stopDiscovery.signal);
   while (servers.count < 2) await new Promise(setImmediate);
-  over.abort();
-  await learning;
+  stopDiscovery.abort();
+  await discovery;
   servers.next();
   assert.deepEqual([servers.count, servers.current.server], [2, secure.url]);
 });
 
-test('a refusal ends with 1 and its reason, no leader with 3', async (t) => {
-  const refusing = await fakeNode(t, () => problem(409, 'would_lose_majority', 'two of three are gone'));
-  const refused = await runHere(['cluster', 'remove', 'n3', '--server', refusing.url]);
+test('xcron cluster exits with 1 and the reason on a rejection, and with 3 if there is no leader', async (t) => {
+  const refusing = await startFakeNode(t, () => problemResponse(409, 'would_lose_majority', 'two of three are gone'));
+  const refused = await runCliInProcess(['cluster', 'remove', 'n3', '--server', refusing.url]);
   assert.equal(refused.code, 1);
   assert.match(refused.err, /two of three are gone/);
-  const lonely = await fakeNode(t, () => problem(503, 'no_leader', 'nobody leads'));
-  assert.equal((await runHere(['cluster', 'pause', '--server', lonely.url])).code, 3);
+  const leaderless = await startFakeNode(t, () => problemResponse(503, 'no_leader', 'nobody leads'));
+  assert.equal((await runCliInProcess(['cluster', 'pause', '--server', leaderless.url])).code, 3);
 });
 
-test('how to restore a backup is also said where no node is left to ask', async (t) => {
-  const node = await fakeNode(t, () => null);
-  const { code, err } = await runHere(['cluster', 'restore', '--server', node.url]);
+test('xcron cluster restore prints restore instructions even if no node responds', async (t) => {
+  const node = await startFakeNode(t, () => null);
+  const { code, err } = await runCliInProcess(['cluster', 'restore', '--server', node.url]);
   assert.notEqual(code, 0);
   assert.match(err, /xcron store restore FILE --data-dir NEW/);
   assert.doesNotMatch(err, /xcron serve/);
 });
 
-test('status and members are tables for a person', async (t) => {
+test('xcron cluster status and members print human-readable tables', async (t) => {
   const members = [
     { node_id: 'n1', kind: 'voter', role: 'leader', alive: true, drained: false, match_index: 7, instance: 'i1' },
   ];
@@ -155,11 +155,11 @@ test('status and members are tables for a person', async (t) => {
     members,
     limits: { mail: { concurrency: null, rate: '10/s' } },
   };
-  const node = await fakeNode(t, ({ url }) => ok(url === '/v1/cluster' ? status : { items: members }));
-  const { out } = await runHere(['cluster', 'status', '--server', node.url]);
+  const node = await startFakeNode(t, ({ url }) => ok(url === '/v1/cluster' ? status : { items: members }));
+  const { out } = await runCliInProcess(['cluster', 'status', '--server', node.url]);
   assert.match(out, /^cluster c1, seen by n1: leader in term 3, leader n1/);
   assert.match(out, /scheduling paused/);
   assert.match(out, /n1 +voter +leader +yes +no +7/);
   assert.match(out, /LIMIT +CONCURRENCY +RATE\nmail +- +10\/s/);
-  assert.match((await runHere(['cluster', 'members', '--server', node.url])).out, /n1 +voter/);
+  assert.match((await runCliInProcess(['cluster', 'members', '--server', node.url])).out, /n1 +voter/);
 });

@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EXIT } from '../../../src/cli/action.ts';
-import { fakeNode, runHere } from '../running.ts';
+import { runCliInProcess, startFakeNode } from '../running.ts';
 
-test('the concurrency of a target is a number, or the usual one again', async (t) => {
+test('target set sends --concurrency as a number, or as null for "default"', async (t) => {
   const warning = 'this holds for all of https://api.example';
-  const node = await fakeNode(t, () => ({ status: 200, body: JSON.stringify({ changed: true, warning }) }));
+  const node = await startFakeNode(t, () => ({ status: 200, body: JSON.stringify({ changed: true, warning }) }));
   const url = 'https://api.example/billing';
   for (const [given, concurrency] of [
     ['400', 400],
     ['default', null],
     ['many', 'many'],
   ] as const) {
-    const told = await runHere(['target', 'set', url, '--concurrency', given, '--server', node.url]);
-    assert.deepEqual([told.code, told.out, told.err], [0, 'set-target: done', `xcron: ${warning}`]);
+    const result = await runCliInProcess(['target', 'set', url, '--concurrency', given, '--server', node.url]);
+    assert.deepEqual([result.code, result.out, result.err], [0, 'set-target: done', `xcron: ${warning}`]);
     const { url: path, body } = node.requests.at(-1) ?? {};
     assert.deepEqual([path, JSON.parse(body ?? '')], ['/v1/cluster/set-target', { url, concurrency }]);
   }
@@ -29,19 +29,19 @@ const down = {
   concurrency: null,
 };
 
-test('targets that are away are listed, and a short sentence says that there are none', async (t) => {
-  let told: object = { items: [], more: false };
-  const node = await fakeNode(t, () => ({ status: 200, body: JSON.stringify(told) }));
-  const list = (...more: string[]) => runHere(['target', 'list', '--server', node.url, ...more]);
+test('target list prints the targets that are down, or a short message if there are none', async (t) => {
+  let responseBody: object = { items: [], more: false };
+  const node = await startFakeNode(t, () => ({ status: 200, body: JSON.stringify(responseBody) }));
+  const list = (...more: string[]) => runCliInProcess(['target', 'list', '--server', node.url, ...more]);
   const none = await list();
   assert.deepEqual([none.code, none.out], [0, '']);
   assert.match(none.err, /^no run waits for a target/);
   assert.deepEqual([node.requests[0]?.method, node.requests[0]?.url], ['GET', '/v1/targets']);
-  told = { items: [down], more: true };
+  responseBody = { items: [down], more: true };
   const some = await list();
   assert.match(some.out, /^TARGET .*\nhttps:\/\/api\.example\/billing\/\* +down +2027\S+ +502 +329 +2027\S+ +- +- +-$/);
   assert.match(some.err, /more/);
-  assert.deepEqual(JSON.parse((await list('--json')).out), told);
+  assert.deepEqual(JSON.parse((await list('--json')).out), responseBody);
 });
 
 test('target list prints the queues in a second table', async (t) => {
@@ -58,8 +58,8 @@ test('target list prints the queues in a second table', async (t) => {
   const shared = { ...queue, namespace: null, limit: null, slow_path: false, blocked_by: null };
   let items = [{ target: 'https://api.example', state: 'up', waiting: 0, queued: 100, queues: [queue] }];
   const overflow = { queued: 90, queues: [shared] };
-  const node = await fakeNode(t, () => ({ status: 200, body: JSON.stringify({ items, overflow, more: false }) }));
-  const list = async () => (await runHere(['target', 'list', '--server', node.url])).out.split('\n');
+  const node = await startFakeNode(t, () => ({ status: 200, body: JSON.stringify({ items, overflow, more: false }) }));
+  const list = async () => (await runCliInProcess(['target', 'list', '--server', node.url])).out.split('\n');
   assert.deepEqual(await list(), [
     'TARGET               STATE  SINCE  REASON  WAITING  OLDEST  CONCURRENCY  CONNECTED  QUEUED',
     'https://api.example  up     -      -       0        -       -            -          100',
@@ -73,11 +73,11 @@ test('target list prints the queues in a second table', async (t) => {
   assert.match((await list()).join('\n'), /^TARGET +NAMESPACE .*\n\(overflow\) .*$/);
 });
 
-test('whoever has a target tried hears what becomes of its runs', async (t) => {
+test('target retry reports the state of each target and the number of waiting runs', async (t) => {
   let items: readonly object[] = [];
-  const node = await fakeNode(t, () => ({ status: 200, body: JSON.stringify({ items, more: false }) }));
+  const node = await startFakeNode(t, () => ({ status: 200, body: JSON.stringify({ items, more: false }) }));
   const retry = (...more: string[]) =>
-    runHere(['target', 'retry', 'api.example/billing', '--server', node.url, ...more]);
+    runCliInProcess(['target', 'retry', 'api.example/billing', '--server', node.url, ...more]);
   for (const [targets, out] of [
     [[], 'no run waits for api.example/billing, and it is not known to be down'],
     [[down], 'https://api.example/billing/* is retried now, for 329 runs'],
@@ -86,9 +86,9 @@ test('whoever has a target tried hears what becomes of its runs', async (t) => {
     [[{ ...down, state: 'returning' }], 'https://api.example/billing/* has recovered; left to send: 329 runs'],
   ] as const) {
     items = targets;
-    const told = await retry();
-    assert.deepEqual([told.code, told.out], [0, out]);
-    assert.equal(told.err.includes('xcron task retry --target'), targets.length === 0);
+    const result = await retry();
+    assert.deepEqual([result.code, result.out], [0, out]);
+    assert.equal(result.err.includes('xcron task retry --target'), targets.length === 0);
   }
   assert.deepEqual(JSON.parse((await retry('--json')).out), { items, more: false });
   const { method, url, body } = node.requests.at(-1) ?? {};
@@ -96,9 +96,9 @@ test('whoever has a target tried hears what becomes of its runs', async (t) => {
 });
 
 test('target set sends only the settings that are given, and needs at least one', async (t) => {
-  const node = await fakeNode(t, () => ({ status: 200, body: '{"changed":true}' }));
+  const node = await startFakeNode(t, () => ({ status: 200, body: '{"changed":true}' }));
   const url = 'https://api.example/billing';
-  const set = (...flags: string[]) => runHere(['target', 'set', url, ...flags, '--server', node.url]);
+  const set = (...flags: string[]) => runCliInProcess(['target', 'set', url, ...flags, '--server', node.url]);
   for (const [flags, expected] of [
     [['--health-check', '/up'], { health_check: '/up' }],
     [['--health-check', 'none'], { health_check: null }],
@@ -114,11 +114,11 @@ test('target set sends only the settings that are given, and needs at least one'
 
 test('target list prints the health checks in their own table', async (t) => {
   const health_checks = [{ prefix: 'https://api.example/billing', url: 'https://api.example/up' }];
-  const node = await fakeNode(t, () => ({
+  const node = await startFakeNode(t, () => ({
     status: 200,
     body: JSON.stringify({ items: [], more: false, health_checks }),
   }));
-  const { out, err } = await runHere(['target', 'list', '--server', node.url]);
+  const { out, err } = await runCliInProcess(['target', 'list', '--server', node.url]);
   assert.match(out, /^PREFIX +HEALTH CHECK\nhttps:\/\/api\.example\/billing +https:\/\/api\.example\/up$/);
   assert.equal(err, '');
 });

@@ -3,15 +3,15 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { pino } from 'pino';
 import { freePort } from '../../../ops/scripts/free-port.ts';
-import { assemble, joinCommand } from '../../../src/cli/serve/assembling.ts';
-import { loadConfiguration, peeringOf } from '../../../src/cli/serve/configuration.ts';
+import { composeNode, joinCommand } from '../../../src/cli/serve/assembling.ts';
+import { loadConfiguration, loadPeeringSettings } from '../../../src/cli/serve/configuration.ts';
 import { tryToListen } from '../../../src/cli/serve/listening.ts';
 import type { SettingName, SettingValues } from '../../../src/cli/serve/settings.ts';
-import { readManifest } from '../../../src/cli/version.ts';
-import { takenPort, temporaryDirectory } from '../running.ts';
+import { readPackageManifest } from '../../../src/cli/version.ts';
+import { createTemporaryDirectory, occupyPort } from '../running.ts';
 
-/** Starts a node that looks for its cluster, on NATS servers that are not there. */
-function starting(dataDir: string, httpPort: number, change = (same: SettingValues): SettingValues => same) {
+/** Starts a node that tries to discover its cluster through unreachable NATS servers. */
+function startTestNode(dataDir: string, httpPort: number, change = (same: SettingValues): SettingValues => same) {
   const given: Partial<Record<SettingName, string>> = {
     dataDir,
     httpPort: String(httpPort),
@@ -20,34 +20,34 @@ function starting(dataDir: string, httpPort: number, change = (same: SettingValu
   };
   const loaded = loadConfiguration({ flags: given, environment: {}, readText: () => null });
   assert.ok(loaded.ok);
-  const peering = peeringOf(loaded.values, () => null);
+  const peering = loadPeeringSettings(loaded.values, () => null);
   assert.ok(peering.ok);
-  return assemble({
+  return composeNode({
     values: change(loaded.values),
     peering: peering.value,
     certificate: null,
     log: pino({ level: 'silent' }),
-    manifest: readManifest(),
+    manifest: readPackageManifest(),
     environment: {},
-    broken: (error) => assert.fail(error),
-    startingAnew: {
-      full: () => assert.fail('the disk is full'),
-      outrun: () => assert.fail('another process runs as this node'),
+    onInvariantViolation: (error) => assert.fail(error),
+    restartHooks: {
+      onDiskFull: () => assert.fail('the disk is full'),
+      onFenced: () => assert.fail('another process runs as this node'),
     },
   });
 }
 
-/** Each of these settings is read when the parts before it are open. */
-const STEPS: readonly (readonly [setting: SettingName, open: string])[] = [
+/** Each setting is read at a different stage of startup, after the named resource has been opened. */
+const FAILURE_POINTS: readonly (readonly [setting: SettingName, open: string])[] = [
   ['apiToken', 'the data directory'],
   ['natsUser', 'the port'],
   ['natsEvents', 'the operations over NATS'],
 ];
 
-test('a start that fails at any point leaves nothing open', async (t) => {
-  const dataDir = join(temporaryDirectory(t), 'data');
+test('composeNode closes everything that it opened if startup fails at any stage', async (t) => {
+  const dataDir = join(createTemporaryDirectory(t), 'data');
   const port = await freePort();
-  for (const [setting, open] of STEPS) {
+  for (const [setting, open] of FAILURE_POINTS) {
     const unreadable = (values: SettingValues): SettingValues =>
       new Proxy(values, {
         get(all, name) {
@@ -55,19 +55,19 @@ test('a start that fails at any point leaves nothing open', async (t) => {
           return Reflect.get(all, name);
         },
       });
-    await assert.rejects(starting(dataDir, port, unreadable), new RegExp(`cannot read ${setting}`));
+    await assert.rejects(startTestNode(dataDir, port, unreadable), new RegExp(`cannot read ${setting}`));
     assert.equal(await tryToListen('127.0.0.1', port), null, `with ${open} open`);
   }
-  const taken = await starting(dataDir, await takenPort(t));
-  assert.equal(taken.ok ? null : taken.error.code, 'EADDRINUSE');
-  // Only one node can use a directory, so each of these starts has given it back.
-  const last = await starting(dataDir, port);
+  const portInUse = await startTestNode(dataDir, await occupyPort(t));
+  assert.equal(portInUse.ok ? null : portInUse.error.code, 'EADDRINUSE');
+  // Only one node can lock a directory, so this start proves that the failed ones released the lock.
+  const last = await startTestNode(dataDir, port);
   assert.ok(last.ok);
   await last.value.stop();
   assert.equal(await tryToListen('127.0.0.1', port), null);
 });
 
-test('the command for another node has what the cluster is called by, and no credentials', () => {
+test('the join command contains the cluster name and the NATS URLs without credentials', () => {
   const natsUrl = ['nats://user:secret@10.0.0.1:4222', '10.0.0.2:4222', 'tls://nats.example.com'];
   assert.equal(
     joinCommand({ natsUrl, cluster: 'demo' }),

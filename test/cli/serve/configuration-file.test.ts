@@ -1,27 +1,33 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { loadConfiguration } from '../../../src/cli/serve/configuration.ts';
-import { linesForPeers } from '../../../src/cli/serve/configuration-file.ts';
+import { formatPeerMigrationConfig } from '../../../src/cli/serve/configuration-file.ts';
 import { UNDECODED } from '../../../src/decoded-text.ts';
 
 const hosts = ['192.0.2.2:8899', '192.0.2.1:8899', '192.0.2.3:8899'];
 const secret = 'cluster_secret = "" # the same on all nodes; "openssl rand -hex 32" prints a good one';
 
-test('each machine gets its own name, whatever the order of the list', () => {
+test('the peer_hosts replacement gives each machine its own node id, regardless of the list order', () => {
   const common = ['peers = ["n1", "n2", "n3"]', 'nats_url = "nats://192.0.2.1:4222" # where nats-server runs', secret];
-  assert.deepEqual(linesForPeers(hosts, ['127.0.0.1', '192.0.2.2']).split('\n'), ['node_id = "n2"', ...common]);
-  assert.deepEqual(linesForPeers(hosts.toReversed(), ['192.0.2.3']).split('\n'), ['node_id = "n3"', ...common]);
+  assert.deepEqual(formatPeerMigrationConfig(hosts, ['127.0.0.1', '192.0.2.2']).split('\n'), [
+    'node_id = "n2"',
+    ...common,
+  ]);
+  assert.deepEqual(formatPeerMigrationConfig(hosts.toReversed(), ['192.0.2.3']).split('\n'), [
+    'node_id = "n3"',
+    ...common,
+  ]);
 });
 
-test('where the machine is not in the list, all names are said', () => {
-  const [first] = linesForPeers(hosts, ['127.0.0.1']).split('\n');
+test('the peer_hosts replacement lists all node ids if this machine is not among the hosts', () => {
+  const [first] = formatPeerMigrationConfig(hosts, ['127.0.0.1']).split('\n');
   assert.equal(first, 'node_id = "n1" # "n1" on 192.0.2.1:8899, "n2" on 192.0.2.2:8899, "n3" on 192.0.2.3:8899');
 });
 
-test('on one machine, the nodes need no secret', () => {
-  const lines = linesForPeers(['127.0.0.1:1', '127.0.0.1:2'], ['127.0.0.1']);
+test('the peer_hosts replacement omits the cluster secret if all nodes are on one machine', () => {
+  const lines = formatPeerMigrationConfig(['127.0.0.1:1', '127.0.0.1:2'], ['127.0.0.1']);
   assert.match(lines, /^node_id = "n1" # "n1" on 127\.0\.0\.1:1, .*\n.*\nnats_url = "nats:\/\/127\.0\.0\.1:4222"$/);
-  assert.match(linesForPeers(['[fd00::1]:1', '[fd00::2]:1'], []), /nats:\/\/\[fd00::1\]:4222/);
+  assert.match(formatPeerMigrationConfig(['[fd00::1]:1', '[fd00::2]:1'], []), /nats:\/\/\[fd00::1\]:4222/);
 });
 
 function load(text: string, environment: Readonly<Record<string, string>> = {}) {
@@ -37,11 +43,11 @@ function values(text: string, environment?: Readonly<Record<string, string>>) {
 
 function problems(text: string): readonly string[] {
   const configuration = load(text);
-  return configuration.ok ? assert.fail('it was taken') : configuration.problems;
+  return configuration.ok ? assert.fail('the configuration was accepted') : configuration.problems;
 }
 
-describe('a file as people type and copy it', () => {
-  test('keys in other letter case, with hyphens, or as the variable is called', () => {
+describe('hand-written and pasted configuration', () => {
+  test('xcron.toml accepts keys in any letter case, with hyphens, or as the variable name', () => {
     for (const key of ['http_port', 'http-port', 'httpPort', 'HTTP_PORT', 'XCRON_HTTP_PORT'])
       assert.equal(values(`${key} = 9000`).httpPort, 9_000, key);
     assert.match(
@@ -49,14 +55,14 @@ describe('a file as people type and copy it', () => {
       /^\.\/xcron\.toml:2: http-port is already set at \.\/xcron\.toml:1; set it only once$/,
     );
   });
-  test('blanks and quotation marks of a web page, outside of texts', () => {
+  test('xcron.toml accepts typographic spaces and quotation marks outside of strings', () => {
     const text = '```toml\nnode_id\u00a0=\u00a0\u201cn7\u201d # it\u2019s new\ndata_dir = "it\u2019s\u00a0here"\n```';
     assert.deepEqual([values(text).nodeId, values(text).dataDir], ['n7', 'it\u2019s\u00a0here']);
   });
-  test('names and truth in other letter case', () => {
+  test('enum and boolean values in xcron.toml are case-insensitive', () => {
     assert.deepEqual([values('log_level = "INFO"').logLevel, values('join = "False"').join], ['info', false]);
   });
-  const wrong: readonly (readonly [string, RegExp])[] = [
+  const invalidCases: readonly (readonly [string, RegExp])[] = [
     [`data_dir = "/srv/donn${UNDECODED}es"`, /^\.\/xcron\.toml:1: data_dir is not UTF-8: save the file as UTF-8$/],
     ['data_dir = "C:\\temp"', /^data_dir = "C:\\temp" .*control characters .*single quotation marks/],
     ['data_dir = "C:\\data"', /^\.\/xcron\.toml:1:\d+: .*single quotation marks: 'C:\\data'$/],
@@ -67,16 +73,17 @@ describe('a file as people type and copy it', () => {
       /:2: unknown key storage\.data-dir \(did you mean data_dir\? Move it above all sections\)/,
     ],
   ];
-  for (const [text, message] of wrong) {
-    test(`refuses ${JSON.stringify(text)}`, () => assert.match(problems(text)[0] ?? '', message));
+  for (const [text, message] of invalidCases) {
+    test(`xcron.toml with ${JSON.stringify(text)} is rejected with a helpful message`, () =>
+      assert.match(problems(text)[0] ?? '', message));
   }
-  test('variables from a file with quotation marks and the line ends of Windows', () => {
+  test('quotation marks and Windows line endings are stripped from environment variables', () => {
     const environment = { XCRON_DATA_DIR: '"/srv/x"\r', XCRON_HTTP_PORT: '9000\r' };
     const { dataDir, httpPort } = values('', environment);
     assert.deepEqual([dataDir, httpPort], ['/srv/x', 9_000]);
   });
 
-  test('a variable that brought something along is refused with the cause', () => {
+  test('an environment variable with stray text is rejected, and the error names that text', () => {
     const cases: readonly (readonly [variable: string, value: string, what: string])[] = [
       ['XCRON_HTTP_PORT', '9000 # web', 'a comment'],
       ['XCRON_NODE_ID', 'n1 ', 'a blank'],
@@ -94,7 +101,7 @@ describe('a file as people type and copy it', () => {
     }
   });
 
-  test('the URL of a notice is refused with the character that nobody meant', () => {
+  test('a notification URL with an invisible or mistyped character is rejected with the cause', () => {
     const cases: readonly (readonly [variable: string, value: string, cause: RegExp])[] = [
       ['XCRON_ON_FAILURE_URL', 'https://hooks.example/a\u200bb', /character 24 of the URL is U\+200B/],
       ['XCRON_ON_TARGET_URL', 'https://hooks.example/“a', /U\+201C, a typographic quotation mark/],
@@ -108,7 +115,7 @@ describe('a file as people type and copy it', () => {
     assert.ok(load('', { XCRON_ON_FAILURE_URL: 'https://hooks.example/käufe' }).ok);
   });
 
-  test('quotation marks around a secret count, and a warning says so', () => {
+  test('quotation marks around a secret are kept as part of it, with a warning', () => {
     const configuration = load('', { XCRON_API_TOKEN: '"sesame"' });
     assert.ok(configuration.ok);
     assert.equal(configuration.values.apiToken, '"sesame"');

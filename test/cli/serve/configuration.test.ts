@@ -1,22 +1,28 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { configurationInWords, peeringOf } from '../../../src/cli/serve/configuration.ts';
+import { formatConfiguration, loadPeeringSettings } from '../../../src/cli/serve/configuration.ts';
 import {
-  fileKey,
-  flagOf,
+  cliFlagOf,
+  envVariableOf,
   SETTING_NAMES,
   SETTINGS,
   type SettingName,
   type SettingValues,
-  variableOf,
+  tomlKeyOf,
 } from '../../../src/cli/serve/settings.ts';
 import { createOperatorModeConfig, createUserSeed } from '../../transport/nats-credentials.ts';
-import { load, loaded, problems, type Sources, toml } from './sources.ts';
+import {
+  type ConfigurationSources,
+  configurationErrors,
+  loadFromSources,
+  loadValidConfiguration,
+  tomlSource,
+} from './sources.ts';
 
-describe('where a value comes from', () => {
-  test('nothing given: every default, and said to be one', () => {
-    const { values, sources, warnings } = loaded({});
+describe('configuration sources', () => {
+  test('without any configuration, every setting has its default value and the source "default"', () => {
+    const { values, sources, warnings } = loadValidConfiguration({});
     for (const name of SETTING_NAMES) {
       assert.deepEqual(values[name], SETTINGS[name].fallback);
       assert.equal(sources[name], 'default');
@@ -24,8 +30,8 @@ describe('where a value comes from', () => {
     assert.deepEqual(warnings, []);
   });
 
-  test('flags beat environment beats file beats defaults, for every setting and every choice of sources', () => {
-    /** Three different values for each setting, written as they are in every source. */
+  test('flags override the environment, which overrides the file and the defaults, for every setting', () => {
+    /** Three different values for each setting, in a syntax that is valid in every source. */
     const samples: Readonly<Record<SettingName, readonly [string, string, string]>> = {
       nodeId: ['a', 'b', 'c'],
       cluster: ['x', 'y', 'z'],
@@ -74,53 +80,66 @@ describe('where a value comes from', () => {
       defaultTimezone: ['Asia/Tokyo', 'Europe/Berlin', 'UTC'],
       logLevel: ['error', 'warn', 'debug'],
     };
-    // These settings only mean something together, and have tests of their own.
-    const together = /^(?:apiToken|tls|nats(?!Url)|clusterSecret|callbackProxy.|peers$|join$|role$)/;
-    const ordinary = SETTING_NAMES.filter((name) => !together.test(name));
+    // These settings are only valid in combination, and have their own tests.
+    const interdependent = /^(?:apiToken|tls|nats(?!Url)|clusterSecret|callbackProxy.|peers$|join$|role$)/;
+    const ordinary = SETTING_NAMES.filter((name) => !interdependent.test(name));
     const choice = fc.tuple(fc.constantFrom(...ordinary), fc.boolean(), fc.boolean(), fc.boolean());
     fc.assert(
       fc.property(choice, ([name, byFlag, byEnvironment, byFile]) => {
         const [flag, variable, inFile] = samples[name];
-        const { values, sources } = loaded({
+        const { values, sources } = loadValidConfiguration({
           ...(byFlag ? { flags: { [name]: flag } } : {}),
-          ...(byEnvironment ? { environment: { [variableOf(name)]: variable } } : {}),
-          ...(byFile ? toml(`# first line\n${fileKey(name)} = "${inFile}"\n`) : {}),
+          ...(byEnvironment ? { environment: { [envVariableOf(name)]: variable } } : {}),
+          ...(byFile ? tomlSource(`# first line\n${tomlKeyOf(name)} = "${inFile}"\n`) : {}),
         });
-        const wins = byFlag ? flag : byEnvironment ? variable : byFile ? inFile : undefined;
-        const from = byFlag ? flagOf(name) : byEnvironment ? variableOf(name) : byFile ? './xcron.toml:2' : 'default';
-        const expected = wins === undefined ? SETTINGS[name].fallback : parsedBy(name, wins);
+        const winner = byFlag ? flag : byEnvironment ? variable : byFile ? inFile : undefined;
+        const from = byFlag
+          ? cliFlagOf(name)
+          : byEnvironment
+            ? envVariableOf(name)
+            : byFile
+              ? './xcron.toml:2'
+              : 'default';
+        const expected = winner === undefined ? SETTINGS[name].fallback : parsedBy(name, winner);
         assert.deepEqual(values[name], expected);
         assert.equal(sources[name], from);
       }),
     );
   });
 
-  test('names follow from one another', () => {
-    assert.equal(fileKey('httpPort'), 'http_port');
-    assert.equal(variableOf('httpPort'), 'XCRON_HTTP_PORT');
-    assert.equal(flagOf('httpPort'), '--http-port');
+  test('the TOML key, the environment variable and the flag are derived from the setting name', () => {
+    assert.equal(tomlKeyOf('httpPort'), 'http_port');
+    assert.equal(envVariableOf('httpPort'), 'XCRON_HTTP_PORT');
+    assert.equal(cliFlagOf('httpPort'), '--http-port');
   });
 
-  test('an empty variable is one not set; an empty flag is not', () => {
-    assert.equal(loaded({ environment: { XCRON_HTTP_PORT: '' } }).values.httpPort, 8000);
-    assert.match(problems({ flags: { httpPort: '' } }).join(), /^http_port = "" \(from --http-port\); allowed:/);
+  test('an empty environment variable counts as unset, but an empty flag is a value', () => {
+    assert.equal(loadValidConfiguration({ environment: { XCRON_HTTP_PORT: '' } }).values.httpPort, 8000);
+    assert.match(
+      configurationErrors({ flags: { httpPort: '' } }).join(),
+      /^http_port = "" \(from --http-port\); allowed:/,
+    );
     assert.deepEqual(
-      loaded({ flags: { callbackDeny: '' }, ...toml('callback_deny = ["10.0.0.1"]') }).values.callbackDeny,
+      loadValidConfiguration({ flags: { callbackDeny: '' }, ...tomlSource('callback_deny = ["10.0.0.1"]') }).values
+        .callbackDeny,
       [],
     );
   });
 
-  test('--config and XCRON_CONFIG name another file, and it must be there', () => {
+  test('--config and XCRON_CONFIG select another configuration file, which must exist', () => {
     const files = { a: 'node_id = "from-a"', b: 'node_id = "from-b"' };
-    assert.equal(loaded({ files, config: 'a' }).values.nodeId, 'from-a');
-    assert.equal(loaded({ files, environment: { XCRON_CONFIG: 'b' } }).values.nodeId, 'from-b');
-    assert.equal(loaded({ files, config: 'a', environment: { XCRON_CONFIG: 'b' } }).values.nodeId, 'from-a');
-    assert.match(problems({ config: 'c' }).join(), /^c \(from --config\) does not exist/);
+    assert.equal(loadValidConfiguration({ files, config: 'a' }).values.nodeId, 'from-a');
+    assert.equal(loadValidConfiguration({ files, environment: { XCRON_CONFIG: 'b' } }).values.nodeId, 'from-b');
+    assert.equal(
+      loadValidConfiguration({ files, config: 'a', environment: { XCRON_CONFIG: 'b' } }).values.nodeId,
+      'from-a',
+    );
+    assert.match(configurationErrors({ config: 'c' }).join(), /^c \(from --config\) does not exist/);
   });
 
-  test('toml has its own types: numbers, booleans, lists', () => {
+  test('xcron.toml accepts native numbers, booleans and arrays', () => {
     const text = 'http_port = 9000\ninsecure_open = true\ncallback_allow = ["10.0.0.0/8", "fd00::/8"]';
-    const { values } = loaded(toml(text));
+    const { values } = loadValidConfiguration(tomlSource(text));
     assert.deepEqual(
       [values.httpPort, values.insecureOpen, values.callbackAllow],
       [9000, true, ['10.0.0.0/8', 'fd00::/8']],
@@ -132,8 +151,8 @@ function parsedBy(name: SettingName, text: string): unknown {
   return SETTINGS[name].read(text) ?? assert.fail(`${name} refuses ${text}`);
 }
 
-describe('what is refused, and how', () => {
-  const wrong: readonly (readonly [Sources, RegExp])[] = [
+describe('invalid configuration is rejected with a specific message', () => {
+  const invalidCases: readonly (readonly [ConfigurationSources, RegExp])[] = [
     [
       { flags: { nodeId: 'N_1' } },
       /^node_id = "N_1" \(from --node-id\); allowed: 1 to 32 of a-z, 0-9 and "-", but not "all"$/,
@@ -185,29 +204,32 @@ describe('what is refused, and how', () => {
     ],
     [{ flags: { nodeId: '\u001b[2J' } }, /^node_id = "\\u\{1b\}\[2J"/],
     [
-      toml('http_prot = 1'),
+      tomlSource('http_prot = 1'),
       /^\.\/xcron\.toml:1: unknown key http_prot \(did you mean http_port\?\); allowed: node_id, .*log_level$/,
     ],
-    [toml('\n[server]\nport = 1'), /^\.\/xcron\.toml:3: unknown key server\.port; allowed/],
-    [toml('a = 1\nb = 2'), /unknown key a;/],
-    [toml('http_port = 80.5'), /^http_port = "80\.5" \(from \.\/xcron\.toml:1\); allowed: a whole number/],
-    [toml('node_id = true'), /^\.\/xcron\.toml:1: node_id is a boolean; allowed/],
-    [toml('node_id = ["a"]'), /node_id is a list/],
-    [toml('node_id = 1979-05-27'), /node_id is a date/],
-    [toml('callback_allow = [1]'), /callback_allow is a list; allowed/],
-    [toml('node_id = "n1'), /^\.\/xcron\.toml:1:\d+: Invalid TOML document/],
-    [toml('http_port = "x"'), /^http_port = "x" \(from \.\/xcron\.toml:1\)/],
+    [tomlSource('\n[server]\nport = 1'), /^\.\/xcron\.toml:3: unknown key server\.port; allowed/],
+    [tomlSource('a = 1\nb = 2'), /unknown key a;/],
+    [tomlSource('http_port = 80.5'), /^http_port = "80\.5" \(from \.\/xcron\.toml:1\); allowed: a whole number/],
+    [tomlSource('node_id = true'), /^\.\/xcron\.toml:1: node_id is a boolean; allowed/],
+    [tomlSource('node_id = ["a"]'), /node_id is a list/],
+    [tomlSource('node_id = 1979-05-27'), /node_id is a date/],
+    [tomlSource('callback_allow = [1]'), /callback_allow is a list; allowed/],
+    [tomlSource('node_id = "n1'), /^\.\/xcron\.toml:1:\d+: Invalid TOML document/],
+    [tomlSource('http_port = "x"'), /^http_port = "x" \(from \.\/xcron\.toml:1\)/],
   ];
-  for (const [sources, message] of wrong) {
-    test(JSON.stringify(sources), () => assert.match(problems(sources)[0] ?? '', message));
+  for (const [sources, message] of invalidCases) {
+    test(JSON.stringify(sources), () => assert.match(configurationErrors(sources)[0] ?? '', message));
   }
 
-  test('all at once, not one by one', () => {
-    assert.equal(problems({ flags: { nodeId: 'N', httpPort: 'x' }, ...toml('log_level = "loud"\nz = 1') }).length, 4);
+  test('all configuration errors are reported together', () => {
+    assert.equal(
+      configurationErrors({ flags: { nodeId: 'N', httpPort: 'x' }, ...tomlSource('log_level = "loud"\nz = 1') }).length,
+      4,
+    );
   });
 
-  test('unknown XCRON_ variables are one warning, with what was meant', () => {
-    const { warnings } = loaded({
+  test('unknown XCRON_ variables produce a single warning with spelling suggestions', () => {
+    const { warnings } = loadValidConfiguration({
       environment: {
         XCRON_HTTP_PROT: '1',
         XCRON_SERVICE_HOST: 'x',
@@ -219,7 +241,9 @@ describe('what is refused, and how', () => {
     assert.equal(warnings.length, 1);
     assert.match(warnings[0] ?? '', /XCRON_HTTP_PROT \(did you mean XCRON_HTTP_PORT\?\), XCRON_SERVICE_HOST/);
     assert.doesNotMatch(warnings[0] ?? '', /XCRON_SERVER|XCRON_NAMESPACE/);
-    const shorter = loaded({ environment: { XCRON_PORT: '1', XCRON_TOKEN: 'x', XCRON_DATA: 'x', XCRON_URL: 'x' } });
+    const shorter = loadValidConfiguration({
+      environment: { XCRON_PORT: '1', XCRON_TOKEN: 'x', XCRON_DATA: 'x', XCRON_URL: 'x' },
+    });
     assert.match(
       shorter.warnings.join(),
       /: XCRON_DATA \(did you mean XCRON_DATA_DIR\?\), XCRON_PORT \(did you mean XCRON_HTTP_PORT\?\), XCRON_TOKEN \(did you mean XCRON_API_TOKEN\?\)$/,
@@ -227,63 +251,67 @@ describe('what is refused, and how', () => {
   });
 });
 
-describe('a node that others can reach', () => {
+describe('listening on a non-loopback address', () => {
   const open = { flags: { httpHost: '0.0.0.0' } };
-  test('is refused without a token, and told what to do', () => {
+  test('a non-loopback host without an API token is rejected, with the possible remedies', () => {
     for (const httpHost of ['0.0.0.0', '::', '10.1.2.3', 'example.com']) {
       assert.match(
-        problems({ flags: { httpHost } }).join(),
+        configurationErrors({ flags: { httpHost } }).join(),
         /XCRON_API_TOKEN .*--api-token-file.*127\.0\.0\.1.*--insecure-open/,
       );
     }
   });
-  test('starts with a token, or where the operator says so', () => {
-    assert.equal(loaded({ ...open, environment: { XCRON_API_TOKEN: 't' } }).values.apiToken, 't');
-    assert.ok(loaded({ flags: { ...open.flags, insecureOpen: 'true' } }).ok);
+  test('a non-loopback host is accepted with an API token or --insecure-open', () => {
+    assert.equal(loadValidConfiguration({ ...open, environment: { XCRON_API_TOKEN: 't' } }).values.apiToken, 't');
+    assert.ok(loadValidConfiguration({ flags: { ...open.flags, insecureOpen: 'true' } }).ok);
   });
-  test('needs nothing on loopback', () => {
+  test('a loopback host needs no API token', () => {
     for (const httpHost of ['127.0.0.1', '127.9.9.9', '::1', '[::1]', 'localhost'])
-      assert.ok(loaded({ flags: { httpHost } }).ok);
+      assert.ok(loadValidConfiguration({ flags: { httpHost } }).ok);
   });
 });
 
-describe('nodes that talk over NATS', () => {
+describe('NATS and cluster settings', () => {
   const peers = { peers: 'n1,n2,n3' };
-  const far = { natsUrl: 'nats://127.0.0.1:4222,nats://nats.example:4222' };
+  const remoteNats = { natsUrl: 'nats://127.0.0.1:4222,nats://nats.example:4222' };
 
-  test('reach each other through a server, which has to be named', () => {
+  test('peers, join and the worker role require a NATS URL', () => {
     for (const flags of [peers, { join: 'true' }, { role: 'worker' }]) {
       assert.match(
-        problems({ flags }).join(),
+        configurationErrors({ flags }).join(),
         /needs other nodes, which are reached through NATS: also give --nats-url/,
       );
     }
-    assert.deepEqual(loaded({ flags: { ...peers, natsUrl: '127.0.0.1' } }).values.peers, ['n1', 'n2', 'n3']);
+    assert.deepEqual(loadValidConfiguration({ flags: { ...peers, natsUrl: '127.0.0.1' } }).values.peers, [
+      'n1',
+      'n2',
+      'n3',
+    ]);
   });
 
-  test('that found a cluster are named once each, this one among them, and found nothing where they join', () => {
+  test('peers must include this node, have no duplicates, and not be combined with join', () => {
     const natsUrl = '127.0.0.1';
-    const refusedFor = (flags: Readonly<Record<string, string>>): string =>
-      problems({ flags: { natsUrl, ...flags } }).join('\n');
+    const errorsFor = (flags: Readonly<Record<string, string>>): string =>
+      configurationErrors({ flags: { natsUrl, ...flags } }).join('\n');
     assert.match(
-      refusedFor({ peers: 'n2,n3', nodeId: 'n4' }),
+      errorsFor({ peers: 'n2,n3', nodeId: 'n4' }),
       /^peers = "n2,n3" does not contain this node, "n4", .*Add "n4" to it, or give --node-id, or .*--join/,
     );
-    assert.match(refusedFor({ peers: 'n1,n2,n1,n3,n3' }), /^peers = "n1,n2,n1,n3,n3" names n1 and n3 more than once/);
+    assert.match(errorsFor({ peers: 'n1,n2,n1,n3,n3' }), /^peers = "n1,n2,n1,n3,n3" names n1 and n3 more than once/);
     assert.match(
-      refusedFor({ ...peers, join: 'true' }),
+      errorsFor({ ...peers, join: 'true' }),
       /^join and peers = "n1,n2,n3" contradict each other: .*; give only one of them/,
     );
     for (const flags of [peers, { peers: 'n1' }, { join: 'true' }])
-      assert.ok(loaded({ flags: { natsUrl, ...flags } }).ok);
+      assert.ok(loadValidConfiguration({ flags: { natsUrl, ...flags } }).ok);
   });
 
-  test('beyond loopback have a secret, or are known to the server (else whoever reaches it speaks for any of them)', () => {
+  test('a remote NATS server requires a cluster secret or NATS credentials, to prevent impersonation', () => {
     assert.match(
-      problems({ flags: { ...peers, ...far } }).join(),
+      configurationErrors({ flags: { ...peers, ...remoteNats } }).join(),
       /nats_url names nats:\/\/nats\.example:4222, .*XCRON_CLUSTER_SECRET.*--cluster-secret-file/,
     );
-    const ways: readonly Sources[] = [
+    const authMethods: readonly ConfigurationSources[] = [
       { environment: { XCRON_CLUSTER_SECRET: 'sixteen-letters-or-more' } },
       { flags: { natsUser: 'n1' }, environment: { XCRON_NATS_PASSWORD: 'p' } },
       { environment: { XCRON_NATS_TOKEN: 't' } },
@@ -291,24 +319,29 @@ describe('nodes that talk over NATS', () => {
       { flags: { natsCredsFile: 'n1.creds' } },
       { flags: { natsCertFile: 'c', natsKeyFile: 'k' } },
     ];
-    for (const way of ways) assert.ok(loaded({ ...way, flags: { ...peers, ...far, ...way.flags } }).ok);
-    for (const natsUrl of ['localhost', '[::1]:4222', 'tls://127.1.2.3']) assert.ok(loaded({ flags: { natsUrl } }).ok);
+    for (const method of authMethods)
+      assert.ok(loadValidConfiguration({ ...method, flags: { ...peers, ...remoteNats, ...method.flags } }).ok);
+    for (const natsUrl of ['localhost', '[::1]:4222', 'tls://127.1.2.3'])
+      assert.ok(loadValidConfiguration({ flags: { natsUrl } }).ok);
   });
 
-  test('have one way in, and all of it', () => {
+  test('NATS credentials must be complete and use only one authentication method', () => {
     const nats = { natsUrl: '127.0.0.1' };
-    assert.match(problems({ flags: { ...nats, natsUser: 'u' } }).join(), /nats_user and nats_password go together/);
     assert.match(
-      problems({ flags: { ...nats, natsKeyFile: 'k' } }).join(),
+      configurationErrors({ flags: { ...nats, natsUser: 'u' } }).join(),
+      /nats_user and nats_password go together/,
+    );
+    assert.match(
+      configurationErrors({ flags: { ...nats, natsKeyFile: 'k' } }).join(),
       /nats_cert_file and nats_key_file go together/,
     );
     assert.match(
-      problems({ flags: { ...nats, natsCredsFile: 'c' }, environment: { XCRON_NATS_TOKEN: 't' } }).join(),
+      configurationErrors({ flags: { ...nats, natsCredsFile: 'c' }, environment: { XCRON_NATS_TOKEN: 't' } }).join(),
       /nats_token and nats_creds_file are different ways to log in to NATS; give only one of them/,
     );
   });
 
-  test('are refused without the password that somebody wrote into a URL', () => {
+  test('a NATS URL with a password is rejected, and the error redacts the password', () => {
     const urls = [
       'nats://u:hunter2@a:99999',
       'nats:u:hunter2@a',
@@ -318,87 +351,99 @@ describe('nodes that talk over NATS', () => {
     ];
     for (const url of urls) {
       for (const given of [{ flags: { natsUrl: url } }, { environment: { XCRON_NATS_URL: url } }]) {
-        const said = problems(given).join(' ');
-        assert.match(said, /nats_url = .*\(not shown\)@/);
-        assert.doesNotMatch(said, /hunt|er2/);
+        const output = configurationErrors(given).join(' ');
+        assert.match(output, /nats_url = .*\(not shown\)@/);
+        assert.doesNotMatch(output, /hunt|er2/);
       }
     }
   });
 
-  test('keep their secrets from the command line and from sight (I11)', () => {
+  test('NATS and cluster secrets are rejected as flags, and redacted in --print-config (I11)', () => {
     for (const name of ['clusterSecret', 'natsPassword', 'natsToken', 'natsSeed'] as const) {
       const secret = name === 'natsSeed' ? `SU${'B'.repeat(56)}` : 'not-for-anybody-to-see';
       assert.match(
-        problems({ flags: { [name]: secret } }).join(),
-        new RegExp(`set ${variableOf(name)}, or give .*-file`),
+        configurationErrors({ flags: { [name]: secret } }).join(),
+        new RegExp(`set ${envVariableOf(name)}, or give .*-file`),
       );
       const files = { f: `${secret}\n` };
       const flags = { natsUser: 'u', [`${name}File`]: 'f' };
-      const configuration = load({ files, flags: name === 'natsPassword' ? flags : { [`${name}File`]: 'f' } });
+      const configuration = loadFromSources({
+        files,
+        flags: name === 'natsPassword' ? flags : { [`${name}File`]: 'f' },
+      });
       assert.ok(configuration.ok, JSON.stringify(configuration));
       assert.equal(configuration.values[name], secret);
-      assert.doesNotMatch(configurationInWords(configuration).join('\n'), new RegExp(secret));
+      assert.doesNotMatch(formatConfiguration(configuration).join('\n'), new RegExp(secret));
     }
   });
 });
 
-describe('the token (I11)', () => {
+describe('the API token setting (I11)', () => {
   const secret = 'sesame-open';
   const files = { 'token.txt': `${secret}\n` };
-  test('comes from a file, by flag, environment or toml', () => {
-    assert.equal(loaded({ files, flags: { apiTokenFile: 'token.txt' } }).values.apiToken, secret);
-    assert.equal(loaded({ files, environment: { XCRON_API_TOKEN_FILE: 'token.txt' } }).values.apiToken, secret);
+  test('the API token is read from a file named by a flag, a variable or xcron.toml', () => {
+    assert.equal(loadValidConfiguration({ files, flags: { apiTokenFile: 'token.txt' } }).values.apiToken, secret);
     assert.equal(
-      loaded({ files: { ...files, './xcron.toml': 'api_token_file = "token.txt"' } }).values.apiToken,
+      loadValidConfiguration({ files, environment: { XCRON_API_TOKEN_FILE: 'token.txt' } }).values.apiToken,
+      secret,
+    );
+    assert.equal(
+      loadValidConfiguration({ files: { ...files, './xcron.toml': 'api_token_file = "token.txt"' } }).values.apiToken,
       secret,
     );
   });
-  test('the higher source wins; two of one rank contradict each other', () => {
+  test('the API token comes from the higher source, and a token plus a token file in one source is an error', () => {
     const environment = { XCRON_API_TOKEN: 'other' };
-    assert.equal(loaded({ files, flags: { apiTokenFile: 'token.txt' }, environment }).values.apiToken, secret);
     assert.equal(
-      loaded({ files: { ...files, './xcron.toml': 'api_token_file = "token.txt"' }, environment }).values.apiToken,
+      loadValidConfiguration({ files, flags: { apiTokenFile: 'token.txt' }, environment }).values.apiToken,
+      secret,
+    );
+    assert.equal(
+      loadValidConfiguration({ files: { ...files, './xcron.toml': 'api_token_file = "token.txt"' }, environment })
+        .values.apiToken,
       'other',
     );
     assert.match(
-      problems({ files, environment: { ...environment, XCRON_API_TOKEN_FILE: 'token.txt' } }).join(),
+      configurationErrors({ files, environment: { ...environment, XCRON_API_TOKEN_FILE: 'token.txt' } }).join(),
       /both set; give only one of them/,
     );
   });
-  test('a file that is absent or holds none is an error', () => {
+  test('a missing or empty API token file is an error', () => {
     assert.match(
-      problems({ flags: { apiTokenFile: 'none' } }).join(),
+      configurationErrors({ flags: { apiTokenFile: 'none' } }).join(),
       /^api_token_file = "none" \(from --api-token-file\) does not exist$/,
     );
     assert.match(
-      problems({ files: { e: ' \n' }, flags: { apiTokenFile: 'e' } }).join(),
+      configurationErrors({ files: { e: ' \n' }, flags: { apiTokenFile: 'e' } }).join(),
       /^api_token = "" \(from e\); allowed: 1 to 512/,
     );
   });
-  test('is never said: not when printed, not when refused, not from a broken file', () => {
-    const printed = configurationInWords(loaded({ environment: { XCRON_API_TOKEN: secret } })).join('\n');
+  test('the API token never appears in --print-config, validation errors or TOML syntax errors', () => {
+    const printed = formatConfiguration(loadValidConfiguration({ environment: { XCRON_API_TOKEN: secret } })).join(
+      '\n',
+    );
     assert.match(printed, /api_token +\(set, not shown\) +XCRON_API_TOKEN/);
-    const said = [
+    const output = [
       printed,
-      ...problems({ environment: { XCRON_API_TOKEN: `${secret} x` } }),
-      ...problems({ flags: { apiToken: secret } }),
-      ...problems(toml(`api_token = "${secret}\n`)),
-      ...problems({ files: { f: `${secret} x` }, flags: { apiTokenFile: 'f' } }),
+      ...configurationErrors({ environment: { XCRON_API_TOKEN: `${secret} x` } }),
+      ...configurationErrors({ flags: { apiToken: secret } }),
+      ...configurationErrors(tomlSource(`api_token = "${secret}\n`)),
+      ...configurationErrors({ files: { f: `${secret} x` }, flags: { apiTokenFile: 'f' } }),
     ].join('\n');
-    assert.ok(!said.includes(secret), said);
-    assert.doesNotMatch(problems(toml('api_token = 4711')).join(), /4711/);
+    assert.ok(!output.includes(secret), output);
+    assert.doesNotMatch(configurationErrors(tomlSource('api_token = 4711')).join(), /4711/);
     assert.match(
-      said,
+      output,
       /--api-token: everyone on the machine can read a command line; set XCRON_API_TOKEN, or give --api-token-file/,
     );
   });
 });
 
-describe('keys of the original', () => {
-  test('are read, with a word on those that no longer apply', () => {
+describe('configuration keys of the original xcron', () => {
+  test('the original xcron.toml is accepted, with a warning for each obsolete key', () => {
     const text =
       'env = "prod"\nhttp_port = 9100\nmonitor_port = 9910\npeer_port = 9200\nraft_dir = "old"\n\n[peer]\npeer_hosts = ["a:1", "b:2"]\n';
-    const { values, warnings } = loaded(toml(text));
+    const { values, warnings } = loadValidConfiguration(tomlSource(text));
     assert.deepEqual([values.httpPort, values.dataDir], [9100, 'old']);
     assert.deepEqual(
       warnings.map((line) => line.split(' ').slice(0, 2).join(' ')),
@@ -411,12 +456,15 @@ describe('keys of the original', () => {
         'the original',
       ],
     );
-    // Whoever has said where to listen knows that it matters.
-    const { warnings: fewer } = loaded({ ...toml(text), environment: { XCRON_HTTP_HOST: 'localhost' } });
+    // The loopback warning is omitted if the user has set the host explicitly.
+    const { warnings: fewer } = loadValidConfiguration({
+      ...tomlSource(text),
+      environment: { XCRON_HTTP_HOST: 'localhost' },
+    });
     assert.equal(fewer.length, warnings.length - 1);
   });
-  test('data_dir counts beside raft_dir, and it is said', () => {
-    const { values, warnings } = loaded(toml('raft_dir = "old"\ndata_dir = "new"'));
+  test('data_dir takes precedence over raft_dir, with a warning', () => {
+    const { values, warnings } = loadValidConfiguration(tomlSource('raft_dir = "old"\ndata_dir = "new"'));
     assert.equal(values.dataDir, 'new');
     assert.match(warnings.join(), /raft_dir is now called data_dir, which is also set and is the one that is used/);
   });
@@ -428,10 +476,10 @@ const defaults = Object.fromEntries(
 const natsUrl = ['nats://127.0.0.1'];
 
 function peering(values: Partial<Record<SettingName, unknown>>, files: Readonly<Record<string, string>> = {}) {
-  return peeringOf({ ...defaults, natsUrl, ...values } as SettingValues, (path) => files[path] ?? null);
+  return loadPeeringSettings({ ...defaults, natsUrl, ...values } as SettingValues, (path) => files[path] ?? null);
 }
 
-test('without a server a node is alone; with one it has the way in that it was given', () => {
+test('the peering settings are null without a NATS URL, and otherwise contain the given credential', () => {
   assert.deepEqual(peering({ natsUrl: [] }), { ok: true, value: null });
   const { creds } = createOperatorModeConfig();
   const { seed } = createUserSeed();
@@ -452,7 +500,7 @@ test('without a server a node is alone; with one it has the way in that it was g
   }
 });
 
-test('files that are not there, or hold something else, are named with what they should hold', () => {
+test('a missing or invalid NATS credential file is reported with its expected content', () => {
   const pem = '-----BEGIN CERTIFICATE-----\n';
   const found = peering(
     { natsCredsFile: 'c', natsCaFile: 'a', natsCertFile: 'e', natsKeyFile: 'k' },

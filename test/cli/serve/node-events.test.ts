@@ -1,30 +1,33 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { pino } from 'pino';
-import { nodeEvents, operationLog } from '../../../src/cli/serve/node-events.ts';
+import { createNodeEventLogger, createOperationLogger } from '../../../src/cli/serve/node-events.ts';
 import type { InstanceId, NodeId } from '../../../src/raft/types.ts';
 import { StorageFailed } from '../../../src/store/log/log-store.ts';
 import { createQueueStats } from '../../node/due/queue-fixture.ts';
 
-test('a member whose disk lost entries of its log says so loudly, and no other one does', () => {
-  const loud: string[] = [];
-  const log = pino({ level: 'warn' }, { write: (line: string) => loud.push(String(JSON.parse(line).msg)) });
-  const { roleChanged } = nodeEvents(log, '/var/lib/xcron', assert.fail, { full: assert.fail, outrun: assert.fail });
+test('a warning about missing log entries is logged only when the role changes to recovering', () => {
+  const warnings: string[] = [];
+  const log = pino({ level: 'warn' }, { write: (line: string) => warnings.push(String(JSON.parse(line).msg)) });
+  const { roleChanged } = createNodeEventLogger(log, '/var/lib/xcron', assert.fail, {
+    onDiskFull: assert.fail,
+    onFenced: assert.fail,
+  });
   roleChanged('follower', 3);
-  assert.deepEqual(loud, []);
+  assert.deepEqual(warnings, []);
   roleChanged('recovering', 3);
-  assert.match(loud.join(), /entries are missing.*Check the disk/);
+  assert.match(warnings.join(), /entries are missing.*Check the disk/);
 });
 
-test('who asked for which change of the cluster is logged, and what came of it: a warning where it was not done', () => {
+test('admin operations are logged with their actor and outcome, as a warning unless they succeeded', () => {
   const lines: Readonly<Record<string, unknown>>[] = [];
   const log = pino({ base: null, timestamp: false }, { write: (line: string) => lines.push(JSON.parse(line)) });
-  const { operationStarted, operationFinished, memberAdmitted, membersChanged } = operationLog(log);
-  const asked = { operation: { type: 'promote-member', nodeId: 'n4' }, by: 'token' } as const;
-  operationStarted(asked);
-  operationFinished({ ...asked, end: { kind: 'done' } });
-  operationFinished({ ...asked, end: { kind: 'refused', reason: 'not now' } });
-  operationFinished({ ...asked, end: { kind: 'unknown' } });
+  const { operationStarted, operationFinished, memberAdmitted, membersChanged } = createOperationLogger(log);
+  const request = { operation: { type: 'promote-member', nodeId: 'n4' }, by: 'token' } as const;
+  operationStarted(request);
+  operationFinished({ ...request, end: { kind: 'done' } });
+  operationFinished({ ...request, end: { kind: 'refused', reason: 'not now' } });
+  operationFinished({ ...request, end: { kind: 'unknown' } });
   memberAdmitted({ nodeId: 'n5' as NodeId, instance: 'i5' as InstanceId, kind: 'learner' });
   membersChanged({
     members: [{ nodeId: 'n1' as NodeId, instance: 'i1' as InstanceId, kind: 'voter' }],
@@ -51,7 +54,10 @@ test('who asked for which change of the cluster is logged, and what came of it: 
 test('the warning about a queue names the queue, its depth, its age and the reason', () => {
   const lines: Readonly<Record<string, unknown>>[] = [];
   const log = pino({ base: null, timestamp: false }, { write: (line: string) => lines.push(JSON.parse(line)) });
-  const { queueBehind } = nodeEvents(log, '/var/lib/xcron', assert.fail, { full: assert.fail, outrun: assert.fail });
+  const { queueBehind } = createNodeEventLogger(log, '/var/lib/xcron', assert.fail, {
+    onDiskFull: assert.fail,
+    onFenced: assert.fail,
+  });
   queueBehind(createQueueStats({ namespace: 'shop', limit: 'crm', depth: 900, blockedBy: 'rate_limit' }), 12_300);
   const [{ msg, ...fields } = {}] = lines;
   assert.match(String(msg), /^a queue is falling behind/);
@@ -71,10 +77,10 @@ test('failed fencing cancels the restart after a full disk, and logs the remedy'
   const remedies: string[] = [];
   const log = pino({ level: 'error' }, { write: (line: string) => remedies.push(String(JSON.parse(line).remedy)) });
   let mayRestart = (): boolean => assert.fail('no restart is pending');
-  const full = (check: () => boolean): void => {
+  const onDiskFull = (check: () => boolean): void => {
     mayRestart = check;
   };
-  const events = nodeEvents(log, '/var/lib/xcron', assert.fail, { full, outrun: assert.fail });
+  const events = createNodeEventLogger(log, '/var/lib/xcron', assert.fail, { onDiskFull, onFenced: assert.fail });
   events.failed('storage', new StorageFailed('persist', Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' })));
   assert.equal(mayRestart(), true);
   events.fencingFailed();

@@ -17,7 +17,7 @@ function evaluate(soft: number, hard: number, module: string, expression: string
   return execFileSync('sh', ['-c', script, process.execPath, code], { encoding: 'utf8' }).trim();
 }
 
-test('the default is 4096 if the file descriptor limit allows it, and at most half of the descriptors', () => {
+test('max_in_flight defaults to 4096, or to at most half of a lower file descriptor limit', () => {
   const limits = [256, 1_024, 4_096, 10_239, 10_240, Number.POSITIVE_INFINITY];
   assert.deepEqual(
     limits.map((limit) => defaultMaxInFlight(limit)),
@@ -25,13 +25,13 @@ test('the default is 4096 if the file descriptor limit allows it, and at most ha
   );
 });
 
-test('an explicit value is checked against the file descriptor limit', () => {
+test('an explicit max_in_flight is checked against the file descriptor limit', () => {
   assert.equal(checkMaxInFlight(512, 256), null);
   assert.equal(checkMaxInFlight(1_024, 4_096), null);
   assert.match(checkMaxInFlight(1_025, 4_096) ?? '', /needs 4098 file descriptors, .* is 4096\. .* to 1024 or less$/);
 });
 
-test('Node raises the soft limit to the hard limit, and both sources report it', () => {
+test('Node raises the soft file limit to the hard limit, and /proc and the diagnostic report agree', () => {
   assert.equal(
     evaluate(256, 900, 'cli/serve/open-files.ts', '[m.readOpenFilesLimit(), m.readReportLimit()]'),
     '900,900',
@@ -39,12 +39,12 @@ test('Node raises the soft limit to the hard limit, and both sources report it',
   assert.equal(readReportLimit(), readOpenFilesLimit());
 });
 
-test('an embedded node takes the setting, and rejects values that are out of range or need more files', () => {
+test('an embedded node accepts max_in_flight, and rejects values out of range or above the file limit', () => {
   assert.equal(settingsOf({ settings: { max_in_flight: 4 } }).values.maxInFlight, 4);
   for (const value of [3, 16_385])
     assert.throws(() => settingsOf({ settings: { max_in_flight: value } }), /from 4 to 16384/);
   assert.match(
-    evaluate(900, 900, 'embedded/node-settings.ts', 'm.settingsOf({ settings: { max_in_flight: 2000 } })'),
+    evaluate(900, 900, 'embedded/node-settings.ts', 'm.resolveEmbeddedSettings({ settings: { max_in_flight: 2000 } })'),
     /^max_in_flight = 2000 needs 6048 file descriptors, but the limit of this process is 900\./,
   );
 });

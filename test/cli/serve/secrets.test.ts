@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { startHttpTarget } from '../../dispatch/targets.ts';
 import { until } from '../../whole/serving.ts';
-import { run, runHere, start, temporaryDirectory } from '../running.ts';
+import { createTemporaryDirectory, runCliInProcess, runCliProcess, spawnCli } from '../running.ts';
 
 const SECRET = 'sesame-open-4711';
 const REFERENCE = '$' + '{secret:token}';
@@ -14,9 +14,9 @@ interface Execution {
   readonly attempts: readonly { readonly error: string | null; readonly excerpt: string | null }[];
 }
 
-/** Secrets must appear nowhere (I11), not even if the target answers with everything that it received. */
-test('a secret is in the request, and nowhere else: not in log, state, backup, answers, pages, traces or errors', async (t) => {
-  const directory = temporaryDirectory(t);
+/** Secrets must be redacted everywhere (I11), even if the target echoes everything that it received. */
+test('a secret appears only in the callback, never in logs, state, backups, responses, traces or errors', async (t) => {
+  const directory = createTemporaryDirectory(t);
   mkdirSync(join(directory, 'secrets'));
   const file = join(directory, 'secrets', 'token');
   writeFileSync(file, `${SECRET}\n`);
@@ -26,57 +26,57 @@ test('a secret is in the request, and nowhere else: not in log, state, backup, a
     response.end(JSON.stringify(request.headers));
   });
   const settings = ['--data-dir', 'data', '--secrets-dir', 'secrets'];
-  const node = start(t, ['serve', '--http-port', '0', '--log-level', 'debug', ...settings], { directory });
-  const [, url = ''] = await node.until('out', /listens on (http:\S+)/);
-  await node.until('err', /"msg":"ready"/);
-  const told: string[] = [];
-  const ask = async (path: string, method = 'GET', body?: unknown): Promise<unknown> => {
+  const node = spawnCli(t, ['serve', '--http-port', '0', '--log-level', 'debug', ...settings], { directory });
+  const [, url = ''] = await node.waitForOutput('out', /listens on (http:\S+)/);
+  await node.waitForOutput('err', /"msg":"ready"/);
+  const outputs: string[] = [];
+  const callApi = async (path: string, method = 'GET', body?: unknown): Promise<unknown> => {
     const headers = { 'content-type': 'application/json' };
-    const answer = await fetch(`${url}${path}`, {
+    const response = await fetch(`${url}${path}`, {
       method,
       headers,
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
     });
-    told.push(await answer.text());
-    return JSON.parse(told.at(-1) ?? '');
+    outputs.push(await response.text());
+    return JSON.parse(outputs.at(-1) ?? '');
   };
   const create = async (at: string, header: string): Promise<{ id: string; code?: string; detail?: string }> =>
-    (await ask('/v1/tasks', 'POST', {
+    (await callApi('/v1/tasks', 'POST', {
       schedule: '0 0 1 1 *',
       callback: { url: `${at}/${REFERENCE}?token=${REFERENCE}`, headers: { authorization: header } },
       retry: { attempts: 2, backoff: '1ms', backoff_max: '1ms' },
       on_failure: { url: `${target.url}/failed?token=${REFERENCE}` },
     })) as { id: string };
-  const runOf = async (id: string, run: number): Promise<Execution> => {
+  const waitForRun = async (id: string, run: number): Promise<Execution> => {
     const path = `/v1/tasks/${id}/executions/${run}`;
-    const isOver = async () => ['succeeded', 'failed'].includes(((await ask(path)) as Execution).state);
-    await until(isOver, () => told.at(-1) ?? '');
-    return (await ask(path)) as Execution;
+    const isFinished = async () => ['succeeded', 'failed'].includes(((await callApi(path)) as Execution).state);
+    await until(isFinished, () => outputs.at(-1) ?? '');
+    return (await callApi(path)) as Execution;
   };
   const { id } = await create(target.url, `Bearer ${REFERENCE}`);
-  await ask(`/v1/tasks/${id}/run`, 'POST');
-  assert.equal((await runOf(id, 1)).state, 'succeeded');
+  await callApi(`/v1/tasks/${id}/run`, 'POST');
+  assert.equal((await waitForRun(id, 1)).state, 'succeeded');
   const { method, path, headers } = target.received[0] ?? {};
   assert.deepEqual([method, path], ['POST', `/hook/${SECRET}?token=${SECRET}`]);
   assert.equal(headers?.authorization, `Bearer ${SECRET}`);
 
   const other = await create(target.url.replace('/hook', '/refusing'), `Bearer ${REFERENCE}`);
-  await ask(`/v1/tasks/${other.id}/run`, 'POST');
-  const { excerpt } = (await runOf(other.id, 1)).attempts[0] ?? {};
+  await callApi(`/v1/tasks/${other.id}/run`, 'POST');
+  const { excerpt } = (await waitForRun(other.id, 1)).attempts[0] ?? {};
   assert.match(excerpt ?? '', /"authorization":"Bearer \$\{secret:token\}"/);
   assert.match(excerpt ?? '', /^It leads to http:\/\/[^/]+\/moved\/refusing\/\$\{secret:token\}$/m);
-  const toldOf = () => target.received.find(({ path: at }) => at === `/hook/failed?token=${SECRET}`);
+  const findNotification = () => target.received.find(({ path: at }) => at === `/hook/failed?token=${SECRET}`);
   await until(
-    () => toldOf() !== undefined,
-    () => 'nobody was told',
+    () => findNotification() !== undefined,
+    () => 'no failure notification arrived',
   );
 
-  const job = (await ask('/v1/tasks', 'POST', {
+  const job = (await callApi('/v1/tasks', 'POST', {
     schedule: '0 0 1 1 *',
     callback: { url: target.url, headers: { authorization: `Bearer ${REFERENCE}` } },
     completion: 'report',
   })) as { id: string };
-  await ask(`/v1/tasks/${job.id}/run`, 'POST');
+  await callApi(`/v1/tasks/${job.id}/run`, 'POST');
   const sent = () => target.received.find(({ headers }) => headers['xcron-task-id'] === job.id)?.headers;
   await until(
     () => sent() !== undefined,
@@ -93,7 +93,7 @@ test('a secret is in the request, and nowhere else: not in log, state, backup, a
   });
   assert.equal(reported.status, 200, await reported.text());
   assert.equal(
-    (await runOf(job.id, 1)).attempts[0]?.excerpt,
+    (await waitForRun(job.id, 1)).attempts[0]?.excerpt,
     `with ${REFERENCE}, ${REFERENCE}, ${REFERENCE} and \${secret:xcron-report-token}`,
   );
 
@@ -109,13 +109,13 @@ test('a secret is in the request, and nowhere else: not in log, state, backup, a
   rmSync(marked);
 
   rmSync(file);
-  // A secret that was read may be used for another second.
+  // A secret stays cached for up to a second after it was read.
   await until(
     async () => (await create(target.url, REFERENCE)).code !== undefined,
     () => 'the secret is still there',
   );
-  await ask(`/v1/tasks/${id}/run`, 'POST');
-  const failed = await runOf(id, 2);
+  await callApi(`/v1/tasks/${id}/run`, 'POST');
+  const failed = await waitForRun(id, 2);
   assert.deepEqual(
     [failed.state, failed.attempts.map(({ error }) => error)],
     ['failed', ['secret_missing', 'secret_missing']],
@@ -123,44 +123,47 @@ test('a secret is in the request, and nowhere else: not in log, state, backup, a
   assert.match(failed.attempts[0]?.excerpt ?? '', /no secret "token"/);
 
   for (const path of ['/v1/tasks', `/v1/tasks/${id}`, `/v1/tasks/${id}/events`, '/v1/dead-letters', '/v1/stats'])
-    await ask(path);
-  for (const path of ['/metrics', '/v1/debug/trace']) told.push(await (await fetch(`${url}${path}`)).text());
+    await callApi(path);
+  for (const path of ['/metrics', '/v1/debug/trace']) outputs.push(await (await fetch(`${url}${path}`)).text());
   node.kill('SIGTERM');
-  assert.equal((await node.ended).code, 0, node.err());
+  assert.equal((await node.exited).code, 0, node.err());
   writeFileSync(file, `${SECRET}\n`);
   for (const args of [
     ['store', 'backup', 'copy', '--data-dir', 'data'],
     ['serve', '--print-config', ...settings],
     ['doctor', '--http-port', '0', ...settings],
   ]) {
-    const ran = await run(t, args, { directory });
-    assert.equal(ran.code, 0, ran.err);
-    told.push(ran.out, ran.err);
+    const result = await runCliProcess(t, args, { directory });
+    assert.equal(result.code, 0, result.err);
+    outputs.push(result.out, result.err);
   }
-  assert.match(told.at(-2) ?? '', /ok +secrets +token in /);
+  assert.match(outputs.at(-2) ?? '', /ok +secrets +token in /);
   const written = globSync('{copy,data/**}', { cwd: directory })
     .map((name) => join(directory, name))
     .filter((path) => statSync(path).isFile())
     .map((path) => readFileSync(path, 'latin1'));
-  const places = [...told, ...written, node.out(), node.err()];
-  // Makes sure that the search finds what is there.
+  const allTexts = [...outputs, ...written, node.out(), node.err()];
+  // Sanity check: the search does find text that is present.
   assert.ok(written.filter((text) => text.includes(REFERENCE)).length >= 3);
-  assert.ok(told.some((text) => text.includes(REFERENCE)));
-  for (const text of places) assert.ok(!text.includes(SECRET), text.slice(0, 2_000));
+  assert.ok(outputs.some((text) => text.includes(REFERENCE)));
+  for (const text of allTexts) assert.ok(!text.includes(SECRET), text.slice(0, 2_000));
 });
 
-test('xcron doctor names what is wrong with each secret, and with the one that signs', async (t) => {
-  const directory = temporaryDirectory(t);
-  const look = async (files: Readonly<Record<string, string | Buffer>>, ...more: string[]): Promise<string> => {
+test('xcron doctor reports each malformed secret, and an unusable signing secret', async (t) => {
+  const directory = createTemporaryDirectory(t);
+  const checkSecrets = async (files: Readonly<Record<string, string | Buffer>>, ...more: string[]): Promise<string> => {
     for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
     const settings = ['--http-port', '0', '--data-dir', join(directory, 'data'), '--secrets-dir', directory, ...more];
-    const { out } = await runHere(['doctor', ...settings], { XCRON_SECRET_OUTSIDE: 'hunter2' });
+    const { out } = await runCliInProcess(['doctor', ...settings], { XCRON_SECRET_OUTSIDE: 'hunter2' });
     for (const name of Object.keys(files)) rmSync(join(directory, name));
     return /^.* secrets .*$/m.exec(out)?.[0] ?? out;
   };
   const key = Buffer.alloc(48, 7).toString('base64');
-  assert.match(await look({ plain: 'a', saved: Buffer.from('\uFEFFb\r\n', 'utf16le') }), /^ok .* plain, saved in /);
-  const wrong = await look({
+  assert.match(
+    await checkSecrets({ plain: 'a', saved: Buffer.from('\uFEFFb\r\n', 'utf16le') }),
+    /^ok .* plain, saved in /,
+  );
+  const wrong = await checkSecrets({
     broken: 'hunter\u200b2',
     empty: ' ',
     marked: '"hunter2"',
@@ -171,9 +174,9 @@ test('xcron doctor names what is wrong with each secret, and with the one that s
   assert.match(wrong, /lines of the secret "wrapped" may be one text/);
   assert.doesNotMatch(wrong, /hunter|BwcH|fine/);
   assert.match(
-    await look({ billing: `"${key}"` }, '--signature', 'billing'),
+    await checkSecrets({ billing: `"${key}"` }, '--signature', 'billing'),
     /no callback can be signed.*remove the quot/,
   );
-  assert.match(await look({}, '--signature', 'outside'), /no callback can be signed.*must be base64/);
-  assert.match(await look({ billing: key }, '--signature', 'billing'), /^ok .* billing in /);
+  assert.match(await checkSecrets({}, '--signature', 'outside'), /no callback can be signed.*must be base64/);
+  assert.match(await checkSecrets({ billing: key }, '--signature', 'billing'), /^ok .* billing in /);
 });

@@ -9,40 +9,47 @@ import { dirname, join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { Agent, request } from 'undici';
-import { storageTrouble } from '../../../src/cli/serve/storage-failure.ts';
+import { diagnoseStorageError } from '../../../src/cli/serve/storage-failure.ts';
 import { createSelfSigned } from '../../dispatch/self-signed.ts';
 import { startReadyNode } from '../../node/running-node.ts';
 import { serveHere } from '../../whole/serving-here.ts';
-import { MAIN, run, runHere, start, takenPort, temporaryDirectory } from '../running.ts';
+import {
+  CLI_ENTRY,
+  createTemporaryDirectory,
+  occupyPort,
+  runCliInProcess,
+  runCliProcess,
+  spawnCli,
+} from '../running.ts';
 
 const VERSION = JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')).version;
 
 const serve = (t: TestContext, directory: string, ...more: readonly string[]) =>
-  start(t, ['serve', '--http-port', '0', '--data-dir', 'd', ...more], { directory });
+  spawnCli(t, ['serve', '--http-port', '0', '--data-dir', 'd', ...more], { directory });
 
-async function serving(t: TestContext, directory: string, ...more: readonly string[]) {
+async function startServer(t: TestContext, directory: string, ...more: readonly string[]) {
   const node = serve(t, directory, ...more);
-  const [, url = ''] = await node.until('out', /listens on (http:\S+)/);
-  await node.until('err', /"msg":"ready"/);
+  const [, url = ''] = await node.waitForOutput('out', /listens on (http:\S+)/);
+  await node.waitForOutput('err', /"msg":"ready"/);
   return { node, url };
 }
 
-/** What `xcron serve` prints, with exit code 74, about a directory on which no node can start. */
-async function refusal(dataDir: string, nodeId: string): Promise<string> {
+/** Returns the message that `xcron serve` prints, with exit code 74, for a directory on which the node cannot start. */
+async function startupError(dataDir: string, nodeId: string): Promise<string> {
   const error = await startReadyNode(dataDir, [], undefined, { nodeId }).then(
     (node) => node.stop(),
     (reason) => reason,
   );
-  const trouble = storageTrouble(error, dataDir);
-  return `${trouble?.message}\n${trouble?.remedy}`;
+  const diagnosis = diagnoseStorageError(error, dataDir);
+  return `${diagnosis?.message}\n${diagnosis?.remedy}`;
 }
 
 describe('xcron serve', () => {
-  test('says where it is, takes its own curl line, sends the callback, stops in order, and starts again', async (t) => {
-    const directory = temporaryDirectory(t);
-    const listener = start(t, ['listen', '--port', '0', '--json']);
-    const [, sink = ''] = await listener.until('err', /listening on (\S+)/);
-    const { node, url } = await serving(t, directory);
+  test('xcron serve prints a working curl example, delivers its callback, shuts down gracefully and restarts', async (t) => {
+    const directory = createTemporaryDirectory(t);
+    const listener = spawnCli(t, ['listen', '--port', '0', '--json']);
+    const [, sink = ''] = await listener.waitForOutput('err', /listening on (\S+)/);
+    const { node, url } = await startServer(t, directory);
     assert.match(
       node.out(),
       new RegExp(
@@ -60,160 +67,169 @@ describe('xcron serve', () => {
       body,
     });
     assert.equal(response.status, 201);
-    const [received] = await listener.until('out', /\{.*\}/);
+    const [received] = await listener.waitForOutput('out', /\{.*\}/);
     const callback = JSON.parse(received);
     assert.deepEqual([callback.method, callback.body, callback.attempt], ['POST', '{"hello":"world"}', 1]);
     assert.ok(callback.lateness_ms >= 0);
     node.kill('SIGTERM');
-    assert.equal((await node.ended).code, 0);
+    assert.equal((await node.exited).code, 0);
     assert.match(node.err(), /"signal":"SIGTERM","msg":"stopping"[\s\S]*"msg":"stopped"/);
     for (const json of node.err().trim().split('\n')) assert.equal(JSON.parse(json).node_id, 'n1');
-    const again = await serving(t, directory);
+    const again = await startServer(t, directory);
     again.node.kill('SIGINT');
     again.node.kill('SIGINT');
-    assert.equal((await again.node.ended).code, 0);
+    assert.equal((await again.node.exited).code, 0);
     listener.kill('SIGINT');
-    const ended = await listener.ended;
+    const ended = await listener.exited;
     assert.equal(ended.code, 0);
     assert.match(ended.err, /1 callbacks · 0 repeated · latest by \d+ ms$/);
   });
 
-  test('a port in use: exit 2, and the data directory was not even opened', async (t) => {
-    const directory = temporaryDirectory(t);
-    const port = await takenPort(t);
-    const ran = await run(t, ['serve', '--http-port', String(port), '--data-dir', 'd'], { directory });
-    assert.equal(ran.code, 2);
-    assert.match(ran.err, new RegExp(`xcron: 127\\.0\\.0\\.1:${port} is in use by another process`));
+  test('xcron serve exits with 2 if the port is in use, without opening the data directory', async (t) => {
+    const directory = createTemporaryDirectory(t);
+    const port = await occupyPort(t);
+    const result = await runCliProcess(t, ['serve', '--http-port', String(port), '--data-dir', 'd'], { directory });
+    assert.equal(result.code, 2);
+    assert.match(result.err, new RegExp(`xcron: 127\\.0\\.0\\.1:${port} is in use by another process`));
     assert.equal(existsSync(join(directory, 'd')), false);
   });
 
-  test('a certificate that can be read only once, because it comes through a pipe', async (t) => {
-    const directory = temporaryDirectory(t);
+  test('xcron serve accepts a TLS certificate from a pipe, which can be read only once', async (t) => {
+    const directory = createTemporaryDirectory(t);
     const pipe = join(directory, 'pipe');
     execFileSync('mkfifo', [pipe]);
     const { key, cert } = createSelfSigned('localhost');
     writeFileSync(join(directory, 'n.key'), key);
     const node = serve(t, directory, '--tls-cert', 'pipe', '--tls-key', 'n.key');
     await writeFile(pipe, cert);
-    const [, port = ''] = await node.until('out', /listens on https:\/\/127\.0\.0\.1:(\d+)/);
+    const [, port = ''] = await node.waitForOutput('out', /listens on https:\/\/127\.0\.0\.1:(\d+)/);
     const dispatcher = new Agent({ connect: { ca: cert } });
     assert.equal((await request(`https://localhost:${port}/openapi.json`, { dispatcher })).statusCode, 200);
     await dispatcher.destroy();
     node.kill('SIGTERM');
-    assert.equal((await node.ended).code, 0, node.err());
+    assert.equal((await node.exited).code, 0, node.err());
   });
 
-  test('told to stop while its start waits for a file or a name server, it ends', async (t) => {
-    const directory = temporaryDirectory(t);
+  test('xcron serve exits on SIGTERM while its startup is blocked on a file or a DNS lookup', async (t) => {
+    const directory = createTemporaryDirectory(t);
     const pipe = join(directory, 'pipe');
     execFileSync('mkfifo', [pipe]);
     const reading = serve(t, directory, '--tls-cert', 'pipe', '--tls-key', 'pipe');
-    // Opened once the node reads from it.
-    const silent = await open(pipe, 'w');
+    // This resolves once the node has opened the pipe for reading.
+    const idleWriter = await open(pipe, 'w');
     reading.kill('SIGTERM');
-    await reading.ended;
-    await silent.close();
+    await reading.exited;
+    await idleWriter.close();
 
     const preload =
       "import dns from'node:dns';dns.lookup=()=>{process.stdout.write('looks it up');setInterval(()=>{},1000)}";
     const environment = { NODE_OPTIONS: `--import data:text/javascript,${encodeURIComponent(preload)}` };
-    const looking = start(t, ['serve', '--http-host', 'localhost'], { directory, environment });
-    await looking.until('out', /looks it up/);
-    looking.kill('SIGTERM');
-    assert.equal((await looking.ended).code, 0);
-    assert.match(looking.err(), /told to stop during a start that takes long/);
+    const resolving = spawnCli(t, ['serve', '--http-host', 'localhost'], { directory, environment });
+    await resolving.waitForOutput('out', /looks it up/);
+    resolving.kill('SIGTERM');
+    assert.equal((await resolving.exited).code, 0);
+    assert.match(resolving.err(), /told to stop during a start that takes long/);
   });
 
-  test('an error that was not foreseen ends the process, whatever is still open: exit 70', async (t) => {
-    const directory = temporaryDirectory(t);
+  test('an unexpected startup error exits with 70, even if handles are still open', async (t) => {
+    const directory = createTemporaryDirectory(t);
     const preload =
       "import h from'node:http';import{isMainThread}from'node:worker_threads';" +
       "if(isMainThread)setInterval(()=>{},1000);h.createServer=()=>{throw new Error('no server')}";
     const environment = { NODE_OPTIONS: `--import data:text/javascript,${encodeURIComponent(preload)}` };
-    const { code, err } = await run(t, ['serve', '--http-port', '0'], { directory, environment });
+    const { code, err } = await runCliProcess(t, ['serve', '--http-port', '0'], { directory, environment });
     assert.equal(code, 70, err);
     assert.match(err, /"msg":"stopped"[\s\S]*no server/);
   });
 
-  test('a directory that it cannot use: exit 74 and what to do; the commands that it names do as they say', async (t) => {
-    const directory = temporaryDirectory(t);
-    const store = (...args: readonly string[]) => runHere(['store', ...args, '--data-dir', join(directory, 'd')]);
+  test('an unusable data directory exits with 74 and a remedy, and the recommended commands work', async (t) => {
+    const directory = createTemporaryDirectory(t);
+    const store = (...args: readonly string[]) =>
+      runCliInProcess(['store', ...args, '--data-dir', join(directory, 'd')]);
 
     writeFileSync(join(directory, 'file'), '');
-    assert.match(await refusal(join(directory, 'file'), 'n1'), /--data-dir/);
+    assert.match(await startupError(join(directory, 'file'), 'n1'), /--data-dir/);
 
-    const { node } = await serving(t, directory);
-    const second = await serve(t, directory).ended;
+    const { node } = await startServer(t, directory);
+    const second = await serve(t, directory).exited;
     assert.equal(second.code, 74);
     assert.match(second.err, /is in use by another xcron process\nStop that process/);
     for (const command of ['check', 'truncate']) assert.equal((await store(command)).code, 74);
     node.kill('SIGTERM');
-    await node.ended;
+    await node.exited;
 
-    const foreign = await refusal(join(directory, 'd'), 'n2');
+    const foreign = await startupError(join(directory, 'd'), 'n2');
     assert.match(foreign, /data directory of node n1, not of n2\nStart it with --node-id n1/);
 
-    const whole = await store('check');
-    assert.deepEqual([whole.code, /whole\. Node n1, start \d+\./.test(whole.out)], [0, true], whole.out);
+    const intact = await store('check');
+    assert.deepEqual([intact.code, /whole\. Node n1, start \d+\./.test(intact.out)], [0, true], intact.out);
     writeFileSync(join(directory, 'd', 'group-0', 'guard'), 'x');
     assert.match(
-      await refusal(join(directory, 'd'), 'n1'),
+      await startupError(join(directory, 'd'), 'n1'),
       /xcron store check[\s\S]*xcron store truncate --accept-loss/,
     );
     const checked = await store('check');
     assert.deepEqual([checked.code, /DAMAGED/.test(checked.out)], [74, true]);
-    const asked = await store('truncate');
-    assert.equal(asked.code, 1);
-    assert.match(asked.err, /nothing was changed: .*--accept-loss/);
-    const cut = await store('truncate', '--accept-loss');
-    assert.equal(cut.code, 0, cut.err);
-    assert.match(cut.out, /^The log now ends at entry \d+/);
+    const unconfirmed = await store('truncate');
+    assert.equal(unconfirmed.code, 1);
+    assert.match(unconfirmed.err, /nothing was changed: .*--accept-loss/);
+    const truncated = await store('truncate', '--accept-loss');
+    assert.equal(truncated.code, 0, truncated.err);
+    assert.match(truncated.out, /^The log now ends at entry \d+/);
     await (await startReadyNode(join(directory, 'd'))).stop();
   });
 
-  /** Under which address the node presents itself, and the status of its answer under each host name. */
-  async function told(url: string, headers: Readonly<Record<string, string>>, ...hosts: readonly string[]) {
+  /** Returns the URL that the node advertises, followed by the response status for each Host header. */
+  async function fetchAdvertisedUrl(
+    url: string,
+    headers: Readonly<Record<string, string>>,
+    ...hosts: readonly string[]
+  ) {
     const { request } = await import('undici');
-    const answers = hosts.map((host) => request(`${url}/v1/cluster`, { headers: { ...headers, host } }));
-    const bodies = await Promise.all(answers.map(async (answer) => (await answer).body.json()));
+    const responses = hosts.map((host) => request(`${url}/v1/cluster`, { headers: { ...headers, host } }));
+    const bodies = await Promise.all(responses.map(async (response) => (await response).body.json()));
     const [first] = bodies as { members: { http_url: string | null }[] }[];
-    return [first?.members[0]?.http_url, ...(await Promise.all(answers)).map(({ statusCode }) => statusCode)];
+    return [first?.members[0]?.http_url, ...(await Promise.all(responses)).map(({ statusCode }) => statusCode)];
   }
 
-  test('behind a proxy: a path before every path, another name in the Host header, and its URL for others', async (t) => {
-    const { url, kill } = await serveHere(temporaryDirectory(t), {
+  test('behind a proxy, the node uses the base path, accepts the extra host names and advertises http_url', async (t) => {
+    const { url, kill } = await serveHere(createTemporaryDirectory(t), {
       http_base_path: '/scheduler',
       http_host_names: 'xcron.example',
       http_url: 'https://n1.example/x',
     });
     t.after(() => kill('SIGTERM'));
     assert.match(url, /:\d+\/scheduler$/);
-    assert.equal((await runHere(['task', 'list', '--server', url])).code, 0);
-    assert.deepEqual(await told(url, {}, 'xcron.example', 'evil.example'), ['https://n1.example/x', 200, 403]);
+    assert.equal((await runCliInProcess(['task', 'list', '--server', url])).code, 0);
+    assert.deepEqual(await fetchAdvertisedUrl(url, {}, 'xcron.example', 'evil.example'), [
+      'https://n1.example/x',
+      200,
+      403,
+    ]);
   });
 
-  test('open to all, it asks for the token, writes it in no line (I11), and tells others no address that leads nowhere', async (t) => {
-    const directory = temporaryDirectory(t);
+  test('on 0.0.0.0, the node requires the token, never prints it (I11), and advertises no wildcard URL', async (t) => {
+    const directory = createTemporaryDirectory(t);
     const environment = { XCRON_API_TOKEN: 'sesame-open' };
     const flags = ['--http-port', '0', '--http-host', '0.0.0.0', '--log-level', 'debug'];
-    const node = start(t, ['serve', ...flags], { directory, environment });
-    const [, listens = ''] = await node.until('out', /listens on (http:\S+)/);
-    await node.until('err', /"msg":"ready"/);
+    const node = spawnCli(t, ['serve', ...flags], { directory, environment });
+    const [, listens = ''] = await node.waitForOutput('out', /listens on (http:\S+)/);
+    await node.waitForOutput('err', /"msg":"ready"/);
     const url = listens.replace('0.0.0.0', '127.0.0.1');
-    const list = (given: Readonly<Record<string, string>>) => runHere(['task', 'list', '--server', url], given);
+    const list = (given: Readonly<Record<string, string>>) => runCliInProcess(['task', 'list', '--server', url], given);
     assert.equal((await list({})).code, 1);
     assert.equal((await list(environment)).code, 0);
     assert.equal((await list({ XCRON_API_TOKEN: 'sesame-shut' })).code, 1);
-    assert.deepEqual(await told(url, { authorization: 'Bearer sesame-open' }, 'n1.example'), [null, 200]);
+    assert.deepEqual(await fetchAdvertisedUrl(url, { authorization: 'Bearer sesame-open' }, 'n1.example'), [null, 200]);
     node.kill('SIGTERM');
-    const { out, err } = await node.ended;
+    const { out, err } = await node.exited;
     assert.doesNotMatch(out + err, /sesame/);
     assert.match(out, /-H "authorization: Bearer \$XCRON_API_TOKEN"/);
   });
 });
 
-/** A target that never answers. */
-async function hangingTarget(t: TestContext) {
+/** Starts a target that never responds. */
+async function startHangingTarget(t: TestContext) {
   const server = createServer(() => {});
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   t.after(() => {
@@ -224,62 +240,65 @@ async function hangingTarget(t: TestContext) {
   return { called, target: `http://127.0.0.1:${(server.address() as AddressInfo).port}/` };
 }
 
-/** The module from which the node has its errors: a part of the bundle, where the names of exports are others. */
-function invariantFile(): string {
+/**
+ * Returns the URL of the module that defines the node's `InvariantBroken`. In the bundle, this is a chunk whose exports
+ * have different names.
+ */
+function invariantModuleUrl(): string {
   // The bundler names a shared chunk after any one of its modules.
-  const bundled = globSync(join(dirname(MAIN), '*.js')).find((file) =>
+  const bundled = globSync(join(dirname(CLI_ENTRY), '*.js')).find((file) =>
     readFileSync(file, 'utf8').includes('InvariantBroken = class'),
   );
-  return pathToFileURL(bundled ?? join(dirname(MAIN), '..', 'invariant.ts')).href;
+  return pathToFileURL(bundled ?? join(dirname(CLI_ENTRY), '..', 'invariant.ts')).href;
 }
 
-describe('a node that stops', () => {
-  test('waits for callbacks no longer than it is told to', async (t) => {
-    const directory = temporaryDirectory(t);
-    const { called, target } = await hangingTarget(t);
-    const { node, url } = await serving(t, directory, '--stop-timeout', '0s');
+describe('node shutdown', () => {
+  test('graceful shutdown waits for in-flight callbacks no longer than --stop-timeout', async (t) => {
+    const directory = createTemporaryDirectory(t);
+    const { called, target } = await startHangingTarget(t);
+    const { node, url } = await startServer(t, directory, '--stop-timeout', '0s');
     const flags = ['--schedule', '@every 1s', '--url', target, '--server', url];
-    assert.equal((await runHere(['task', 'create', ...flags])).code, 0);
+    assert.equal((await runCliInProcess(['task', 'create', ...flags])).code, 0);
     const socket = await called;
     const cutOff = once(socket, 'close');
     node.kill('SIGTERM');
-    assert.equal((await node.ended).code, 0);
+    assert.equal((await node.exited).code, 0);
     await cutOff;
     assert.match(node.err(), /"msg":"stopped"/);
   });
 
-  test('ends with it, whatever a thread still waits for', async (t) => {
-    const directory = temporaryDirectory(t);
-    // Nobody ever writes to this pipe, so a thread waits for it as long as the process lives. Looking up a name whose
-    // servers are silent has the same effect.
+  test('the process exits after shutdown even if a thread pool request is blocked', async (t) => {
+    const directory = createTemporaryDirectory(t);
+    // Nothing ever writes to this pipe, so a thread blocks on it for the lifetime of the process. A DNS lookup against
+    // unresponsive servers has the same effect.
     const pipe = join(directory, 'pipe');
     execFileSync('mkfifo', [pipe]);
     const preload = `import{open}from'node:fs';process.on('SIGUSR2',()=>open(${JSON.stringify(pipe)},'r',()=>{}))`;
     const environment = { NODE_OPTIONS: `--import data:text/javascript,${encodeURIComponent(preload)}` };
-    const node = start(t, ['serve', '--http-port', '0'], { directory, environment });
-    await node.until('err', /"msg":"ready"/);
+    const node = spawnCli(t, ['serve', '--http-port', '0'], { directory, environment });
+    await node.waitForOutput('err', /"msg":"ready"/);
     node.kill('SIGUSR2');
     node.kill('SIGTERM');
-    assert.equal((await node.ended).code, 0);
+    assert.equal((await node.exited).code, 0);
     assert.match(node.err(), /"msg":"stopped"/);
   });
 
-  test('says so on /readyz while it waits for callbacks; told again, it ends at once, with 0', async (t) => {
-    const directory = temporaryDirectory(t);
-    const { called, target } = await hangingTarget(t);
-    const { node, url } = await serving(t, directory);
+  test('/readyz reports draining during shutdown, and a second signal exits immediately with 0', async (t) => {
+    const directory = createTemporaryDirectory(t);
+    const { called, target } = await startHangingTarget(t);
+    const { node, url } = await startServer(t, directory);
     const flags = ['--schedule', '@every 1s', '--url', target, '--server', url];
-    assert.equal((await runHere(['task', 'create', ...flags])).code, 0);
+    assert.equal((await runCliInProcess(['task', 'create', ...flags])).code, 0);
     await called;
     node.kill('SIGTERM');
-    await node.until('err', /"state":"draining"/);
+    await node.waitForOutput('err', /"state":"draining"/);
     const ready = await fetch(`${url}/readyz`);
     assert.equal(ready.status, 503);
     assert.match(await ready.text(), /waiting for callbacks/);
-    assert.equal((await runHere(['task', 'create', ...flags])).code, 3);
-    // Two signals within a second count as one. So the signal is repeated until the node takes it as the second one.
+    assert.equal((await runCliInProcess(['task', 'create', ...flags])).code, 3);
+    // Signals within one second count as one, so repeat the signal until the node treats it as the second.
     const again = setInterval(() => node.kill('SIGTERM'), 200);
-    const { code, err } = await node.ended;
+    const { code, err } = await node.exited;
     clearInterval(again);
     assert.equal(code, 0);
     assert.match(err, /told to stop a second time: ending immediately/);
@@ -287,28 +306,24 @@ describe('a node that stops', () => {
 
   const bugs: readonly (readonly [name: string, thrown: string, said: RegExp])[] = [
     [
-      'an invariant that breaks',
+      'an invariant violation',
       'throw new InvariantBroken("I4", "an entry twice")',
       /"invariant":"I4","error":"I4 broken: an entry twice"/,
     ],
-    [
-      'a failed promise that nobody looks at',
-      'void Promise.reject(new Error("lost"))',
-      /"invariant":"none","error":"lost"/,
-    ],
+    ['an unhandled promise rejection', 'void Promise.reject(new Error("lost"))', /"invariant":"none","error":"lost"/],
   ];
-  for (const [name, thrown, said] of bugs) {
-    test(`${name}: exit 70, with its number in the log`, async (t) => {
-      const load = `import*as all from'${invariantFile()}';const InvariantBroken=Object.values(all).find(one=>one.name==='InvariantBroken');`;
+  for (const [name, thrown, expected] of bugs) {
+    test(`${name} makes the node log the error and exit with 70`, async (t) => {
+      const load = `import*as all from'${invariantModuleUrl()}';const InvariantBroken=Object.values(all).find(one=>one.name==='InvariantBroken');`;
       const preload = `${load}process.on('SIGUSR2',()=>{${thrown}})`;
       const environment = { NODE_OPTIONS: `--import data:text/javascript,${encodeURIComponent(preload)}` };
-      const directory = temporaryDirectory(t);
-      const node = start(t, ['serve', '--http-port', '0'], { directory, environment });
-      await node.until('err', /"msg":"ready"/);
+      const directory = createTemporaryDirectory(t);
+      const node = spawnCli(t, ['serve', '--http-port', '0'], { directory, environment });
+      await node.waitForOutput('err', /"msg":"ready"/);
       node.kill('SIGUSR2');
-      const { code, err } = await node.ended;
+      const { code, err } = await node.exited;
       assert.equal(code, 70, err);
-      assert.match(err, said);
+      assert.match(err, expected);
     });
   }
 });

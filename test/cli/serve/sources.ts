@@ -2,28 +2,28 @@ import assert from 'node:assert/strict';
 import { loadConfiguration } from '../../../src/cli/serve/configuration.ts';
 import type { SettingName } from '../../../src/cli/serve/settings.ts';
 
-/** The sources of settings that a test can fill: flags, the environment and files. */
-export interface Sources {
+/** The configuration sources that a test can provide: flags, environment variables and files. */
+export interface ConfigurationSources {
   readonly flags?: Partial<Record<SettingName, string>>;
   readonly environment?: Readonly<Record<string, string>>;
   readonly files?: Readonly<Record<string, string>>;
   readonly config?: string;
 }
 
-export function load({ flags = {}, environment = {}, files = {}, config }: Sources) {
+export function loadFromSources({ flags = {}, environment = {}, files = {}, config }: ConfigurationSources) {
   return loadConfiguration({ flags: { ...flags, config }, environment, readText: (path) => files[path] ?? null });
 }
 
-export function loaded(sources: Sources) {
-  const configuration = load(sources);
+export function loadValidConfiguration(sources: ConfigurationSources) {
+  const configuration = loadFromSources(sources);
   assert.ok(configuration.ok, JSON.stringify(configuration));
   return configuration;
 }
 
-export function problems(sources: Sources): readonly string[] {
-  const configuration = load(sources);
-  assert.equal(configuration.ok, false, 'it was taken');
+export function configurationErrors(sources: ConfigurationSources): readonly string[] {
+  const configuration = loadFromSources(sources);
+  assert.equal(configuration.ok, false, 'the configuration was accepted');
   return configuration.ok ? [] : configuration.problems;
 }
 
-export const toml = (text: string): Sources => ({ files: { './xcron.toml': text } });
+export const tomlSource = (text: string): ConfigurationSources => ({ files: { './xcron.toml': text } });

@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import { createTaskOn, startReadyNode } from '../../node/running-node.ts';
-import { runHere, temporaryDirectory } from '../running.ts';
+import { createTemporaryDirectory, runCliInProcess } from '../running.ts';
 
-test('a rescue says what nobody knows, and never that nothing is missing beside it', async (t) => {
-  const directory = temporaryDirectory(t);
+test('store rescue reports unknown losses, and then never claims that no task is missing', async (t) => {
+  const directory = createTemporaryDirectory(t);
   const at = (name: string): string => join(directory, name);
   const node = await startReadyNode(at('d'));
   const createMany = async (count: number): Promise<void> => {
@@ -17,20 +17,20 @@ test('a rescue says what nobody knows, and never that nothing is missing beside 
   assert.equal(await node.compactLog(), null);
   await createMany(3);
   await node.stop();
-  assert.equal((await runHere(['store', 'backup', at('b'), '--data-dir', at('d')])).code, 0);
+  assert.equal((await runCliInProcess(['store', 'backup', at('b'), '--data-dir', at('d')])).code, 0);
 
-  const whole = await runHere(['store', 'rescue', at('whole'), '--data-dir', at('d')]);
-  assert.deepEqual([whole.code, /43 tasks, every row verified\.\nNo task is missing\./.test(whole.out)], [0, true]);
+  const intact = await runCliInProcess(['store', 'rescue', at('whole'), '--data-dir', at('d')]);
+  assert.deepEqual([intact.code, /43 tasks, every row verified\.\nNo task is missing\./.test(intact.out)], [0, true]);
 
   const { state, snapshot } = groupPaths(at('d'));
   for (const file of [state, snapshot]) writeFileSync(file, '');
-  const emptied = await runHere(['store', 'rescue', at('saved'), '--data-dir', at('d')]);
+  const emptied = await runCliInProcess(['store', 'rescue', at('saved'), '--data-dir', at('d')]);
   assert.equal(emptied.code, 74);
   assert.match(emptied.out, /Everything before entry \d+ is lost: nobody knows which tasks\./);
   assert.doesNotMatch(emptied.out, /No task is missing/);
 
   writeFileSync(at('cut'), readFileSync(at('b')).subarray(0, 8_192));
-  const cut = await runHere(['store', 'rescue', at('of-cut'), '--backup', at('cut')]);
-  assert.equal(cut.code, 74);
-  assert.match(cut.out, /Missing: up to 43\. Nobody knows which/);
+  const truncated = await runCliInProcess(['store', 'rescue', at('of-cut'), '--backup', at('cut')]);
+  assert.equal(truncated.code, 74);
+  assert.match(truncated.out, /Missing: up to 43\. Nobody knows which/);
 });

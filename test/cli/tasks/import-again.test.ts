@@ -3,45 +3,55 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { createTestServer, jsonBodyOf, type TestServer } from '../../http/serving.ts';
-import { runHere, temporaryDirectory } from '../running.ts';
+import { createTemporaryDirectory, runCliInProcess } from '../running.ts';
 
-/** Imports into the real API, with a node in memory behind it. */
+/** Tests of repeated imports, against the real HTTP API backed by an in-memory node. */
+
 const TARGET = 'http://127.0.0.1:9000/run';
 
-async function importing(t: TestContext) {
-  const at = createTestServer();
-  const { port } = await at.http.listen('127.0.0.1', 0);
-  t.after(() => at.http.close());
-  const file = join(temporaryDirectory(t), 'crontab');
+async function setUpImport(t: TestContext) {
+  const api = createTestServer();
+  const { port } = await api.http.listen('127.0.0.1', 0);
+  t.after(() => api.http.close());
+  const file = join(createTemporaryDirectory(t), 'crontab');
   const server = `http://127.0.0.1:${port}`;
   return {
-    at,
+    api,
     server,
     async run(crontab: string, ...flags: readonly string[]) {
       writeFileSync(file, crontab);
-      const { code, out, err } = await runHere(['task', 'import', file, '--url', TARGET, '--server', server, ...flags]);
+      const { code, out, err } = await runCliInProcess([
+        'task',
+        'import',
+        file,
+        '--url',
+        TARGET,
+        '--server',
+        server,
+        ...flags,
+      ]);
       return { code, out, first: out.split('\n')[0], err };
     },
   };
 }
 
-const inShort = ({ code, first, err }: Record<'code' | 'first' | 'err', unknown>) => [code, first, err];
+const summarize = ({ code, first, err }: Record<'code' | 'first' | 'err', unknown>) => [code, first, err];
 
-/** Creates the task of a line as xcron 0.1.0 did. */
-const asReleased = async ({ inject }: TestServer, schedule: string, command: string): Promise<string> => {
+/** Creates the task for a line in the way that xcron 0.1.0 did. */
+const createAsVersion010 = async ({ inject }: TestServer, schedule: string, command: string): Promise<string> => {
   const json = { name: command, schedule, callback: { url: TARGET, body: { command } } };
-  const told = await inject('POST', '/v1/tasks', { json });
-  assert.equal(told.status, 201, told.text);
-  return String(jsonBodyOf(told).id);
+  const response = await inject('POST', '/v1/tasks', { json });
+  assert.equal(response.status, 201, response.text);
+  return String(jsonBodyOf(response).id);
 };
 
-test('a crontab that is imported again creates nothing twice, however its zone is written', async (t) => {
-  const { at, run } = await importing(t);
+test('reimporting a crontab creates no duplicates, regardless of how the time zone is given', async (t) => {
+  const { api, run } = await setUpImport(t);
   const crontab = '0 1 * * * backup\n0 1 * * * backup\n@daily report\n';
   assert.equal((await run(crontab, '--timezone', 'Europe/Berlin')).first, '3 created · 0 refused');
   const again = '0 created · 3 already created by an earlier import · 0 refused';
-  assert.deepEqual(inShort(await run(crontab, '--timezone', 'europe/berlin')), [0, again, '']);
-  assert.deepEqual(inShort(await run(`CRON_TZ=Europe/Berlin\n${crontab}`)), [0, again, '']);
+  assert.deepEqual(summarize(await run(crontab, '--timezone', 'europe/berlin')), [0, again, '']);
+  assert.deepEqual(summarize(await run(`CRON_TZ=Europe/Berlin\n${crontab}`)), [0, again, '']);
   const elsewhere = await run(crontab, '--timezone', 'Asia/Tokyo');
   assert.equal(elsewhere.first, again);
   assert.match(
@@ -50,14 +60,14 @@ test('a crontab that is imported again creates nothing twice, however its zone i
   );
   assert.equal((await run(`${crontab}@hourly new`, '--timezone', 'Europe/Berlin')).first, `1${again.slice(1)}`);
   assert.equal((await run(crontab, '--repeat')).first, '3 created · 0 refused');
-  assert.equal(at.node.tasks.size, 7);
+  assert.equal(api.node.tasks.size, 7);
 });
 
-test('what somebody cancelled is said, and not created again', async (t) => {
-  const { at, run } = await importing(t);
+test('reimporting reports a task that a user cancelled, and does not recreate it', async (t) => {
+  const { api, run } = await setUpImport(t);
   await run('@daily a\n@daily b\n', '--timezone', 'UTC');
-  const [id] = [...at.node.tasks.keys()];
-  await at.inject('DELETE', `/v1/tasks/${id}`);
+  const [id] = [...api.node.tasks.keys()];
+  await api.inject('DELETE', `/v1/tasks/${id}`);
   const { code, first, err } = await run('@daily a\n@daily b\n', '--timezone', 'UTC');
   assert.deepEqual(
     [code, first],
@@ -67,68 +77,76 @@ test('what somebody cancelled is said, and not created again', async (t) => {
 });
 
 for (const lines of [1, 30])
-  test(`tasks of the released version are found without a key, and have one from then on, ${lines} at once`, async (t) => {
-    const { at, run } = await importing(t);
+  test(`reimporting ${lines} lines finds the keyless tasks of xcron 0.1.0 and assigns keys to them`, async (t) => {
+    const { api, run } = await setUpImport(t);
     const others = Array.from({ length: lines - 1 }, (_, number) => `@daily other ${number}`);
-    for (const other of others) await asReleased(at, '@daily', other.slice('@daily '.length));
-    const cancelled = await asReleased(at, '0 1 * * *', 'backup');
-    await at.inject('DELETE', `/v1/tasks/${cancelled}`);
-    const backup = await asReleased(at, '0 1 * * *', 'backup');
-    const dated = await asReleased(at, '0 2 * * *', 'root dump \\%F');
-    const gone = await asReleased(at, '0 3 * * *', 'root gone');
-    await at.inject('DELETE', `/v1/tasks/${gone}`);
-    const before = at.node.tasks.size;
+    for (const other of others) await createAsVersion010(api, '@daily', other.slice('@daily '.length));
+    const cancelled = await createAsVersion010(api, '0 1 * * *', 'backup');
+    await api.inject('DELETE', `/v1/tasks/${cancelled}`);
+    const backup = await createAsVersion010(api, '0 1 * * *', 'backup');
+    const dated = await createAsVersion010(api, '0 2 * * *', 'root dump \\%F');
+    const gone = await createAsVersion010(api, '0 3 * * *', 'root gone');
+    await api.inject('DELETE', `/v1/tasks/${gone}`);
+    const before = api.node.tasks.size;
     const crontab = ['0 1 * * * backup', ...others].join('\n');
-    const there = await run(crontab, '--timezone', 'UTC');
-    assert.deepEqual(inShort(there), [0, `0 created · ${lines} already created by an earlier import · 0 refused`, '']);
+    const reimported = await run(crontab, '--timezone', 'UTC');
+    assert.deepEqual(summarize(reimported), [
+      0,
+      `0 created · ${lines} already created by an earlier import · 0 refused`,
+      '',
+    ]);
     const system = await run('0 2 * * * root dump \\%F\n0 3 * * * root gone\n', '--timezone', 'UTC');
     assert.equal(
       system.first,
       '0 created · 1 already created by an earlier import · 1 cancelled since then · 0 refused',
     );
-    assert.equal(at.node.tasks.size, before);
+    assert.equal(api.node.tasks.size, before);
     for (const id of [backup, dated])
-      assert.match(String(jsonBodyOf(await at.inject('GET', `/v1/tasks/${id}`)).key), /^crontab-[0-9a-f]{32}$/);
+      assert.match(String(jsonBodyOf(await api.inject('GET', `/v1/tasks/${id}`)).key), /^crontab-[0-9a-f]{32}$/);
   });
 
 const BEFORE = '0 9 * * 1-5 /srv/bin/report\n15 1 * * * /srv/bin/clean\n0 0 * * * /srv/bin/old\n';
 const AFTER = '0 10 * * 1-5 /srv/bin/report\n15 01 * * * /srv/bin/clean\n';
 
-/** The lines whose tasks go on. */
-const going = ({ node }: TestServer): readonly string[] =>
+/** Returns the crontab lines whose tasks are still scheduled. */
+const scheduledLines = ({ node }: TestServer): readonly string[] =>
   [...node.tasks.values()]
     .filter(({ state }) => state === 'scheduled')
     .map(({ definition: { schedule, callback } }) => `${schedule.format} ${JSON.parse(callback.body ?? '').command}`)
     .sort();
 
-test('tasks whose lines were changed or removed are named, and end with --prune', async (t) => {
-  const { at, run } = await importing(t);
+test('reimporting reports tasks whose lines were changed or removed, and --prune cancels them', async (t) => {
+  const { api, run } = await setUpImport(t);
   await run(BEFORE, '--timezone', 'UTC');
-  const tried = await run(AFTER, '--timezone', 'UTC', '--dry-run');
+  const dryRun = await run(AFTER, '--timezone', 'UTC', '--dry-run');
   assert.match(
-    tried.out,
+    dryRun.out,
     /^1 +At 10:00 on Monday to Friday \(UTC\) +[\d-]+ 10:00 +\/srv\/bin\/report +0 9 \* \* 1-5$/m,
   );
-  assert.match(tried.out, /^2 +At 01:15 every day \(UTC\) +[\d-]+ 01:15 +\/srv\/bin\/clean +the same$/m);
-  assert.equal(at.node.tasks.size, 3);
-  const named = await run(AFTER, '--timezone', 'UTC');
-  assert.equal(named.first, '1 created · 1 already created by an earlier import · 0 refused');
-  assert.deepEqual(named.err.split('\n').slice(0, 2), [
+  assert.match(dryRun.out, /^2 +At 01:15 every day \(UTC\) +[\d-]+ 01:15 +\/srv\/bin\/clean +the same$/m);
+  assert.equal(api.node.tasks.size, 3);
+  const reported = await run(AFTER, '--timezone', 'UTC');
+  assert.equal(reported.first, '1 created · 1 already created by an earlier import · 0 refused');
+  assert.deepEqual(reported.err.split('\n').slice(0, 2), [
     'without a line: 0 9 * * 1-5 /srv/bin/report (line 1 has it at 0 10 * * 1-5)',
     'without a line: 0 0 * * * /srv/bin/old',
   ]);
-  assert.match(named.err, /go on running\. --prune ends them$/);
-  assert.equal(going(at).length, 4);
+  assert.match(reported.err, /go on running\. --prune ends them$/);
+  assert.equal(scheduledLines(api).length, 4);
   const pruned = await run(AFTER, '--timezone', 'UTC', '--prune');
   assert.equal(pruned.first, '0 created · 2 already created by an earlier import · 2 without a line ended · 0 refused');
-  assert.deepEqual(going(at), ['0 10 * * 1-5 /srv/bin/report', '15 1 * * * /srv/bin/clean']);
-  // Nobody has cancelled the others by hand, so they come back with their lines.
+  assert.deepEqual(scheduledLines(api), ['0 10 * * 1-5 /srv/bin/report', '15 1 * * * /srv/bin/clean']);
+  // The import cancelled these tasks, not a user, so they are recreated when their lines return.
   assert.match((await run(BEFORE, '--timezone', 'UTC', '--prune')).first ?? '', /^2 created · 1 already created/);
-  assert.deepEqual(going(at), ['0 0 * * * /srv/bin/old', '0 9 * * 1-5 /srv/bin/report', '15 1 * * * /srv/bin/clean']);
+  assert.deepEqual(scheduledLines(api), [
+    '0 0 * * * /srv/bin/old',
+    '0 9 * * 1-5 /srv/bin/report',
+    '15 1 * * * /srv/bin/clean',
+  ]);
 });
 
-test('two crontabs are two sets, and a line that both have is one task until both have lost it', async (t) => {
-  const { at, run } = await importing(t);
+test('a line shared by two crontabs is one task, which is pruned only when both have removed it', async (t) => {
+  const { api, run } = await setUpImport(t);
   const [one, other] = [
     ['--timezone', 'UTC', '--set', 'web1'],
     ['--timezone', 'UTC', '--set', 'web2'],
@@ -136,34 +154,38 @@ test('two crontabs are two sets, and a line that both have is one task until bot
   await run('0 1 * * * shared\n0 2 * * * one\n', ...one);
   assert.equal((await run('0 1 * * * shared\n0 3 * * * two\n', ...other, '--prune')).err.includes('line'), false);
   const emptied = await run('', ...one);
-  assert.match(emptied.err, /"xcron task cancel \d+" ends all/, 'not the one that web2 has');
+  assert.match(emptied.err, /"xcron task cancel \d+" ends all/, 'the task shared with web2 is excluded');
   assert.match((await run('0 2 * * * one\n', ...one, '--prune')).out, /shared \(the crontab "web2" has it as well\)/);
-  assert.deepEqual(going(at), ['0 1 * * * shared', '0 2 * * * one', '0 3 * * * two']);
+  assert.deepEqual(scheduledLines(api), ['0 1 * * * shared', '0 2 * * * one', '0 3 * * * two']);
   await run('0 3 * * * two\n', ...other, '--prune');
-  assert.deepEqual(going(at), ['0 2 * * * one', '0 3 * * * two']);
-  const old = await asReleased(at, '0 5 * * *', 'old');
+  assert.deepEqual(scheduledLines(api), ['0 2 * * * one', '0 3 * * * two']);
+  const old = await createAsVersion010(api, '0 5 * * *', 'old');
   const moved = await run('0 4 * * * two\n0 6 * * * old\n', '--timezone', 'UTC');
   assert.ok(moved.err.includes(`line 2: task ${old} runs this command at 0 5 * * *, and goes on.`), moved.err);
   assert.match(moved.err, /^line 1: task \d+ runs this command at 0 3 \* \* \* for the crontab "web2", and goes on\./);
   await run('0 1 * * * twice\n0 2 * * * twice\n', ...one);
   const both = await run('0 3 * * * twice\n0 4 * * * twice\n', ...other);
-  assert.deepEqual(both.err.match(/(?<=runs this command at )0 [12]/g), ['0 1', '0 2'], 'each line names another task');
+  assert.deepEqual(
+    both.err.match(/(?<=runs this command at )0 [12]/g),
+    ['0 1', '0 2'],
+    'each line is matched to a different task',
+  );
 });
 
-test('--prune ends nothing because of a mistake in a line, an empty crontab, or a pipe that says not whose it is', async (t) => {
-  const { at, run, server } = await importing(t);
+test('import --prune cancels nothing for an invalid line, an empty crontab, or stdin without --set', async (t) => {
+  const { api, run, server } = await setUpImport(t);
   await run(BEFORE, '--timezone', 'UTC');
-  const misread = await run(BEFORE.replace('0 9', '0 9x'), '--timezone', 'UTC', '--prune');
-  assert.match(misread.err, /^without a line: 0 9 .*report \(line 1 has it at 0 9x /m);
+  const withTypo = await run(BEFORE.replace('0 9', '0 9x'), '--timezone', 'UTC', '--prune');
+  assert.match(withTypo.err, /^without a line: 0 9 .*report \(line 1 has it at 0 9x /m);
   for (const nothing of ['', '# none\n']) await run(nothing, '--timezone', 'UTC', '--prune');
-  assert.equal(going(at).length, 3);
-  const { code, err } = await runHere(['task', 'import', '-', '--url', TARGET, '--prune', '--server', server]);
+  assert.equal(scheduledLines(api).length, 3);
+  const { code, err } = await runCliInProcess(['task', 'import', '-', '--url', TARGET, '--prune', '--server', server]);
   assert.equal(code, 2);
   assert.match(err, /--prune has to know which crontab this is: add --set ".+@.+"$/);
 });
 
-test('CronJobs and timers are created, paused, found again and ended like lines of a crontab', async (t) => {
-  const { at, run, server } = await importing(t);
+test('CronJobs and timers are created, paused, matched and pruned like crontab lines', async (t) => {
+  const { api, run, server } = await setUpImport(t);
   const cronJob = (name: string, spec: string) =>
     `---\napiVersion: batch/v1\nkind: CronJob\nmetadata: { name: ${name} }\nspec:\n  ${spec}\n  schedule: "30 2 * * *"\n`;
   const both = cronJob('stock', 'suspend: true') + cronJob('prices', 'timeZone: Europe/Berlin');
@@ -173,7 +195,7 @@ test('CronJobs and timers are created, paused, found again and ended like lines 
   assert.match(first.err, /^line 14: on 20\d\d-10-\d\d, when 02:00 to 03:00 comes twice, it ran both times there/m);
   assert.match(first.out, /^CronJobs without a timeZone fire in UTC, as nearly all clusters have it/m);
   const states = async () =>
-    (jsonBodyOf(await at.inject('GET', '/v1/tasks')).items as readonly Record<string, unknown>[])
+    (jsonBodyOf(await api.inject('GET', '/v1/tasks')).items as readonly Record<string, unknown>[])
       .map(({ name, state }) => `${name} ${state}`)
       .sort();
   assert.deepEqual(await states(), ['prices scheduled', 'stock paused']);
@@ -196,25 +218,25 @@ test('CronJobs and timers are created, paused, found again and ended like lines 
   assert.equal((await run(timer, '--timezone', 'UTC', '--set', 'timers')).first, '1 created · 0 refused');
   assert.match((await run(timer, '--timezone', 'UTC', '--set', 'timers')).first ?? '', /^0 created · 1 already/);
 
-  const file = join(temporaryDirectory(t), 'jobs.yaml');
+  const file = join(createTemporaryDirectory(t), 'jobs.yaml');
   writeFileSync(file, both.replace('metadata', 'x: y\nmetadata'));
-  const { code, err } = await runHere(['task', 'import', file, '--server', server]);
+  const { code, err } = await runCliInProcess(['task', 'import', file, '--server', server]);
   assert.deepEqual([code, /--url is missing: .* does the work of stock, prices$/.test(err)], [2, true], err);
 });
 
-/** Runs the commands that the import has printed behind "To change that". */
-async function follow(err: string, server: string): Promise<number> {
+/** Runs the commands that the import printed after "To change that". */
+async function runSuggestedCommands(err: string, server: string): Promise<number> {
   const commands = [...err.matchAll(/To change that: xcron (.+)$/gm)].map(([, command = '']) => command);
   for (const command of commands) {
     const words = [...command.matchAll(/'([^']*)'|\S+/g)].map(([word, quoted]) => quoted ?? word);
-    const { code, err: refusal } = await runHere([...words, '--server', server]);
+    const { code, err: refusal } = await runCliInProcess([...words, '--server', server]);
     assert.equal(code, 0, refusal);
   }
   return commands.length;
 }
 
-test('whatever a task has in another way than its line is named, with a command that changes it', async (t) => {
-  const { run, server } = await importing(t);
+test('reimporting reports every difference between a task and its line, with a command that fixes it', async (t) => {
+  const { run, server } = await setUpImport(t);
   const job = (spec: string, inner: string) =>
     `apiVersion: batch/v1\nkind: CronJob\nmetadata: { name: stock }\nspec:\n  schedule: "30 2 * * *"\n${spec}  jobTemplate: { spec: { ${inner} } }\n`;
   const timer = (settings: string) => `[Timer]\nOnCalendar=*-*-* 04:00\nUnit=backup.service\n${settings}`;
@@ -243,19 +265,19 @@ test('whatever a task has in another way than its line is named, with a command 
     assert.equal((await run(before, ...flags, ...set)).code, 0);
     const same = await run(before, ...flags, ...set);
     assert.equal(same.err, '', 'nothing differs yet');
-    const tried = await run(after, ...more, ...set, '--dry-run');
-    assert.match(tried.out, new RegExp(`^\\d.* ${now}$`, 'm'), tried.out);
-    const named = await run(after, ...more, ...set);
-    assert.match(named.err, /^line \d+: the task exists/m);
-    assert.ok((await follow(named.err, server)) > 0);
+    const dryRun = await run(after, ...more, ...set, '--dry-run');
+    assert.match(dryRun.out, new RegExp(`^\\d.* ${now}$`, 'm'), dryRun.out);
+    const reported = await run(after, ...more, ...set);
+    assert.match(reported.err, /^line \d+: the task exists/m);
+    assert.ok((await runSuggestedCommands(reported.err, server)) > 0);
     const { err, first } = await run(after, ...more, ...set);
     assert.doesNotMatch(err, /^line/m);
     assert.match(first ?? '', /^0 created · \d already created/);
   }
 });
 
-test('files of all kinds that are imported twice differ in nothing', async (t) => {
-  const { run } = await importing(t);
+test('importing an unchanged crontab, CronJob or timer file twice reports no differences', async (t) => {
+  const { run } = await setUpImport(t);
   const job = (schedule: string) =>
     `---\napiVersion: batch/v1\nkind: CronJob\nmetadata: { name: "${schedule}" }\nspec:\n  schedule: "${schedule}"\n  jobTemplate: { spec: { backoffLimit: 900, activeDeadlineSeconds: 90000, template: { spec: { containers: [{ args: [1.0, "é'"] }] } } } }\n`;
   const files = [
@@ -273,12 +295,12 @@ test('files of all kinds that are imported twice differ in nothing', async (t) =
   }
 });
 
-test('what only the task has is its owner’s, and no difference', async (t) => {
-  const { at, run, server } = await importing(t);
+test('reimporting does not report fields that the user set on the task and the line does not specify', async (t) => {
+  const { api, run, server } = await setUpImport(t);
   await run('@daily a\n', '--timezone', 'UTC');
-  const [id = ''] = [...at.node.tasks.keys()];
+  const [id = ''] = [...api.node.tasks.keys()];
   const own = ['--name', 'Mine', '--tag', 'ops', '--timeout', '5m', '--overlap', 'skip', '--server', server];
-  assert.equal((await runHere(['task', 'update', id, ...own])).code, 0);
-  assert.equal((await runHere(['task', 'pause', id, '--server', server])).code, 0);
+  assert.equal((await runCliInProcess(['task', 'update', id, ...own])).code, 0);
+  assert.equal((await runCliInProcess(['task', 'pause', id, '--server', server])).code, 0);
   assert.equal((await run('@daily a\n', '--timezone', 'UTC')).err, '');
 });

@@ -1,21 +1,21 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { ImportFile } from '../../../src/cli/tasks/import-entry.ts';
-import { readImportFile } from '../../../src/cli/tasks/import-file.ts';
-import { importLines } from '../../../src/cli/tasks/import-requests.ts';
+import { parseImportFile } from '../../../src/cli/tasks/import-file.ts';
+import { buildImportLines } from '../../../src/cli/tasks/import-requests.ts';
 
-const fileOf = (text: string): ImportFile => {
-  const file = readImportFile(text, { path: '' });
+const parseFile = (text: string): ImportFile => {
+  const file = parseImportFile(text, { path: '' });
   assert.ok(file.ok, text);
   return file.value;
 };
-const tasksOf = (text: string) =>
-  importLines(fileOf(text), { url: 'http://a.test/', set: 'a', timezone: 'UTC' }, '').map(({ body }) => {
+const buildTasks = (text: string) =>
+  buildImportLines(parseFile(text), { url: 'http://a.test/', set: 'a', timezone: 'UTC' }, '').map(({ body }) => {
     const { key, tags: _, ...task } = JSON.parse(body);
     assert.match(key, /^cronjob-[0-9a-f]{32}$/);
     return task;
   });
-const refusedIn = (text: string) => fileOf(text).refused.map(({ line, reason }) => `${line}: ${reason}`);
+const parseErrors = (text: string) => parseFile(text).refused.map(({ line, reason }) => `${line}: ${reason}`);
 
 const INVOICES = `apiVersion: batch/v1
 kind: CronJob
@@ -35,9 +35,9 @@ spec:
             - { name: main, image: "registry.test/invoices:4", command: [node], args: [send.mjs, --all] }
 `;
 
-describe('CronJobs of Kubernetes', () => {
-  test('each field becomes its like, and the body says what the task stands for', () => {
-    const [task] = tasksOf(INVOICES);
+describe('importing Kubernetes CronJobs', () => {
+  test('CronJob fields map to task fields, and the callback body describes the job', () => {
+    const [task] = buildTasks(INVOICES);
     assert.deepEqual(task, {
       ...{ name: 'billing/invoices', schedule: '15 6 * * 1-5', timezone: 'Europe/Lisbon', dst: 'skip' },
       ...{ overlap: 'skip', retry: { attempts: 4 }, timeout: '10m' },
@@ -49,11 +49,11 @@ describe('CronJobs of Kubernetes', () => {
         },
       },
     });
-    const [entry] = fileOf(INVOICES).entries;
+    const [entry] = parseFile(INVOICES).entries;
     assert.deepEqual([entry?.line, entry?.isPaused], [5, true]);
   });
 
-  test('the same in other spellings', () => {
+  test('a CronJob is parsed the same from JSON, YAML, lists and pasted text', () => {
     const object = {
       apiVersion: 'batch/v1beta1',
       kind: 'CronJob',
@@ -71,29 +71,29 @@ describe('CronJobs of Kubernetes', () => {
       yaml.replace('"@daily"', '@daily'),
     ];
     for (const text of texts) {
-      const [task, ...more] = tasksOf(text);
+      const [task, ...more] = buildTasks(text);
       assert.deepEqual([task?.name, task?.schedule, task?.timezone, more.length], ['a', '@daily', 'UTC', 0], text);
     }
   });
 
-  test('for Kubernetes, a star with a step restricts a day field', () => {
+  test('in a CronJob, a step such as */2 restricts a day field, as it does in Kubernetes', () => {
     const schedules = ['0 0 */2 * 1', '0 0 */2 * *', 'TZ=Asia/Tokyo 5 4 1 * */3'].map(
-      (line) => tasksOf(INVOICES.replace('15 6 * * 1-5', line))[0]?.schedule,
+      (line) => buildTasks(INVOICES.replace('15 6 * * 1-5', line))[0]?.schedule,
     );
     assert.deepEqual(schedules, ['0 0 1-31/2 * 1', '0 0 */2 * *', 'TZ=Asia/Tokyo 5 4 1 * 0-6/3']);
   });
 
-  test('other kinds are passed over, and parts and templates are refused with what makes them whole', () => {
-    const { entries, notes } = fileOf(`${INVOICES}---\napiVersion: v1\nkind: Secret\nmetadata: { name: b }\n`);
+  test('other Kubernetes kinds are skipped, and Helm templates and Kustomize patches are rejected with advice', () => {
+    const { entries, notes } = parseFile(`${INVOICES}---\napiVersion: v1\nkind: Secret\nmetadata: { name: b }\n`);
     assert.deepEqual([entries.length, notes], [1, ['Passed over, because only CronJobs become tasks: Secret']]);
     const chart = INVOICES.replace('"15 6 * * 1-5"', '{{ .Values.schedule | quote }}');
-    assert.match(refusedIn(chart)[0] ?? '', /^5: .*helm template/);
+    assert.match(parseErrors(chart)[0] ?? '', /^5: .*helm template/);
     assert.match(
-      refusedIn(INVOICES.replace(/ {2}schedule.*\n/, ''))[0] ?? '',
+      parseErrors(INVOICES.replace(/ {2}schedule.*\n/, ''))[0] ?? '',
       /^5: .*no spec\.schedule.*kubectl kustomize/,
     );
-    assert.match(refusedIn('{"kind": "CronJob", // mine\n}')[0] ?? '', /^1: this is not JSON: a comment/);
+    assert.match(parseErrors('{"kind": "CronJob", // mine\n}')[0] ?? '', /^1: this is not JSON: a comment/);
     const format = INVOICES.replace('--all', "'{{.Names}}'");
-    assert.deepEqual(refusedIn(format), [], 'a command of a container may have such brackets');
+    assert.deepEqual(parseErrors(format), [], 'a container command may contain template braces');
   });
 });

@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { readCalendar } from '../../../src/cli/tasks/import-calendar.ts';
-import { readTimers } from '../../../src/cli/tasks/import-timers.ts';
+import { convertCalendarEvent } from '../../../src/cli/tasks/import-calendar.ts';
+import { parseSystemdTimers } from '../../../src/cli/tasks/import-timers.ts';
 
-const read = (text: string, path = '') => readTimers(text.split('\n'), path);
-const inShort = (text: string, path = '') =>
+const read = (text: string, path = '') => parseSystemdTimers(text.split('\n'), path);
+const summarize = (text: string, path = '') =>
   read(text, path).entries.map(({ job, timezone }) => [job.schedule, timezone, job.command]);
-const reasonsIn = (text: string, path = 'a.timer') =>
+const parseErrors = (text: string, path = 'a.timer') =>
   read(text, path).refused.map(({ line, reason }) => `${line}: ${reason}`);
 
-describe('timers of systemd', () => {
-  test('a file, with what becomes a policy of its task', () => {
+describe('importing systemd timers', () => {
+  test('a systemd timer becomes an entry with overlap, misfire and jitter policies', () => {
     const text =
       '[Unit]\nDescription=x\n\n[Timer]\nOnCalendar=Mon..Fri 09:00\nRandomizedDelaySec=1h 30min\nPersistent=no\n';
     const { entries } = read(text, '/etc/systemd/system/report.timer');
@@ -23,19 +23,22 @@ describe('timers of systemd', () => {
     ]);
   });
 
-  test('several, as systemctl cat and tail print them, or one behind the other', () => {
+  test('several timers are parsed from systemctl cat, from tail, or from concatenated files', () => {
     const [one, other] = ['[Timer]\nOnCalendar=daily\n', '[Unit]\n[Timer]\nOnUnitActiveSec=90\nUnit=b.service\n'];
     const expected = [
       ['0 0 * * *', null, 'systemctl start a.service'],
       ['@every 90s', null, 'systemctl start b.service'],
     ];
     const service = '# /usr/lib/systemd/system/a.service\n[Unit]\n[Service]\nExecStart=/bin/a\n';
-    assert.deepEqual(inShort(`# /etc/systemd/system/a.timer\n${one}\n${service}\n# /lib/b.timer\n${other}`), expected);
-    assert.deepEqual(inShort(`==> a.timer <==\n${one}\n==> b.timer <==\n${other}`), expected);
-    assert.deepEqual(inShort(`${one}Unit=a.service\n\n${other}`), expected);
+    assert.deepEqual(
+      summarize(`# /etc/systemd/system/a.timer\n${one}\n${service}\n# /lib/b.timer\n${other}`),
+      expected,
+    );
+    assert.deepEqual(summarize(`==> a.timer <==\n${one}\n==> b.timer <==\n${other}`), expected);
+    assert.deepEqual(summarize(`${one}Unit=a.service\n\n${other}`), expected);
   });
 
-  test('a drop-in changes its timer, an empty value takes back, and a backslash goes on', () => {
+  test('the timer parser supports drop-ins, resets by an empty value, and line continuations', () => {
     const text = [
       ...['# /etc/systemd/system/a@x.timer', '[Timer]', 'OnCalendar=daily', 'Unit=b@%i.service'],
       ...[
@@ -46,23 +49,23 @@ describe('timers of systemd', () => {
         '  Asia/Tokyo',
       ],
     ].join('\n');
-    assert.deepEqual(inShort(text), [['*/20 * * * *', 'Asia/Tokyo', 'systemctl start b@x.service']]);
+    assert.deepEqual(summarize(text), [['*/20 * * * *', 'Asia/Tokyo', 'systemctl start b@x.service']]);
   });
 
-  test('what is no time is refused with its line, or ignored beside a time', () => {
-    assert.match(reasonsIn('[Timer]\nOnBootSec=5min')[0] ?? '', /^2: OnBootSec=5min: this is no time/);
-    assert.match(reasonsIn('[Timer]\nOnUnitInactiveSec=1h')[0] ?? '', /^2: .*write OnUnitActiveSec/);
-    assert.match(reasonsIn('[Timer]\nOnCalendar=Fri *-*-13')[0] ?? '', /^2: .*no line for Fri on certain dates/);
-    assert.match(reasonsIn('[Timer]\nPersistent=true')[0] ?? '', /^1: this timer has no OnCalendar=/);
-    assert.match(reasonsIn('[Timer]\nOnCalendar=daily', '')[0] ?? '', /^1: nothing says which unit/);
-    assert.match(reasonsIn('[Timer]\nOnCalendar=daily', 'a@.timer')[0] ?? '', /^1: a@\.timer is a template/);
+  test('unsupported timer triggers are rejected with their line, or ignored beside a recurring one', () => {
+    assert.match(parseErrors('[Timer]\nOnBootSec=5min')[0] ?? '', /^2: OnBootSec=5min: this is no time/);
+    assert.match(parseErrors('[Timer]\nOnUnitInactiveSec=1h')[0] ?? '', /^2: .*write OnUnitActiveSec/);
+    assert.match(parseErrors('[Timer]\nOnCalendar=Fri *-*-13')[0] ?? '', /^2: .*no line for Fri on certain dates/);
+    assert.match(parseErrors('[Timer]\nPersistent=true')[0] ?? '', /^1: this timer has no OnCalendar=/);
+    assert.match(parseErrors('[Timer]\nOnCalendar=daily', '')[0] ?? '', /^1: nothing says which unit/);
+    assert.match(parseErrors('[Timer]\nOnCalendar=daily', 'a@.timer')[0] ?? '', /^1: a@\.timer is a template/);
     const both = read('[Timer]\nOnBootSec=5min\nOnUnitActiveSec=1d', 'a.timer');
     assert.deepEqual([both.entries[0]?.job.schedule, both.unused[0]?.line], ['@every 24h', 2]);
   });
 });
 
-describe('calendar events', () => {
-  // What they mean was compared with "systemd-analyze calendar".
+describe('converting systemd calendar events to schedules', () => {
+  // The expected schedules were checked against "systemd-analyze calendar".
   const lines = [
     ['daily', '0 0 * * *'],
     ['Quarterly', '0 0 1 1,4,7,10 *'],
@@ -82,9 +85,9 @@ describe('calendar events', () => {
     ['8..18/2:30', '30 8-18/2 * * *'],
   ] as const;
   for (const [event, schedule] of lines)
-    test(event, () => assert.deepEqual(readCalendar(event), { ok: true, value: { schedule, timezone: null } }));
-  test('with a time zone at the end', () =>
-    assert.deepEqual(readCalendar('weekly  Pacific/Auckland'), {
+    test(event, () => assert.deepEqual(convertCalendarEvent(event), { ok: true, value: { schedule, timezone: null } }));
+  test('a calendar event may end with a time zone', () =>
+    assert.deepEqual(convertCalendarEvent('weekly  Pacific/Auckland'), {
       ok: true,
       value: { schedule: '0 0 * * 1', timezone: 'Pacific/Auckland' },
     }));
@@ -98,8 +101,8 @@ describe('calendar events', () => {
     ['03:00 CEST', /no time zone "CEST"/],
   ] as const;
   for (const [event, reason] of refusals)
-    test(`refuses ${JSON.stringify(event)}`, () => {
-      const calendar = readCalendar(event);
+    test(`convertCalendarEvent rejects ${JSON.stringify(event)}`, () => {
+      const calendar = convertCalendarEvent(event);
       assert.match(calendar.ok ? '' : calendar.error, reason);
     });
 });

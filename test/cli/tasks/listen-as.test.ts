@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { after, before, describe, test } from 'node:test';
 import { type EmbeddedNode, startNode } from '../../../src/embedded/embedded.ts';
-import { runHere, start } from '../running.ts';
+import { runCliInProcess, spawnCli } from '../running.ts';
 
 describe('xcron listen --as', () => {
   const TOKEN = 'the-token-of-the-node';
@@ -27,7 +27,7 @@ describe('xcron listen --as', () => {
     };
   };
 
-  test('callbacks without a port go on to a local server, and its answers back', async (t) => {
+  test('listen --as --forward proxies callbacks to a local server and returns its responses', async (t) => {
     const app = createServer((request, response) => {
       const { url, headers } = request;
       if (url === '/api/broken') request.destroy();
@@ -38,44 +38,44 @@ describe('xcron listen --as', () => {
     await new Promise<void>((listens) => app.listen(0, '127.0.0.1', listens));
     t.after(() => app.close());
     const host = `127.0.0.1:${(app.address() as AddressInfo).port}`;
-    const listener = start(t, ['listen', '--as', 'laptop', '--forward', `http://${host}/api/`], { environment });
-    await listener.until('err', /getting the callbacks of xcron:\/\/laptop\//);
+    const listener = spawnCli(t, ['listen', '--as', 'laptop', '--forward', `http://${host}/api/`], { environment });
+    await listener.waitForOutput('err', /getting the callbacks of xcron:\/\/laptop\//);
 
     const done = await runOnce('xcron://laptop/done?x=1');
-    await listener.until('out', /POST \/done\?x=1 {2}\{"a":1\} {2}→ 200/);
+    await listener.waitForOutput('out', /POST \/done\?x=1 {2}\{"a":1\} {2}→ 200/);
     const moved = await runOnce('xcron://laptop/moved');
-    await listener.until('out', /POST \/moved {2}\{"a":1\} {2}→ 302/);
+    await listener.waitForOutput('out', /POST \/moved {2}\{"a":1\} {2}→ 302/);
     await runOnce('xcron://laptop/broken');
-    await listener.until('out', /POST \/broken .*→ 502/);
+    await listener.waitForOutput('out', /POST \/broken .*→ 502/);
     assert.match(listener.err(), /xcron: http:\S+: other side closed/);
 
     listener.kill('SIGINT');
-    const { code, err } = await listener.ended;
+    const { code, err } = await listener.exited;
     assert.deepEqual([code, /3 callbacks · 0 repeated/.test(err)], [0, true], err);
     assert.deepEqual(await done(), ['succeeded', 200, `/api/done?x=1 1 ${host} {"a":1}`]);
     assert.deepEqual(await moved(), ['failed', 302, `/api/moved 1 ${host} {"a":1}`]);
   });
 
-  test('without a server to forward to, they are answered as told', async (t) => {
+  test('listen --as without --forward responds with the status given by --status', async (t) => {
     const args = ['listen', '--as', 'alone', '--status', '422', '--json', '--namespace', 'mail'];
-    const listener = start(t, args, { environment });
-    await listener.until('err', /getting the callbacks/);
+    const listener = spawnCli(t, args, { environment });
+    await listener.waitForOutput('err', /getting the callbacks/);
     const created = await fetch(`${node.url}/v1/namespaces/mail/tasks`, {
       method: 'POST',
       headers: { 'content-type': 'application/json', authorization: `Bearer ${TOKEN}` },
       body: JSON.stringify({ schedule: new Date(), callback: { url: 'xcron://alone/x' } }),
     });
     assert.equal(created.status, 201);
-    const [line] = await listener.until('out', /.*\n/);
+    const [line] = await listener.waitForOutput('out', /.*\n/);
     const { path, status } = JSON.parse(line);
     assert.deepEqual([path, status], ['/x', 422]);
   });
 
-  test('whoever may not have the callbacks is told why, and it ends', async () => {
+  test('listen --as exits with an explanation if it is unauthorized or its options are invalid', async () => {
     const listen = (args: readonly string[], more: Readonly<Record<string, string>> = {}) =>
-      runHere(['listen', ...args], { ...environment, ...more });
+      runCliInProcess(['listen', ...args], { ...environment, ...more });
     const token = async (...args: readonly string[]) =>
-      (await runHere(['token', 'create', 'worker', '--role', 'receiver', ...args], environment)).out;
+      (await runCliInProcess(['token', 'create', 'worker', '--role', 'receiver', ...args], environment)).out;
     const worker = await token('--receive', 'billing');
     const refusals = [
       [await listen(['--as', 'mail'], { XCRON_API_TOKEN: worker }), 1, /role receiver for the name mail/],

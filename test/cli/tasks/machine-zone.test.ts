@@ -4,19 +4,19 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { removeOwn } from '../../../ops/scripts/remove-own.mjs';
-import { otherZoneOfSystem } from '../../../src/cli/tasks/machine-zone.ts';
+import { findConflictingSystemZone } from '../../../src/cli/tasks/machine-zone.ts';
 
-test('the zone of the system is told if the variable TZ says another', () => {
+test('findConflictingSystemZone returns the zone of /etc/localtime only if it differs from TZ', () => {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-localtime-'));
   try {
     mkdirSync(join(directory, 'zoneinfo/Asia'), { recursive: true });
     writeFileSync(join(directory, 'zoneinfo/Asia/Kolkata'), '');
     const localtime = join(directory, 'localtime');
     symlinkSync('zoneinfo/Asia/Kolkata', localtime);
-    assert.equal(otherZoneOfSystem('Europe/Berlin', localtime), 'Asia/Kolkata');
-    assert.equal(otherZoneOfSystem('Asia/Calcutta', localtime), null, 'the same zone by another name');
-    // If the file is not a link it does not name a zone, and it may not exist.
-    assert.equal(otherZoneOfSystem('UTC', join(directory, 'none')), null);
+    assert.equal(findConflictingSystemZone('Europe/Berlin', localtime), 'Asia/Kolkata');
+    assert.equal(findConflictingSystemZone('Asia/Calcutta', localtime), null, 'the same zone by another name');
+    // The file may be missing, or not be a symlink, in which case it names no zone.
+    assert.equal(findConflictingSystemZone('UTC', join(directory, 'none')), null);
   } finally {
     removeOwn(directory);
   }

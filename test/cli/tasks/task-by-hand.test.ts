@@ -1,29 +1,30 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { createTestServer, jsonBodyOf } from '../../http/serving.ts';
-import { fakeNode, problem, runHere } from '../running.ts';
+import { problemResponse, runCliInProcess, startFakeNode } from '../running.ts';
 
 /**
- * Runs the commands against the real API. Paths that match `refuses` are answered with an error from their second
+ * Sets up the CLI against the real API. A path that matches `rejectedPaths` gets an error response from its second
  * request on.
  */
-async function running(t: TestContext, refuses = /^$/) {
+async function setUpCli(t: TestContext, rejectedPaths = /^$/) {
   const api = createTestServer();
-  const asked: string[] = [];
-  const node = await fakeNode(t, async ({ method, url, body }) => {
-    if (refuses.test(url) && asked.includes(url)) return problem(409, 'task_busy', 'too much is under way');
-    asked.push(url);
-    const told = await api.inject(method as 'GET', url, body === '' ? {} : { text: body });
-    return { status: told.status, body: told.text, headers: told.headers as Record<string, string> };
+  const requestedUrls: string[] = [];
+  const node = await startFakeNode(t, async ({ method, url, body }) => {
+    if (rejectedPaths.test(url) && requestedUrls.includes(url))
+      return problemResponse(409, 'task_busy', 'too much is under way');
+    requestedUrls.push(url);
+    const response = await api.inject(method as 'GET', url, body === '' ? {} : { text: body });
+    return { status: response.status, body: response.text, headers: response.headers as Record<string, string> };
   });
   const json = { schedule: '@hourly', key: 'report', callback: { url: 'https://example.com/' } };
   assert.equal((await api.inject('POST', '/v1/tasks', { json })).status, 201);
-  const run = (...args: readonly string[]) => runHere(['task', ...args, '--server', node.url]);
+  const run = (...args: readonly string[]) => runCliInProcess(['task', ...args, '--server', node.url]);
   return { api, run };
 }
 
-test('the next run is skipped, and the one that was meant alone', async (t) => {
-  const { run } = await running(t);
+test('task skip skips the next run, and with --at never skips any other run', async (t) => {
+  const { run } = await setUpCli(t);
   const at = '2027-01-01T01:00:00.000Z';
   const skipped = `the run of ${at} is skipped; next at 2027-01-01T02:00:00.000Z`;
   assert.equal((await run('skip', 'key:report')).out, skipped);
@@ -32,16 +33,16 @@ test('the next run is skipped, and the one that was meant alone', async (t) => {
   assert.deepEqual([other.code, /only the next run/.test(other.err)], [1, true], other.err);
 });
 
-test('a task is run with another body', async (t) => {
-  const { api, run } = await running(t);
+test('task run --body sends a different body for a manual run', async (t) => {
+  const { api, run } = await setUpCli(t);
   assert.equal((await run('run', 'key:report', '--body', '{"day": 1.0}')).code, 0);
   const execution = await api.inject('GET', '/v1/tasks/key:report/executions/1');
   assert.ok(execution.text.endsWith('"body":{"day": 1.0}}'), execution.text);
   assert.equal((await run('run', '--all', '--body', 'x')).err, 'xcron: --body needs the ids of tasks');
 });
 
-test('a range is run in as many requests as it takes, counted first, and stopped', async (t) => {
-  const { api, run } = await running(t);
+test('task backfill covers a long range in several requests, and supports --dry-run and --stop', async (t) => {
+  const { api, run } = await setUpCli(t);
   const range = ['--from', '2026-11-01T00:00:00Z', '--to', '2027-01-01T00:00:00Z'];
   const backfill = (...more: readonly string[]) => run('backfill', 'key:report', ...more);
   assert.equal((await backfill(...range, '--dry-run')).out, '1464 runs would be requested');
@@ -54,15 +55,15 @@ test('a range is run in as many requests as it takes, counted first, and stopped
   assert.equal((await backfill()).err, 'xcron: give either --from or --stop');
 });
 
-test('where a range cannot be finished, it is said how to go on', async (t) => {
-  const { run } = await running(t, /backfill/);
-  const told = await run('backfill', 'key:report', '--from', '2026-11-01T00:00:00Z');
-  assert.equal(told.code, 1);
-  assert.match(told.err, /1000 runs requested before that\. To continue, give --from 2026-12-12T16:00:00\.000Z/);
+test('an interrupted task backfill prints the --from value with which to resume', async (t) => {
+  const { run } = await setUpCli(t, /backfill/);
+  const result = await run('backfill', 'key:report', '--from', '2026-11-01T00:00:00Z');
+  assert.equal(result.code, 1);
+  assert.match(result.err, /1000 runs requested before that\. To continue, give --from 2026-12-12T16:00:00\.000Z/);
 });
 
-test('a preview takes what a task takes, or a task itself', async (t) => {
-  const { run } = await running(t);
+test('task preview accepts a schedule with timing options, or an existing task', async (t) => {
+  const { run } = await setUpCli(t);
   const { out } = await run(
     'preview',
     '0 9 * * *',
