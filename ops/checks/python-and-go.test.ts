@@ -4,7 +4,7 @@ import { copyFileSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
-import { passWithNode } from '../../test/client/with-node.ts';
+import { runClientTestSuite } from '../../test/client/with-node.ts';
 import { childWithOutput, serve, until } from '../../test/whole/serving.ts';
 import { freePort } from '../scripts/free-port.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
@@ -20,7 +20,7 @@ const withoutVenv = !hasVenv && 'python3-venv is not installed';
 
 test('the client and the receiver for Go work with a node', { skip: withoutGo }, async (t) => {
   assert.equal(spawnSync('go', ['vet', '.'], { cwd: join(ROOT, 'clients', 'go') }).status, 0);
-  await passWithNode(t, 'go', 'go', 'test', '-count=1', '.');
+  await runClientTestSuite(t, 'go', 'go', 'test', '-count=1', '.');
 });
 
 test('the types of the client for Python are right, and fit the programs', { skip: withoutVenv }, (t) => {

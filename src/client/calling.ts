@@ -1,74 +1,94 @@
 import { type Problem, XcronError } from './errors.ts';
-import type { Nodes, Tried } from './nodes.ts';
+import type { AttemptResult, NodePool } from './nodes.ts';
 import type { CallOptions } from './types.ts';
 
-/** Sends requests to the nodes, and repeats them until one is answered or the time is over. */
-export interface Call {
+/**
+ * The client's retry loop: sends a request to the nodes, with exponential backoff, until it succeeds, fails permanently
+ * or times out.
+ */
+export interface ClientRequest {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   readonly path: string;
-  /** The body, as it is sent. */
+  /** The serialized request body. */
   readonly text?: string | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;
-  /** Whether repeating the request has no further effect. Then it can be retried even if the outcome is unknown. */
-  readonly isRepeatable: boolean;
+  /** Whether the request is idempotent, and can therefore be retried even if its outcome is unknown. */
+  readonly isIdempotent: boolean;
 }
 
-export interface Told {
+export interface JsonResponse {
   readonly json: unknown;
   readonly headers: Headers;
 }
 
-interface CallingOptions {
-  readonly nodes: Nodes;
+interface RequestSenderOptions {
+  readonly nodes: NodePool;
   readonly token: string | undefined;
   readonly namespace: string | undefined;
   readonly timeoutMs: number;
   readonly closing: AbortSignal | undefined;
 }
 
-/** Timers that are longer would end at once. */
+/** The maximum delay of setTimeout. A longer delay would fire immediately. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
-const WAIT_MS = 200;
-const WAIT_MS_MAX = 2_000;
+const BACKOFF_INITIAL_MS = 200;
+const BACKOFF_MS_MAX = 2_000;
 
-export function createCalling({ nodes, token, namespace, timeoutMs: usualMs, closing }: CallingOptions) {
-  return async function call(asked: Call, { signal, timeoutMs = usualMs }: CallOptions = {}): Promise<Told> {
+export function createRequestSender({
+  nodes,
+  token,
+  namespace,
+  timeoutMs: defaultTimeoutMs,
+  closing,
+}: RequestSenderOptions) {
+  return async function call(
+    request: ClientRequest,
+    { signal, timeoutMs = defaultTimeoutMs }: CallOptions = {},
+  ): Promise<JsonResponse> {
     const deadline = performance.now() + timeoutMs;
-    const over = new AbortController();
-    const end = (): void => over.abort(signal?.reason);
-    signal?.addEventListener('abort', end);
-    const endLate = (): void => over.abort(new DOMException('the time is over', 'TimeoutError'));
-    const timer = setTimeout(endLate, Math.min(timeoutMs, TIMER_MS_MAX));
-    const throwIfEnded = (): void => {
+    const controller = new AbortController();
+    const onAbort = (): void => controller.abort(signal?.reason);
+    signal?.addEventListener('abort', onAbort);
+    const onTimeout = (): void => controller.abort(new DOMException('the time is over', 'TimeoutError'));
+    const timer = setTimeout(onTimeout, Math.min(timeoutMs, TIMER_MS_MAX));
+    const throwIfAborted = (): void => {
       signal?.throwIfAborted();
       closing?.throwIfAborted();
     };
     try {
-      for (let waitMs = WAIT_MS; ; waitMs = Math.min(2 * waitMs, WAIT_MS_MAX)) {
-        throwIfEnded();
-        const answer = await nodes.ask((node, until) => callOnce(asked, node, until), asked.isRepeatable, over.signal);
-        if (!(answer instanceof XcronError)) return answer;
-        throwIfEnded();
-        if (!mayTryAgain(answer, asked.isRepeatable) || performance.now() + waitMs >= deadline) throw answer;
-        await pause(waitMs, [over.signal, closing]);
+      for (let backoffMs = BACKOFF_INITIAL_MS; ; backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX)) {
+        throwIfAborted();
+        const result = await nodes.request(
+          (node, attemptSignal) => attemptOnNode(request, node, attemptSignal),
+          request.isIdempotent,
+          controller.signal,
+        );
+        if (!(result instanceof XcronError)) return result;
+        throwIfAborted();
+        if (!isRetryable(result, request.isIdempotent) || performance.now() + backoffMs >= deadline) throw result;
+        await sleep(backoffMs, [controller.signal, closing]);
       }
     } finally {
       clearTimeout(timer);
-      signal?.removeEventListener('abort', end);
+      signal?.removeEventListener('abort', onAbort);
     }
   };
 
-  async function callOnce(asked: Call, node: string, signal: AbortSignal): Promise<Tried<Told | XcronError>> {
-    if (closing?.aborted) return { answer: new XcronError('this client is closed', {}), goesOn: false };
-    const answer = await answerOf(asked, node, signal);
-    return { answer, goesOn: answer instanceof XcronError && mayTryAgain(answer, asked.isRepeatable) };
-  }
-
-  async function answerOf(
-    { method, path, text: body, headers }: Call,
+  async function attemptOnNode(
+    request: ClientRequest,
     node: string,
     signal: AbortSignal,
-  ): Promise<Told | XcronError> {
+  ): Promise<AttemptResult<JsonResponse | XcronError>> {
+    if (closing?.aborted) return { result: new XcronError('this client is closed', {}), isRetryable: false };
+    const result = await fetchJson(request, node, signal);
+    return { result, isRetryable: result instanceof XcronError && isRetryable(result, request.isIdempotent) };
+  }
+
+  async function fetchJson(
+    { method, path, text: body, headers }: ClientRequest,
+    node: string,
+    signal: AbortSignal,
+  ): Promise<JsonResponse | XcronError> {
     let response: Response;
     let text: string;
     try {
@@ -80,7 +100,7 @@ export function createCalling({ nodes, token, namespace, timeoutMs: usualMs, clo
           ...headers,
         },
         body: body ?? null,
-        // A node never redirects. So another server must have answered, and it must not get the token.
+        // Nodes never redirect. A redirect must come from another server, and following it could leak the token.
         redirect: 'error',
         signal,
       });
@@ -88,30 +108,34 @@ export function createCalling({ nodes, token, namespace, timeoutMs: usualMs, clo
     } catch (error) {
       return new XcronError(`there is no answer from an xcron node at ${node}`, {}, error);
     }
-    const json = parsed(text);
+    const json = tryParseJson(text);
     if (response.ok && json !== undefined) return { json, headers: response.headers };
     const problem: Problem = typeof json === 'object' && json !== null ? json : {};
-    const told = problem.detail ?? `the server at ${node} (status ${response.status}) is not an xcron node`;
+    const detail = problem.detail ?? `the server at ${node} (status ${response.status}) is not an xcron node`;
     const isTooOld = namespace !== undefined && problem.code === 'route_not_found';
-    return new XcronError(isTooOld ? `the node at ${node} knows no namespaces: its xcron is too old` : told, {
+    return new XcronError(isTooOld ? `the node at ${node} knows no namespaces: its xcron is too old` : detail, {
       ...problem,
       status: response.status,
     });
   }
 }
 
-/** After 503 and 429, and without a connection, the request was certainly not carried out. */
-export const mayTryAgain = ({ status, cause }: XcronError, isRepeatable: boolean): boolean =>
+/**
+ * Whether a failed request can be retried. After 503, 429 or a refused connection, it was certainly not executed. After
+ * a network or gateway error, only idempotent requests are retried.
+ */
+export const isRetryable = ({ status, cause }: XcronError, isIdempotent: boolean): boolean =>
   status === 503 ||
   status === 429 ||
-  (status === null && codeOf(cause) === 'ECONNREFUSED') ||
-  (isRepeatable && (status === null || status === 502 || status === 504));
+  (status === null && systemErrorCodeOf(cause) === 'ECONNREFUSED') ||
+  (isIdempotent && (status === null || status === 502 || status === 504));
 
-/** Node gives the reason of a failed `fetch` as its cause. Other platforms give none. */
-const codeOf = (error: unknown): unknown => (error as { cause?: { code?: unknown } } | undefined)?.cause?.code;
+/** Returns the system error code of a failed `fetch`. Node provides it in `cause`; other platforms do not. */
+const systemErrorCodeOf = (error: unknown): unknown =>
+  (error as { cause?: { code?: unknown } } | undefined)?.cause?.code;
 
-/** One of the signals ends it early. */
-async function pause(ms: number, signals: readonly (AbortSignal | undefined)[]): Promise<void> {
+/** Sleeps for `ms`, or until one of the signals aborts. */
+async function sleep(ms: number, signals: readonly (AbortSignal | undefined)[]): Promise<void> {
   await new Promise<void>((resolve) => {
     const timer = setTimeout(done, ms);
     function done(): void {
@@ -123,7 +147,7 @@ async function pause(ms: number, signals: readonly (AbortSignal | undefined)[]):
   });
 }
 
-function parsed(text: string): unknown {
+function tryParseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {

@@ -1,7 +1,7 @@
-import { type Call, createCalling } from './calling.ts';
+import { type ClientRequest, createRequestSender } from './calling.ts';
 import { XcronError } from './errors.ts';
-import { createGathering, partsOf } from './gathering.ts';
-import { createNodes, urlsIn } from './nodes.ts';
+import { createTaskBatcher, splitIntoBatches } from './gathering.ts';
+import { createNodePool, parseNodeUrls } from './nodes.ts';
 import type {
   AcceptedRun,
   Acted,
@@ -43,18 +43,21 @@ export type { Handler, ReceivedRun, ReceiveOptions, Receiving } from './receive.
 export { receive } from './receive.ts';
 export type * from './types.ts';
 
-/** The client for programs: `import { connect } from 'xcron/client'`. It only needs `fetch`. */
+/** The xcron client: `import { connect } from 'xcron/client'`. It depends only on `fetch`. */
 export interface ConnectOptions {
-  /** The URLs of the nodes. If one does not answer, the next one is tried. */
+  /** The URLs of the nodes. If a node does not respond, the client fails over to the next one. */
   readonly url?: string | readonly string[] | undefined;
   readonly token?: string | undefined;
-  /** Tasks are created, found and listed in this namespace. Without one, keys are those outside of namespaces. */
+  /**
+   * The namespace in which tasks are created, looked up and listed. If omitted, keys refer to tasks without a
+   * namespace.
+   */
   readonly namespace?: string | undefined;
-  /** The time limit for a call, including all retries. The default is 30,000. */
+  /** The timeout of a call, including all retries. The default is 30,000. */
   readonly timeoutMs?: number;
   /**
-   * For the end of a program. After it, no call begins or is tried again: it fails with the reason of the signal. What a
-   * node has got by then is still answered.
+   * A signal for graceful shutdown. Once it aborts, new calls and retries fail with the signal's reason. Requests
+   * already in flight still complete.
    */
   readonly closing?: AbortSignal | undefined;
 }
@@ -69,118 +72,123 @@ export interface PutResult {
 
 export interface Xcron {
   /**
-   * Creates a task. If the call has to be retried, there is still only one task. Tasks without a key that are created at
-   * the same moment share a request.
+   * Creates a task. Retries never create a duplicate. Concurrent calls for tasks without a key are batched into one
+   * request.
    */
   create(task: NewTask, options?: CallOptions): Promise<Task>;
-  /** Creates the task with this key, or changes it to match `task` exactly. Call it at each start of your program. */
+  /**
+   * Creates the task with this key, or updates it to match `task` exactly (upsert). Safe to call every time your
+   * program starts.
+   */
   put(key: string, task: Omit<NewTask, 'key'>, options?: CallOptions): Promise<PutResult>;
   /**
-   * Puts all tasks that have a key, and creates the others. If one is refused, the others are still written. The results
-   * have the order of the tasks.
+   * Upserts the tasks that have a key, and creates the rest. A rejected task does not stop the others from being
+   * written. The results are in the order of the input.
    */
   putAll(tasks: readonly NewTask[], options?: RehearsalOptions): Promise<readonly Written[]>;
-  /** Returns null if there is no such task. */
+  /** Returns the task, or null if it does not exist. */
   get(task: TaskName, options?: ReadOptions): Promise<Task | null>;
-  /** All matching tasks. Pages are loaded as they are needed. */
+  /** Iterates over all matching tasks. Pages are fetched on demand. */
   list(filter?: TaskFilter, options?: ReadOptions): AsyncGenerator<ListedTask, void, undefined>;
   /**
-   * Changes only the given fields. With `seen`, the task as it was read, the change is refused if somebody else has
-   * changed it since then. Its version is enough if the task is named by its id.
+   * Updates only the given fields. For optimistic concurrency, pass the task as you read it in `expected`: the update
+   * is rejected if the task has changed since. If the task is named by ID, its version number is sufficient.
    */
   update(
     task: TaskName,
     changes: TaskChanges,
-    seen?: number | Pick<Task, 'id' | 'version'>,
+    expected?: number | Pick<Task, 'id' | 'version'>,
     options?: CallOptions,
   ): Promise<Task>;
   pause(task: TaskName, options?: CallOptions): Promise<Task>;
   resume(task: TaskName, options?: CallOptions): Promise<Task>;
   /**
-   * Runs the task once now, in addition to its schedule. If the call has to be retried, there is still only one run.
-   * With `body`, this run gets another body than the task has.
+   * Runs the task once now, in addition to its schedule. Retries never start a second run. `body` overrides the
+   * callback body for this run only.
    */
   run(task: TaskName, options?: CallOptions & { readonly body?: unknown }): Promise<Task>;
-  /**
-   * Skips the next run. With `at`, which is `next_at` of the task, the call may be repeated without skipping another
-   * run.
-   */
+  /** Skips the next run. Pass the task's `next_at` as `at` to make the call idempotent. */
   skip(task: TaskName, at?: string | Date, options?: CallOptions): Promise<Skipped>;
-  /** Runs the due times of a range in the past that have not run yet. The call may be repeated. */
+  /** Runs the due times in a past range that have not run yet. The call is idempotent. */
   backfill(task: TaskName, range: BackfillRange, options?: CallOptions): Promise<Backfilled>;
-  /** Stops the backfills of a task. Runs that have begun go on. */
+  /** Stops the backfills of a task. Runs that have already started continue. */
   stopBackfill(task: TaskName, options?: CallOptions): Promise<Task>;
   /**
-   * Ends the task for good. No more callbacks are sent. The call may be repeated: a task that is over already is
-   * returned as it is.
+   * Cancels the task permanently, so that no more callbacks are sent. The call is idempotent: a task that has already
+   * finished is returned unchanged.
    */
   cancel(task: TaskName, options?: CallOptions): Promise<Task>;
 
-  /** These do the same to all tasks that fit. */
+  /** Bulk actions: pause, resume, run or cancel all matching tasks. */
   pauseAll(tasks: TaskSelection, options?: RehearsalOptions): Promise<Acted>;
   resumeAll(tasks: TaskSelection, options?: RehearsalOptions): Promise<Acted>;
   runAll(tasks: TaskSelection, options?: RehearsalOptions): Promise<Acted>;
   cancelAll(tasks: TaskSelection, options?: RehearsalOptions): Promise<Acted>;
-  /** Tries the runs of all tasks that fit now, if they wait for their next attempt or for their target. */
+  /** Immediately retries the runs of all matching tasks that are waiting for their next attempt or for their target. */
   retryAll(tasks: TaskSelection, options?: RehearsalOptions): Promise<Acted>;
 
   /** The executions of the task, newest first. */
   executions(task: TaskName, options?: ReadOptions): AsyncGenerator<Execution, void, undefined>;
-  /** One of them, by the number of the run. Null if there is none, or none any more. */
+  /** Returns one execution by run number, or null if it does not exist or was purged. */
   execution(task: TaskName, run: number, options?: ReadOptions): Promise<Execution | null>;
-  /** What has happened to the task itself, oldest first. The newest 50 events are kept. */
+  /** Returns the events of the task itself, oldest first. The newest 50 events are retained. */
   history(task: TaskName, options?: ReadOptions): Promise<readonly TaskRecord[]>;
-  /** The runs of all tasks that are under way, those that have run for longest first. */
+  /** Lists the runs in progress across all tasks, longest-running first. */
   running(options?: ReadOptions): Promise<Some<RunOfTask>>;
   /**
-   * Reports how a run goes on or ends that this program has accepted. If the error has the code `report_late`, the run
-   * is over, and the work can be stopped.
+   * Reports the progress or result of a run that this program has accepted. An error with the code `report_late` means
+   * that the run has ended, and the work can be stopped.
    */
   report(run: AcceptedRun, report: Report, options?: CallOptions): Promise<Reported>;
 
-  /** The runs of all tasks that have failed for good, most recent first. */
+  /** Iterates over the permanently failed runs (dead letters) of all tasks, most recent first. */
   failures(options?: ReadOptions): AsyncGenerator<RunOfTask, void, undefined>;
-  /** Why runs have failed for good, of all tasks together. Of very many runs, earlier ones can follow as further items. */
+  /**
+   * Iterates over permanent failures, grouped by target and reason. With very many runs, earlier failures of the same
+   * cause can appear as additional items.
+   */
   failureCauses(filter?: FailureFilter, options?: ReadOptions): AsyncGenerator<FailureCause, void, undefined>;
-  /** The same for each task. */
+  /** Iterates over permanent failures, grouped by task and reason. */
   failureGroups(filter?: FailureFilter, options?: ReadOptions): AsyncGenerator<FailureGroup, void, undefined>;
-  /** Tries a run again that has failed for good, or that waits. It keeps its id. */
+  /** Retries a run that has failed permanently or is waiting. The run keeps its ID. */
   retry(run: Pick<Execution, 'task_id' | 'run'>, options?: CallOptions): Promise<Task>;
-  /** The same for all runs that have failed for good and fit. */
+  /** Retries all permanently failed runs that match the filter. */
   retryFailures(filter: FailureFilter | { readonly all: true }, options?: RehearsalOptions): Promise<Acted>;
-  /** Due times of all tasks that were missed during an outage and skipped, most recent first. */
+  /** Iterates over the due times of all tasks that were missed and skipped during downtime, most recent first. */
   missed(options?: ReadOptions): AsyncGenerator<MissedRuns, void, undefined>;
 
-  /** When a new task would run. With `from`, as if it were created at that time. */
+  /** Previews when a new task would run. `from` sets the assumed creation time. */
   preview(
     task: Timing,
     options?: CallOptions & { readonly from?: string | Date; readonly count?: number },
   ): Promise<Preview>;
-  /** When a task runs next. */
+  /** Returns the next run times of an existing task. */
   upcoming(task: TaskName, options?: CallOptions & { readonly count?: number }): Promise<Preview>;
 
-  /** The limits that tasks share, by their names. */
+  /** Returns the shared concurrency and rate limits, by name. */
   limits(options?: CallOptions): Promise<Readonly<Record<string, Limit>>>;
   setLimit(name: string, limit: Limit, options?: CallOptions): Promise<Changed>;
-  /** Tasks that name it run without it then. */
+  /** Removes a limit. Tasks that reference it then run without it. */
   removeLimit(name: string, options?: CallOptions): Promise<Changed>;
 
-  /** The calendars of days off that tasks can name. */
+  /** Lists the calendars of excluded days that tasks can reference. */
   calendars(options?: CallOptions): Promise<readonly Calendar[]>;
-  /** Returns null if there is no such calendar. */
+  /** Returns the calendar, or null if it does not exist. */
   calendar(name: string, options?: CallOptions): Promise<Calendar | null>;
-  /** Creates or replaces it. `days` can also be the text of an .ics file. */
+  /** Creates or replaces a calendar. `days` is a list of days or the text of an .ics file. */
   setCalendar(name: string, days: readonly string[] | string, options?: CallOptions): Promise<Calendar & Changed>;
-  /** Refused while a task names it. Returns false if there was none. */
+  /**
+   * Removes a calendar. The call is rejected while a task references it. Returns false if the calendar did not exist.
+   */
   removeCalendar(name: string, options?: CallOptions): Promise<boolean>;
 
-  /** The targets that are down, have a backlog, or have their own concurrency, and the health checks. */
+  /** Lists the targets that are down, have a backlog or have a custom concurrency, and the configured health checks. */
   targets(options?: CallOptions): Promise<TargetList>;
-  /** How many requests a target gets at a time. Null for the usual number. */
+  /** Sets the maximum number of concurrent requests to a target. Null restores the default. */
   setTarget(url: string, concurrency: number | null, options?: CallOptions): Promise<Changed>;
-  /** Sets the health check for all URLs below a prefix. Null removes it. */
+  /** Sets the health check for all URLs under a prefix. Null removes it. */
   setHealthCheck(prefix: string, url: string | null, options?: CallOptions): Promise<Changed>;
-  /** Tries a target now that does not answer. Returns the targets that are tried. */
+  /** Immediately probes a target that is down. Returns the targets that are probed. */
   retryTarget(url: string, options?: CallOptions): Promise<Some<Target>>;
 }
 
@@ -190,7 +198,7 @@ const NAMESPACE = /^[a-z0-9][\w.-]{0,63}$/i;
 
 export function connect(options: ConnectOptions = {}): Xcron {
   const { url = DEFAULT_URL, token, namespace, timeoutMs = TIMEOUT_MS, closing } = options;
-  const urls = urlsIn(url);
+  const urls = parseNodeUrls(url);
   const unusable = urls.find((one) => !/^https?:\/\/[^/]/i.test(one));
   if (unusable !== undefined)
     throw new TypeError(`${unusable} is not the URL of a node: write ${DEFAULT_URL}, for example`);
@@ -198,29 +206,29 @@ export function connect(options: ConnectOptions = {}): Xcron {
     throw new TypeError(
       `${JSON.stringify(namespace)} is not a namespace: write up to 64 letters, digits, dots, hyphens and underscores`,
     );
-  const nodes = createNodes(urls.length === 0 ? [DEFAULT_URL] : urls);
-  const call = createCalling({ nodes, token, namespace, timeoutMs, closing });
+  const nodes = createNodePool(urls.length === 0 ? [DEFAULT_URL] : urls);
+  const call = createRequestSender({ nodes, token, namespace, timeoutMs, closing });
   const base = namespace === undefined ? '/v1' : `/v1/namespaces/${namespace}`;
   const tasks = `${base}/tasks`;
   const pathOf = (task: TaskName): string =>
     `${tasks}/${encodeURIComponent(typeof task === 'string' ? task : `key:${task.key}`)}`;
   const calendarPath = (name: string): string => `${base}/calendars/${encodeURIComponent(name)}`;
-  const gather = createGathering(`${tasks}/bulk`, call);
+  const createInBatch = createTaskBatcher(`${tasks}/bulk`, call);
 
-  const ask = async <Answer>(
-    method: Call['method'],
+  const request = async <Body>(
+    method: ClientRequest['method'],
     path: string,
     { signal, timeoutMs }: CallOptions = {},
-    { body, headers, isRepeatable = true }: Asked = {},
-  ): Promise<Answer> => {
-    const text = body === undefined ? undefined : jsonOf(body);
-    return (await call({ method, path, text, headers, isRepeatable }, { signal, timeoutMs })).json as Answer;
+    { body, headers, isIdempotent = true }: RequestOptions = {},
+  ): Promise<Body> => {
+    const text = body === undefined ? undefined : serializeBody(body);
+    return (await call({ method, path, text, headers, isIdempotent }, { signal, timeoutMs })).json as Body;
   };
 
-  const read = <Answer>(path: string, options: ReadOptions = {}, query: object = {}): Promise<Answer> =>
-    ask('GET', `${path}${queryOf({ ...query, consistency: options.consistency })}`, options);
+  const read = <Body>(path: string, options: ReadOptions = {}, query: object = {}): Promise<Body> =>
+    request('GET', `${path}${toQueryString({ ...query, consistency: options.consistency })}`, options);
 
-  async function* pages<Item>(
+  async function* paginate<Item>(
     path: string,
     options?: ReadOptions,
     query?: object,
@@ -232,159 +240,176 @@ export function connect(options: ConnectOptions = {}): Xcron {
     }
   }
 
-  /** Null if there is none. */
-  async function orNull<Answer>(asked: Promise<Answer>, code: string): Promise<Answer | null> {
+  /** Resolves to null if the request fails with the given error code. */
+  async function orNull<Body>(pending: Promise<Body>, code: string): Promise<Body | null> {
     try {
-      return await asked;
+      return await pending;
     } catch (error) {
       if (error instanceof XcronError && error.code === code) return null;
       throw error;
     }
   }
 
-  /** A node handles a limited number with each request, and says where to go on. */
-  async function actOnAll(path: string, filter: object, options: RehearsalOptions = {}): Promise<Acted> {
-    refuseInvalidDates(filter);
+  /** Runs a bulk action to completion. Each request processes a limited number of items and returns a cursor. */
+  async function runBulkAction(path: string, filter: object, options: RehearsalOptions = {}): Promise<Acted> {
+    assertValidDates(filter);
     let [matched, done] = [0, 0];
     const failed: Acted['failed'][number][] = [];
-    const headers = path.endsWith('/run') ? onlyOnce() : {};
+    const headers = path.endsWith('/run') ? idempotencyHeader() : {};
     for (let cursor: string | null | undefined; cursor !== null; ) {
       const body = { filter, cursor, dry_run: options.dryRun };
-      const told: Partial<Acted> & Pick<Page<never>, 'next_cursor'> = await ask('POST', path, options, {
+      const response: Partial<Acted> & Pick<Page<never>, 'next_cursor'> = await request('POST', path, options, {
         body,
         headers,
       });
-      matched += told.matched ?? 0;
-      done += told.done ?? 0;
-      failed.push(...(told.failed ?? []));
-      cursor = told.next_cursor;
+      matched += response.matched ?? 0;
+      done += response.done ?? 0;
+      failed.push(...(response.failed ?? []));
+      cursor = response.next_cursor;
     }
     return { matched, done, failed };
   }
-  const acting =
-    (verb: string): Xcron['pauseAll'] =>
+  const bulkAction =
+    (action: string): Xcron['pauseAll'] =>
     (selection, options) =>
-      actOnAll(`${tasks}/bulk/${verb}`, selection, options);
+      runBulkAction(`${tasks}/bulk/${action}`, selection, options);
 
   return {
     async create(task, options) {
-      const beganAtMs = performance.now();
-      const creation = { text: jsonOf(task), idempotencyKey: crypto.randomUUID() };
-      // With a key, a bulk request would change the task that has it. With options, this call may have to end before others.
-      const isAlone = (task.key ?? null) !== null || options !== undefined;
-      const gathered = isAlone ? null : await gather(creation);
-      if (gathered !== null) return gathered;
+      const startedAtMs = performance.now();
+      const creation = { text: serializeBody(task), idempotencyKey: crypto.randomUUID() };
+      // A task with a key is not batched, because a bulk request would update an existing task with that key. A call
+      // with options is not batched, because it may have to end before the others.
+      const skipBatching = (task.key ?? null) !== null || options !== undefined;
+      const batched = skipBatching ? null : await createInBatch(creation);
+      if (batched !== null) return batched;
       const headers = { 'idempotency-key': creation.idempotencyKey };
-      const asked = { method: 'POST', path: tasks, text: creation.text, headers, isRepeatable: true } as const;
-      const leftMs = Math.max(1, timeoutMs - (performance.now() - beganAtMs));
-      return (await call(asked, options ?? { timeoutMs: leftMs })).json as Task;
+      const apiRequest = { method: 'POST', path: tasks, text: creation.text, headers, isIdempotent: true } as const;
+      const remainingMs = Math.max(1, timeoutMs - (performance.now() - startedAtMs));
+      return (await call(apiRequest, options ?? { timeoutMs: remainingMs })).json as Task;
     },
     async put(key, task, options) {
-      const asked = { method: 'PUT', path: pathOf({ key }), text: jsonOf(task), isRepeatable: true } as const;
-      const { json, headers } = await call(asked, options);
+      const apiRequest = {
+        method: 'PUT',
+        path: pathOf({ key }),
+        text: serializeBody(task),
+        isIdempotent: true,
+      } as const;
+      const { json, headers } = await call(apiRequest, options);
       return { task: json as Task, result: headers.get('xcron-result') as PutResult['result'] };
     },
     async putAll(all, options) {
       const written: Written[] = [];
-      // One after the other, because a task that comes twice gets what was said last.
-      for (const part of partsOf(all.map((task) => ({ text: jsonOf(task) })))) {
-        const text = `{"tasks":[${part.map((task) => task.text).join()}],"dry_run":${options?.dryRun === true}}`;
-        const asked = { method: 'POST', path: `${tasks}/bulk`, text, headers: onlyOnce(), isRepeatable: true } as const;
-        written.push(...((await call(asked, options)).json as { readonly items: readonly Written[] }).items);
+      // Send the batches sequentially, so that the last write wins for a task that appears twice.
+      for (const batch of splitIntoBatches(all.map((task) => ({ text: serializeBody(task) })))) {
+        const text = `{"tasks":[${batch.map((task) => task.text).join()}],"dry_run":${options?.dryRun === true}}`;
+        const apiRequest = {
+          method: 'POST',
+          path: `${tasks}/bulk`,
+          text,
+          headers: idempotencyHeader(),
+          isIdempotent: true,
+        } as const;
+        written.push(...((await call(apiRequest, options)).json as { readonly items: readonly Written[] }).items);
       }
       return written;
     },
     get: (task, options) => orNull(read(pathOf(task), options), 'task_not_found'),
-    list: (filter, options) => pages(tasks, options, filter),
-    update(task, changes, seen, options) {
-      const headers: Readonly<Record<string, string>> = seen === undefined ? {} : { 'if-match': etagOf(task, seen) };
-      // Repeated, it would be refused because of the version that it has made itself.
-      return ask('PATCH', pathOf(task), options, { body: changes, headers, isRepeatable: seen === undefined });
+    list: (filter, options) => paginate(tasks, options, filter),
+    update(task, changes, expected, options) {
+      const headers: Readonly<Record<string, string>> =
+        expected === undefined ? {} : { 'if-match': etagOf(task, expected) };
+      // A conditional update is not idempotent: a retry would conflict with the version that the first attempt created.
+      return request('PATCH', pathOf(task), options, { body: changes, headers, isIdempotent: expected === undefined });
     },
-    pause: (task, options) => ask('POST', `${pathOf(task)}/pause`, options),
-    resume: (task, options) => ask('POST', `${pathOf(task)}/resume`, options),
+    pause: (task, options) => request('POST', `${pathOf(task)}/pause`, options),
+    resume: (task, options) => request('POST', `${pathOf(task)}/resume`, options),
     run: (task, options) =>
-      ask('POST', `${pathOf(task)}/run`, options, { body: { body: options?.body }, headers: onlyOnce() }),
+      request('POST', `${pathOf(task)}/run`, options, { body: { body: options?.body }, headers: idempotencyHeader() }),
     skip: (task, at, options) =>
-      ask('POST', `${pathOf(task)}/skip`, options, { body: { at }, isRepeatable: at !== undefined }),
+      request('POST', `${pathOf(task)}/skip`, options, { body: { at }, isIdempotent: at !== undefined }),
     async backfill(task, { again = false, ...range }, options) {
       let [runs, ranAlready] = [0, 0];
       for (let from: string | Date | null = range.from; from !== null; ) {
-        const asked = { body: { ...range, from, again }, isRepeatable: !again };
-        const told: { readonly done: number; readonly ran_already: number; readonly next_from: string | null } =
-          await ask('POST', `${pathOf(task)}/backfill`, options, asked);
-        runs += told.done;
-        ranAlready += told.ran_already;
-        from = told.next_from;
+        const requestOptions = { body: { ...range, from, again }, isIdempotent: !again };
+        const response: { readonly done: number; readonly ran_already: number; readonly next_from: string | null } =
+          await request('POST', `${pathOf(task)}/backfill`, options, requestOptions);
+        runs += response.done;
+        ranAlready += response.ran_already;
+        from = response.next_from;
       }
       return { runs, ran_already: ranAlready };
     },
-    stopBackfill: (task, options) => ask('DELETE', `${pathOf(task)}/backfill`, options),
+    stopBackfill: (task, options) => request('DELETE', `${pathOf(task)}/backfill`, options),
     async cancel(task, options) {
-      // A task that is over is also what a second try meets if the answer to the first one was lost.
-      const cancelled = await orNull(ask<Task>('DELETE', pathOf(task), options), 'task_finished');
+      // A retry also gets `task_finished` if the response to the first attempt was lost.
+      const cancelled = await orNull(request<Task>('DELETE', pathOf(task), options), 'task_finished');
       return cancelled ?? read(pathOf(task), options);
     },
-    pauseAll: acting('pause'),
-    resumeAll: acting('resume'),
-    runAll: acting('run'),
-    cancelAll: acting('cancel'),
-    retryAll: acting('retry'),
-    executions: (task, options) => pages(`${pathOf(task)}/executions`, options),
+    pauseAll: bulkAction('pause'),
+    resumeAll: bulkAction('resume'),
+    runAll: bulkAction('run'),
+    cancelAll: bulkAction('cancel'),
+    retryAll: bulkAction('retry'),
+    executions: (task, options) => paginate(`${pathOf(task)}/executions`, options),
     execution: (task, run, options) =>
       orNull(read(`${pathOf(task)}/executions/${run}`, options), 'execution_not_found'),
     history: async (task, options) => (await read<Page<TaskRecord>>(`${pathOf(task)}/events`, options)).items,
     running: (options) => read(`${base}/running`, options),
-    report: ({ id, token: own }, report, options) =>
-      // The token of the run takes the place of that of the API.
-      ask('POST', `/v1/executions/${encodeURIComponent(id)}/report`, options, {
+    report: ({ id, token: reportToken }, report, options) =>
+      // The run's report token replaces the API token.
+      request('POST', `/v1/executions/${encodeURIComponent(id)}/report`, options, {
         body: report,
-        headers: { authorization: `Bearer ${own}` },
+        headers: { authorization: `Bearer ${reportToken}` },
       }),
-    failures: (options) => pages(`${base}/dead-letters`, options),
-    failureCauses: (filter, options) => pages(`${base}/dead-letters/causes`, options, filter),
-    failureGroups: (filter, options) => pages(`${base}/dead-letters/groups`, options, filter),
-    // Repeated, it would be refused because the run is under way.
+    failures: (options) => paginate(`${base}/dead-letters`, options),
+    failureCauses: (filter, options) => paginate(`${base}/dead-letters/causes`, options, filter),
+    failureGroups: (filter, options) => paginate(`${base}/dead-letters/groups`, options, filter),
+    // Not idempotent: a second request would be rejected because the run is already in progress.
     retry: ({ task_id, run }, options) =>
-      ask('POST', `${pathOf(task_id)}/executions/${run}/retry`, options, { isRepeatable: false }),
-    retryFailures: (filter, options) => actOnAll(`${base}/dead-letters/retry`, filter, options),
-    missed: (options) => pages(`${base}/missed`, options),
+      request('POST', `${pathOf(task_id)}/executions/${run}/retry`, options, { isIdempotent: false }),
+    retryFailures: (filter, options) => runBulkAction(`${base}/dead-letters/retry`, filter, options),
+    missed: (options) => paginate(`${base}/missed`, options),
     preview: (task, { from, count, ...options } = {}) =>
-      ask('POST', `/v1/schedule/preview${queryOf({ from, count })}`, options, { body: task }),
+      request('POST', `/v1/schedule/preview${toQueryString({ from, count })}`, options, { body: task }),
     upcoming: (task, { count, ...options } = {}) => read(`${pathOf(task)}/preview`, options, { count }),
     limits: async (options) => (await read<{ readonly limits: Limits }>('/v1/cluster', options)).limits,
     setLimit: (name, { concurrency, rate }, options) =>
-      ask('POST', '/v1/cluster/set-limit', options, {
+      request('POST', '/v1/cluster/set-limit', options, {
         body: { name, concurrency: concurrency ?? undefined, rate: rate ?? undefined },
-        headers: onlyOnce(),
+        headers: idempotencyHeader(),
       }),
     removeLimit: (name, options) =>
-      ask('POST', '/v1/cluster/remove-limit', options, { body: { name }, headers: onlyOnce() }),
+      request('POST', '/v1/cluster/remove-limit', options, { body: { name }, headers: idempotencyHeader() }),
     calendars: async (options) => (await read<Page<Calendar>>(`${base}/calendars`, options)).items,
     calendar: (name, options) => orNull(read(calendarPath(name), options), 'calendar_not_found'),
     async setCalendar(name, days, options) {
       const isFile = typeof days === 'string';
       const headers = isFile ? { 'content-type': 'text/calendar' } : {};
-      const text = isFile ? days : jsonOf(days);
-      const asked = { method: 'PUT', path: calendarPath(name), text, headers, isRepeatable: true } as const;
-      return (await call(asked, options)).json as Calendar & Changed;
+      const text = isFile ? days : serializeBody(days);
+      const apiRequest = { method: 'PUT', path: calendarPath(name), text, headers, isIdempotent: true } as const;
+      return (await call(apiRequest, options)).json as Calendar & Changed;
     },
     removeCalendar: async (name, options) =>
-      (await orNull(ask('DELETE', calendarPath(name), options), 'calendar_not_found')) !== null,
+      (await orNull(request('DELETE', calendarPath(name), options), 'calendar_not_found')) !== null,
     targets: (options) => read('/v1/targets', options),
     setTarget: (url, concurrency, options) =>
-      ask('PUT', '/v1/targets', options, { body: { url, concurrency }, headers: onlyOnce() }),
+      request('PUT', '/v1/targets', options, { body: { url, concurrency }, headers: idempotencyHeader() }),
     setHealthCheck: (prefix, url, options) =>
-      ask('PUT', '/v1/targets', options, { body: { url: prefix, health_check: url }, headers: onlyOnce() }),
-    retryTarget: (url, options) => ask('POST', '/v1/targets/retry', options, { body: { url }, headers: onlyOnce() }),
+      request('PUT', '/v1/targets', options, {
+        body: { url: prefix, health_check: url },
+        headers: idempotencyHeader(),
+      }),
+    retryTarget: (url, options) =>
+      request('POST', '/v1/targets/retry', options, { body: { url }, headers: idempotencyHeader() }),
   };
 }
 
-interface Asked {
+interface RequestOptions {
   readonly body?: object;
   readonly headers?: Readonly<Record<string, string>>;
-  /** True if it is left out. */
-  readonly isRepeatable?: boolean;
+  /** Whether the request can be retried safely. Defaults to true. */
+  readonly isIdempotent?: boolean;
 }
 
 interface Page<Item> {
@@ -394,11 +419,11 @@ interface Page<Item> {
 
 type Limits = Readonly<Record<string, Limit>>;
 
-/** Makes a request repeatable. */
-const onlyOnce = (): Readonly<Record<string, string>> => ({ 'idempotency-key': crypto.randomUUID() });
+/** Returns a header with a new idempotency key, which makes a request safe to retry. */
+const idempotencyHeader = (): Readonly<Record<string, string>> => ({ 'idempotency-key': crypto.randomUUID() });
 
-function queryOf(query: object): string {
-  refuseInvalidDates(query);
+function toQueryString(query: object): string {
+  assertValidDates(query);
   const given = Object.entries(query).flatMap(([name, value]: [string, unknown]): [string, string][] =>
     value === undefined || value === null || value === false
       ? []
@@ -407,24 +432,30 @@ function queryOf(query: object): string {
   return given.length === 0 ? '' : `?${new URLSearchParams(given)}`;
 }
 
-function jsonOf(body: unknown): string {
-  refuseInvalidDates(body);
+function serializeBody(body: unknown): string {
+  assertValidDates(body);
   return JSON.stringify(body) ?? 'null';
 }
 
-/** A version alone fits any task, also the next one with the same key. */
-function etagOf(task: TaskName, seen: number | Pick<Task, 'id' | 'version'>): string {
-  if (typeof seen !== 'number') return `"${seen.id}-${seen.version}"`;
-  return typeof task === 'string' && /^\d+$/.test(task) ? `"${task}-${seen}"` : `"${seen}"`;
+/**
+ * Builds an If-Match value. It includes the task ID where known, because a bare version also matches a later task with
+ * the same key.
+ */
+function etagOf(task: TaskName, expected: number | Pick<Task, 'id' | 'version'>): string {
+  if (typeof expected !== 'number') return `"${expected.id}-${expected.version}"`;
+  return typeof task === 'string' && /^\d+$/.test(task) ? `"${task}-${expected}"` : `"${expected}"`;
 }
 
-/** JSON has no invalid dates: null would be sent, and the node could only say that the field must be a string. */
-function refuseInvalidDates(body: unknown): void {
+/**
+ * Rejects invalid dates. JSON would serialize them as null, and the node could only report that the field must be a
+ * string.
+ */
+function assertValidDates(body: unknown): void {
   for (const [field, value] of Object.entries(body ?? {})) {
     if (!(value instanceof Date && Number.isNaN(value.getTime()))) continue;
     const error = { path: `/${field}`, message: 'is an invalid Date' };
     const detail = `${error.path} ${error.message}, so nothing was sent`;
-    // With the status that a node would answer, because programs hand it on.
+    // Use the status that a node would return, because applications forward it.
     throw new XcronError(detail, { code: 'validation_failed', status: 400, errors: [error] });
   }
 }

@@ -1,10 +1,10 @@
 export interface FieldError {
-  /** JSON Pointer to the wrong field in the request. */
+  /** JSON Pointer to the invalid field in the request. */
   readonly path: string;
   readonly message: string;
 }
 
-/** An error as a node describes it. */
+/** The error body that a node returns (problem+json). */
 export interface Problem {
   readonly code?: string;
   readonly status?: number;
@@ -13,17 +13,17 @@ export interface Problem {
   readonly task_id?: string;
 }
 
-/** Thrown if a node refuses the request, or if no node can be reached. */
+/** Thrown if a node rejects the request, or if no node can be reached. */
 export class XcronError extends Error {
   override readonly name = 'XcronError';
   /**
-   * A code from the list of errors, such as `schedule_refused`. It is `not_reached` if no node answered, and `node_stopped` if the
-   * client belongs to a node inside this program that was stopped.
+   * A code from the error catalogue, such as `schedule_refused`. It is `not_reached` if no node responded, and
+   * `node_stopped` if the client belongs to an embedded node that has stopped.
    */
   readonly code: string;
   readonly status: number | null;
   readonly errors: readonly FieldError[];
-  /** The task that the error is about, if the node names one. */
+  /** The ID of the task that the error refers to, if the node reports one. */
   readonly taskId: string | null;
 
   constructor(message: string, { code, status, errors, task_id }: Problem, cause?: unknown) {

@@ -1,77 +1,86 @@
-import { type Call, mayTryAgain, type Told } from './calling.ts';
+import { type ClientRequest, isRetryable, type JsonResponse } from './calling.ts';
 import { type Problem, XcronError } from './errors.ts';
 import type { Task } from './types.ts';
 
 /**
- * Creations of one moment travel together: a node takes them with one request, and writes them to its disk at once. Each
- * has its own Idempotency-Key, so any of them can be repeated alone.
+ * Client-side batching of creates. Concurrent calls share one bulk request, which the node writes to disk in one batch.
+ * Each create has its own Idempotency-Key, so any of them can be retried individually.
  */
-export interface Creation {
+export interface CreateRequest {
   /** The task as JSON. */
   readonly text: string;
   readonly idempotencyKey: string;
 }
 
-interface Waiting extends Creation {
+interface PendingCreate extends CreateRequest {
   readonly resolve: (task: Task | null) => void;
   readonly reject: (error: unknown) => void;
 }
 
-interface Item {
+interface BulkItemResult {
   readonly task?: Task;
   readonly error?: Problem;
 }
 
-/** A node takes 1,000 tasks and 2 MiB with one request. In UTF-8, a character has at most three bytes. */
-const PART_TASKS_MAX = 1_000;
-const PART_CHARS_MAX = 640 * 1_024;
-/** Longer tasks travel alone, because other limits hold for them. */
-const GATHERED_CHARS_MAX = 32 * 1_024;
+/** A node accepts 1,000 tasks and 2 MiB per request. A UTF-16 code unit takes at most three bytes in UTF-8. */
+const BATCH_TASKS_MAX = 1_000;
+const BATCH_CHARS_MAX = 640 * 1_024;
+/** Larger tasks are sent individually, because different limits apply to them. */
+const BATCHABLE_TASK_CHARS_MAX = 32 * 1_024;
 
-/** Cuts tasks so that each part fits a request. */
-export function partsOf<Item extends { readonly text: string }>(
+/** Splits tasks into batches that each fit into one request. */
+export function splitIntoBatches<Item extends { readonly text: string }>(
   items: readonly Item[],
-  tasksMax: number = PART_TASKS_MAX,
+  tasksMax: number = BATCH_TASKS_MAX,
 ): readonly (readonly Item[])[] {
-  const parts: Item[][] = [];
+  const batches: Item[][] = [];
   let chars = 0;
   for (const item of items) {
-    const part = parts.at(-1);
+    const batch = batches.at(-1);
     chars += item.text.length;
-    if (part !== undefined && part.length < tasksMax && chars <= PART_CHARS_MAX) part.push(item);
+    if (batch !== undefined && batch.length < tasksMax && chars <= BATCH_CHARS_MAX) batch.push(item);
     else {
-      parts.push([item]);
+      batches.push([item]);
       chars = item.text.length;
     }
   }
-  return parts;
+  return batches;
 }
 
-/** A node writes as many at once. What is more goes with further requests at the same time. */
-const TOGETHER_MAX = 125;
+/** The number of tasks that a node writes in one batch. Any excess is sent in concurrent requests. */
+const CREATE_BATCH_SIZE = 125;
 
-/** Calls a function when the present turn of the event loop is over. Tests that replace timers do not reach this one. */
-const soon: (run: () => void) => unknown = globalThis.setImmediate ?? queueMicrotask;
+/**
+ * Defers a function to the end of the current event loop iteration. The reference is captured here, so fake timers in
+ * tests do not affect it.
+ */
+const defer: (run: () => void) => unknown = globalThis.setImmediate ?? queueMicrotask;
 
-/** Resolves to the task, or to null if it has to be created by a request of its own. */
-export type Gather = (creation: Creation) => Promise<Task | null>;
+/**
+ * Adds a create to the current batch. Resolves to the task, or to null if the caller must send an individual request.
+ */
+export type BatchedCreate = (creation: CreateRequest) => Promise<Task | null>;
 
-export function createGathering(path: string, call: (asked: Call) => Promise<Told>): Gather {
-  let waiting: Waiting[] = [];
+export function createTaskBatcher(
+  path: string,
+  call: (request: ClientRequest) => Promise<JsonResponse>,
+): BatchedCreate {
+  let pending: PendingCreate[] = [];
 
-  function send(): void {
-    const gathered = waiting;
-    waiting = [];
-    for (const part of partsOf(gathered, TOGETHER_MAX)) void sendTogether(part);
+  function flush(): void {
+    const flushed = pending;
+    pending = [];
+    for (const batch of splitIntoBatches(flushed, CREATE_BATCH_SIZE)) void sendBatch(batch);
   }
 
-  async function sendTogether(creations: readonly Waiting[]): Promise<void> {
-    let items: readonly Item[] = [];
+  async function sendBatch(creations: readonly PendingCreate[]): Promise<void> {
+    let items: readonly BulkItemResult[] = [];
     try {
-      if (creations.length > 1) items = await answersTo(creations);
+      if (creations.length > 1) items = await postBulk(creations);
     } catch (error) {
-      // If no node could do it until now, none is asked again. Older nodes refuse such a request, and take single ones.
-      if (!(error instanceof XcronError) || mayTryAgain(error, true)) {
+      // A retryable error means that the retries are exhausted, so all creates fail. Other errors fall back to
+      // individual requests, because older nodes reject this bulk request.
+      if (!(error instanceof XcronError) || isRetryable(error, true)) {
         for (const { reject } of creations) reject(error);
         return;
       }
@@ -79,23 +88,23 @@ export function createGathering(path: string, call: (asked: Call) => Promise<Tol
     for (const [at, { resolve, reject }] of creations.entries()) {
       const { task = null, error } = items[at] ?? {};
       const refusal = error === undefined ? null : new XcronError(error.detail ?? '', error);
-      if (refusal === null || mayTryAgain(refusal, true)) resolve(task);
+      if (refusal === null || isRetryable(refusal, true)) resolve(task);
       else reject(refusal);
     }
   }
 
-  async function answersTo(creations: readonly Waiting[]): Promise<readonly Item[]> {
+  async function postBulk(creations: readonly PendingCreate[]): Promise<readonly BulkItemResult[]> {
     const tasks = creations.map(({ text }) => text).join();
     const keys = JSON.stringify(creations.map(({ idempotencyKey }) => idempotencyKey));
     const text = `{"tasks":[${tasks}],"idempotency_keys":${keys}}`;
-    const { json } = await call({ method: 'POST', path, text, isRepeatable: true });
-    return (json as { readonly items?: readonly Item[] }).items ?? [];
+    const { json } = await call({ method: 'POST', path, text, isIdempotent: true });
+    return (json as { readonly items?: readonly BulkItemResult[] }).items ?? [];
   }
 
   return ({ text, idempotencyKey }) =>
-    text.length > GATHERED_CHARS_MAX
+    text.length > BATCHABLE_TASK_CHARS_MAX
       ? Promise.resolve(null)
       : new Promise((resolve, reject) => {
-          if (waiting.push({ text, idempotencyKey, resolve, reject }) === 1) soon(send);
+          if (pending.push({ text, idempotencyKey, resolve, reject }) === 1) defer(flush);
         });
 }

@@ -1,109 +1,124 @@
 /**
- * Several nodes, of which some may be away. One that is frozen takes connections and says nothing. So after a while the
- * next node is asked as well, and the first answer counts: a node that is only slow can still give it.
+ * Failover between nodes, with hedged requests. A frozen node accepts connections but never responds, so after a delay
+ * the request is also sent to the next node. The first final response wins, and a node that is merely slow can still
+ * supply it.
  */
-export interface Nodes {
+export interface NodePool {
   /**
-   * Asks one node after the other. Resolves to the first answer that counts, or to the last one if none does. `one` never
-   * rejects, and ends early if its signal says so.
+   * Tries the nodes in order. Resolves to the first final result, or to the last result if all are retryable. `attempt`
+   * must never reject, and must end early when its signal aborts.
    */
-  ask<Answer>(one: AskOne<Answer>, isRepeatable: boolean, signal?: AbortSignal): Promise<Answer>;
-  /** Resolves to a node that is not frozen, if there is one, for what cannot move to another node. */
-  awake(signal?: AbortSignal): Promise<string>;
+  request<Outcome>(attempt: NodeAttempt<Outcome>, isIdempotent: boolean, signal?: AbortSignal): Promise<Outcome>;
+  /** Resolves to a responsive node, if there is one. Used for requests that cannot fail over. */
+  findResponsive(signal?: AbortSignal): Promise<string>;
 }
 
-export type AskOne<Answer> = (node: string, signal: AbortSignal) => Promise<Tried<Answer>>;
+export type NodeAttempt<Outcome> = (node: string, signal: AbortSignal) => Promise<AttemptResult<Outcome>>;
 
-export interface Tried<Answer> {
-  readonly answer: Answer;
-  /** Whether another node may be asked for a better one. */
-  readonly goesOn: boolean;
+export interface AttemptResult<Outcome> {
+  readonly result: Outcome;
+  /** Whether the request may be retried on another node. */
+  readonly isRetryable: boolean;
 }
 
-/** The URLs of a list, or of a text with commas between them, without slashes at their ends. */
-export const urlsIn = (given: string | readonly string[]): readonly string[] =>
-  (typeof given === 'string' ? given.split(',') : given).map((one) => one.trim().replace(/\/+$/, ''));
+/** Normalizes an array or a comma-separated string of node URLs, and removes trailing slashes. */
+export const parseNodeUrls = (given: string | readonly string[]): readonly string[] =>
+  (typeof given === 'string' ? given.split(',') : given).map((url) => url.trim().replace(/\/+$/, ''));
 
-/** Requests rarely take so long, and a program can wait so long once. */
-const SILENT_MS = 3_000;
-/** How soon nodes that could not do it are asked again while another one is still silent. */
-const AGAIN_MS = 1_000;
-/** For so long a node that has answered is not taken for a frozen one. */
-const AWAKE_MS = 1_000;
+/**
+ * Delay before a request is hedged to the next node. Requests rarely take this long, and an application can afford one
+ * such wait.
+ */
+const HEDGE_DELAY_MS = 3_000;
+/** Delay before failed nodes are retried while a request to another node is still pending. */
+const RETRY_DELAY_MS = 1_000;
+/** How long after its last response a node is assumed to be responsive. */
+const LIVENESS_TTL_MS = 1_000;
 
-export function createNodes(urls: readonly string[]): Nodes {
-  /** The node that answered last comes first, and those that were silent come last. */
+export function createNodePool(urls: readonly string[]): NodePool {
+  /** The preferred order of the nodes: the last one to respond comes first, and unresponsive ones come last. */
   let order = [...new Set(urls)];
-  let answeredAtMs = Number.NEGATIVE_INFINITY;
+  let lastResponseAtMs = Number.NEGATIVE_INFINITY;
 
-  async function ask<Answer>(one: AskOne<Answer>, isRepeatable: boolean, signal?: AbortSignal): Promise<Answer> {
-    const over = new AbortController();
-    const end = (): void => over.abort(signal?.reason);
-    if (signal?.aborted) end();
-    signal?.addEventListener('abort', end);
-    const left = [...order];
+  async function request<Outcome>(
+    attempt: NodeAttempt<Outcome>,
+    isIdempotent: boolean,
+    signal?: AbortSignal,
+  ): Promise<Outcome> {
+    const controller = new AbortController();
+    const onAbort = (): void => controller.abort(signal?.reason);
+    if (signal?.aborted) onAbort();
+    signal?.addEventListener('abort', onAbort);
+    const untried = [...order];
     const failed: string[] = [];
-    const open = new Map<string, Promise<Tried<Answer> & { readonly node: string }>>();
-    let last: Tried<Answer> | null = null;
+    const inFlight = new Map<string, Promise<AttemptResult<Outcome> & { readonly node: string }>>();
+    let last: AttemptResult<Outcome> | null = null;
     try {
       for (;;) {
-        const next = left.shift();
+        const next = untried.shift();
         if (next !== undefined)
-          open.set(
+          inFlight.set(
             next,
-            one(next, over.signal).then((tried) => ({ ...tried, node: next })),
+            attempt(next, controller.signal).then((settled) => ({ ...settled, node: next })),
           );
-        if (open.size === 0 && last !== null) return last.answer;
-        const patienceMs = !isRepeatable ? null : left.length > 0 ? SILENT_MS : failed.length > 0 ? AGAIN_MS : null;
-        const tried = await firstOf(open.values(), patienceMs);
-        if (tried === null) {
-          if (left.length === 0) left.push(...failed.splice(0));
+        if (inFlight.size === 0 && last !== null) return last.result;
+        const delayMs = !isIdempotent
+          ? null
+          : untried.length > 0
+            ? HEDGE_DELAY_MS
+            : failed.length > 0
+              ? RETRY_DELAY_MS
+              : null;
+        const settled = await raceWithTimeout(inFlight.values(), delayMs);
+        if (settled === null) {
+          if (untried.length === 0) untried.push(...failed.splice(0));
           else if (next !== undefined) order = [...order.filter((node) => node !== next), next];
           continue;
         }
-        open.delete(tried.node);
-        if (!tried.goesOn) {
-          answeredAtMs = performance.now();
-          if (order[0] !== tried.node) order = [tried.node, ...order.filter((node) => node !== tried.node)];
-          return tried.answer;
+        inFlight.delete(settled.node);
+        if (!settled.isRetryable) {
+          lastResponseAtMs = performance.now();
+          if (order[0] !== settled.node) order = [settled.node, ...order.filter((node) => node !== settled.node)];
+          return settled.result;
         }
-        last = tried;
-        failed.push(tried.node);
+        last = settled;
+        failed.push(settled.node);
       }
     } finally {
-      signal?.removeEventListener('abort', end);
-      over.abort();
+      signal?.removeEventListener('abort', onAbort);
+      controller.abort();
     }
   }
 
-  async function awake(signal?: AbortSignal): Promise<string> {
-    if (order.length > 1 && performance.now() - answeredAtMs > AWAKE_MS) await ask(isAwake, true, signal);
+  async function findResponsive(signal?: AbortSignal): Promise<string> {
+    if (order.length > 1 && performance.now() - lastResponseAtMs > LIVENESS_TTL_MS)
+      await request(probeLiveness, true, signal);
     return order[0] ?? '';
   }
 
   return {
-    awake,
-    async ask(one, isRepeatable, signal) {
-      if (!isRepeatable) await awake(signal);
-      return ask(one, isRepeatable, signal);
+    findResponsive,
+    async request(attempt, isIdempotent, signal) {
+      if (!isIdempotent) await findResponsive(signal);
+      return request(attempt, isIdempotent, signal);
     },
   };
 }
 
-const isAwake: AskOne<null> = (node, signal) =>
+const probeLiveness: NodeAttempt<null> = (node, signal) =>
   fetch(`${node}/livez`, { redirect: 'manual', signal })
     .then((response) => response.text())
     .then(
-      () => ({ answer: null, goesOn: false }),
-      () => ({ answer: null, goesOn: true }),
+      () => ({ result: null, isRetryable: false }),
+      () => ({ result: null, isRetryable: true }),
     );
 
-/** Null if none of them is there in time. */
-async function firstOf<T>(open: Iterable<Promise<T>>, withinMs: number | null): Promise<T | null> {
-  if (withinMs === null) return Promise.race(open);
+/** Resolves to the first promise to settle, or to null on timeout. */
+async function raceWithTimeout<T>(inFlight: Iterable<Promise<T>>, timeoutMs: number | null): Promise<T | null> {
+  if (timeoutMs === null) return Promise.race(inFlight);
   let timer: ReturnType<typeof setTimeout> | undefined;
-  const silence = new Promise<null>((resolve) => {
-    timer = setTimeout(resolve, withinMs, null);
+  const timeout = new Promise<null>((resolve) => {
+    timer = setTimeout(resolve, timeoutMs, null);
   });
-  return Promise.race([...open, silence]).finally(() => clearTimeout(timer));
+  return Promise.race([...inFlight, timeout]).finally(() => clearTimeout(timer));
 }

@@ -4,183 +4,193 @@ import { parsedJson } from '../parsed-json.ts';
 import type { AcceptedRun } from './types.ts';
 
 /**
- * Callbacks for a program without an address: it opens connections to the nodes, and they send the callbacks of
- * `xcron://NAME/…` over these. A connection carries one at a time.
+ * Receivers are workers without a public URL. A receiver opens connections to the nodes, which send the callbacks for
+ * `xcron://NAME/…` over them. Each connection carries one callback at a time.
  */
 export interface ReceiveOptions {
-  /** The URLs of the nodes. The connections are spread over them, and move on if a node ends. */
+  /** The URLs of the nodes. Connections are spread across them, and fail over when a node stops. */
   readonly url?: string | readonly string[] | undefined;
-  /** The name in the URL of the tasks. Several programs can share it. */
+  /** The receiver name in the tasks' callback URL. Several processes can share a name. */
   readonly name: string;
   /** A token of the role `receiver` for this name. */
   readonly token?: string | undefined;
   /** The namespace of the tasks. */
   readonly namespace?: string | undefined;
-  /** How many callbacks this program takes at a time. The default is 1. */
+  /** The number of callbacks that this process handles concurrently. The default is 1. */
   readonly atOnce?: number;
   /**
-   * Called when a node cannot be reached, or refuses; `status` is that of its answer. It is tried again all the same. By
-   * default, the message is written to the standard error.
+   * Called when a node is unreachable or rejects the connection; `status` is the HTTP status, if any. The receiver
+   * keeps reconnecting. By default, the message is written to stderr.
    */
   readonly onProblem?: (message: string, status: number | null) => void;
 }
 
-/** A callback, as a handler gets it. */
+/** A callback as it is passed to a handler. */
 export interface ReceivedRun {
-  /** The same for all attempts of one run. Remember it to avoid handling a callback twice. */
+  /** The ID of the run, identical for all its attempts. Use it to deduplicate callbacks. */
   readonly id: string;
   readonly taskId: string;
   /** When the run was due. */
   readonly scheduledAt: Date;
-  /** The time that the schedule names. It is earlier than `scheduledAt` if the task has `jitter`. */
+  /** The time defined by the schedule. It is earlier than `scheduledAt` if the task has `jitter`. */
   readonly plannedAt: Date;
-  /** When the last run that has succeeded was sent, for what is new since. Null if there is none yet. */
+  /** When the last successful run was sent, for incremental processing. Null if no run has succeeded yet. */
   readonly lastSuccessAt: Date | null;
-  /** 1 for the first attempt. */
+  /** The attempt number, starting at 1. */
   readonly attempt: number;
   /** The path and query of the URL, such as `/close`. */
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
-  /** For `report`, if the task has `completion: report`. Otherwise null. */
+  /** The value to pass to the client's `report` if the task has `completion: report`, otherwise null. */
   readonly accepted: AcceptedRun | null;
-  /** The body as it was received, and as JSON. `json` is undefined if it is none. */
+  /** The raw body and its parsed value. `json` is undefined if the body is not JSON. */
   readonly text: string;
   readonly json: unknown;
 }
 
-/** A function that does the work, or an object with `fetch`. If the function throws, the run has failed, and is tried again. */
+/**
+ * A function that handles a run, or an object with a `fetch` method. If the function throws, the attempt fails and is
+ * retried.
+ */
 export type Handler =
   | ((run: ReceivedRun) => unknown)
   | { readonly fetch: (request: Request) => Response | Promise<Response> };
 
 export interface Receiving {
-  /** Resolves when this program is connected for the first time. */
+  /** Resolves when the first connection is established. */
   readonly ready: Promise<void>;
-  /** Takes nothing new, and resolves when everything that was begun has been answered. */
+  /** Graceful shutdown: accepts no new callbacks, and resolves when all in-flight callbacks have completed. */
   stop(): Promise<void>;
 }
 
 const DEFAULT_URL = 'http://127.0.0.1:8000';
-const AGAIN_MS = 250;
-const AGAIN_MS_MAX = 2_000;
-/** A node waits only so long for a sign of life, and so do proxies on the way. */
-const AT_WORK_EVERY_MS = 10_000;
-/** A node asks more often whether this program is there. If it does not, the network is gone, as after a laptop has slept. */
-const SILENT_MS_MAX = 60_000;
-/** An answer that says that the callback was not begun. Another program gets it at once. */
-const NOT_BEGUN = 'HTTP/1.1 503 Leaving\r\nxcron-begun: no\r\nconnection: close\r\ncontent-length: 0\r\n\r\n';
-/** So long a connection stays after its program has left, in case that a callback is on its way. */
-const LEFT_MS = 1_000;
+const RECONNECT_BACKOFF_MS = 250;
+const RECONNECT_BACKOFF_MS_MAX = 2_000;
+/** Interval of `102 Processing` responses during a callback. Nodes and proxies time out without them. */
+const PROCESSING_INTERVAL_MS = 10_000;
+/**
+ * Idle timeout of a connection. Nodes ping more often than this, so silence means that the network is gone, for example
+ * after a laptop has slept.
+ */
+const IDLE_TIMEOUT_MS = 60_000;
+/** The response that signals that a callback was not started. The node immediately sends it to another receiver. */
+const NOT_STARTED_RESPONSE =
+  'HTTP/1.1 503 Leaving\r\nxcron-begun: no\r\nconnection: close\r\ncontent-length: 0\r\n\r\n';
+/** How long a connection stays open after shutdown, in case a callback is already in transit. */
+const LINGER_MS = 1_000;
 
 export function receive(options: ReceiveOptions, handler: Handler): Receiving;
 /**
- * `listener` is one of `node:http`, such as an Express app. It has a signature of its own, because TypeScript would not know
- * the type of `run` in a function that may be either.
+ * Overload for a `node:http` listener, such as an Express app. It is a separate signature because TypeScript could not
+ * infer the type of `run` from a union of both function types.
  */
 export function receive(options: ReceiveOptions, listener: RequestListener): Receiving;
 export function receive(options: ReceiveOptions, handler: Handler | RequestListener): Receiving {
   const { name, token, namespace, atOnce = 1, onProblem = (message) => console.error(message) } = options;
   const { url = DEFAULT_URL } = options;
   const nodes = (typeof url === 'string' ? url.split(',') : url).map((one) => one.trim().replace(/\/+$/, ''));
-  const within = namespace === undefined ? '' : `namespaces/${encodeURIComponent(namespace)}/`;
-  const path = `/v1/${within}receivers/${encodeURIComponent(name)}`;
+  const namespacePath = namespace === undefined ? '' : `namespaces/${encodeURIComponent(namespace)}/`;
+  const path = `/v1/${namespacePath}receivers/${encodeURIComponent(name)}`;
   let isStopping = false;
-  let isReady = (): void => {};
+  let markReady = (): void => {};
   const ready = new Promise<void>((resolve) => {
-    isReady = resolve;
+    markReady = resolve;
   });
-  const waiting = new Set<() => void>();
-  let toldProblem = '';
+  const sleepers = new Set<() => void>();
+  let lastReportedError = '';
 
-  const answering = answerCallbacks(handler);
+  const callbackServer = createCallbackServer(handler);
 
-  /** Keeps one place open for as long as the program runs. `at` is the node that it begins with. */
-  async function keepPlace(at: number): Promise<void> {
-    let pauseMs = AGAIN_MS;
-    for (let tries = at; !isStopping; tries += 1) {
-      const node = nodes[tries % nodes.length] ?? DEFAULT_URL;
-      const opened = await open(`${node}${path}`, token);
+  /**
+   * Keeps one connection open until the receiver stops, and reconnects with backoff. `at` is the index of the first
+   * node to try.
+   */
+  async function maintainConnection(at: number): Promise<void> {
+    let backoffMs = RECONNECT_BACKOFF_MS;
+    for (let attempt = at; !isStopping; attempt += 1) {
+      const node = nodes[attempt % nodes.length] ?? DEFAULT_URL;
+      const opened = await openConnection(`${node}${path}`, token);
       if ('problem' in opened) {
         const { problem, status } = opened;
-        if (problem !== toldProblem) onProblem(`xcron: ${node}: ${problem}`, status);
-        toldProblem = problem;
-        // All nodes are tried before there is a pause.
-        if ((tries - at + 1) % nodes.length !== 0) continue;
-        await pause(pauseMs);
-        pauseMs = Math.min(2 * pauseMs, AGAIN_MS_MAX);
+        if (problem !== lastReportedError) onProblem(`xcron: ${node}: ${problem}`, status);
+        lastReportedError = problem;
+        // Try every node before backing off.
+        if ((attempt - at + 1) % nodes.length !== 0) continue;
+        await sleep(backoffMs);
+        backoffMs = Math.min(2 * backoffMs, RECONNECT_BACKOFF_MS_MAX);
         continue;
       }
-      toldProblem = '';
-      pauseMs = AGAIN_MS;
-      isReady();
-      await (await answering).serve(opened);
+      lastReportedError = '';
+      backoffMs = RECONNECT_BACKOFF_MS;
+      markReady();
+      await (await callbackServer).serve(opened);
     }
   }
 
-  /** A stop ends it early. */
-  function pause(ms: number): Promise<void> {
+  /** Sleeps for `ms`, or until the receiver stops. */
+  function sleep(ms: number): Promise<void> {
     return new Promise((resolve) => {
       const done = (): void => {
         clearTimeout(timer);
-        waiting.delete(done);
+        sleepers.delete(done);
         resolve();
       };
       const timer = setTimeout(done, ms);
-      waiting.add(done);
+      sleepers.add(done);
     });
   }
 
-  const places = Array.from({ length: atOnce }, (_, at) => keepPlace(at));
+  const slots = Array.from({ length: atOnce }, (_, at) => maintainConnection(at));
   return {
     ready,
     async stop() {
       isStopping = true;
-      for (const done of [...waiting]) done();
-      (await answering).leave();
-      await Promise.all(places);
+      for (const done of [...sleepers]) done();
+      (await callbackServer).drain();
+      await Promise.all(slots);
     },
   };
 }
 
-interface Answering {
-  /** Resolves when the connection has ended. */
+interface CallbackServer {
+  /** Serves callbacks on a connection, and resolves when the connection closes. */
   serve(connection: Duplex): Promise<void>;
-  /** Ends each connection as soon as its callback is answered, and takes nothing new. */
-  leave(): void;
+  /** Accepts no new callbacks, and closes each connection once its in-flight callback has completed. */
+  drain(): void;
 }
 
-/** Answers requests on connections that were opened by this side. */
-export async function answerCallbacks(handler: Handler | RequestListener): Promise<Answering> {
+/** Creates an HTTP server that handles requests on connections that this process opened. */
+export async function createCallbackServer(handler: Handler | RequestListener): Promise<CallbackServer> {
   const { createServer } = await import('node:http');
-  const listener = listenerOf(handler);
+  const listener = toRequestListener(handler);
   const busy = new Map<Duplex, boolean>();
-  const left = new WeakSet<Duplex>();
-  let isLeaving = false;
+  const drained = new WeakSet<Duplex>();
+  let isDraining = false;
   const server = createServer({ keepAliveTimeout: 0, headersTimeout: 0, requestTimeout: 0 }, (request, response) => {
     const { socket } = request;
-    // The node knows already that this one was not begun.
-    if (left.has(socket)) return;
+    // The node has already received the response that says that this callback was not started.
+    if (drained.has(socket)) return;
     if (request.method === 'OPTIONS' && request.url === '*') {
       response.writeHead(204).end();
       return;
     }
     busy.set(socket, true);
-    const atWork = setInterval(() => {
+    const processingTimer = setInterval(() => {
       if (!response.headersSent) response.writeProcessing();
-    }, AT_WORK_EVERY_MS);
+    }, PROCESSING_INTERVAL_MS);
     response.once('close', () => {
-      clearInterval(atWork);
+      clearInterval(processingTimer);
       busy.set(socket, false);
-      if (isLeaving) leave(socket);
+      if (isDraining) drain(socket);
     });
     listener(request, response);
   });
 
-  function leave(connection: Duplex): void {
+  function drain(connection: Duplex): void {
     if (busy.get(connection) !== false) return;
-    left.add(connection);
-    connection.end(NOT_BEGUN);
-    setTimeout(() => connection.destroy(), LEFT_MS).unref();
+    drained.add(connection);
+    connection.end(NOT_STARTED_RESPONSE);
+    setTimeout(() => connection.destroy(), LINGER_MS).unref();
   }
 
   return {
@@ -193,25 +203,25 @@ export async function answerCallbacks(handler: Handler | RequestListener): Promi
         });
         connection.on('error', () => connection.destroy());
         server.emit('connection', connection);
-        if (isLeaving) leave(connection);
+        if (isDraining) drain(connection);
       }),
-    leave() {
-      isLeaving = true;
-      for (const connection of busy.keys()) leave(connection);
+    drain() {
+      isDraining = true;
+      for (const connection of busy.keys()) drain(connection);
     },
   };
 }
 
-interface NotOpened {
+interface ConnectFailure {
   readonly problem: string;
-  /** Null if there was no answer. */
+  /** The HTTP status, or null if there was no response. */
   readonly status: number | null;
 }
 
-async function open(url: string, token: string | undefined): Promise<Duplex | NotOpened> {
+async function openConnection(url: string, token: string | undefined): Promise<Duplex | ConnectFailure> {
   const { request } = await (url.startsWith('https:') ? import('node:https') : import('node:http'));
-  return new Promise<Duplex | NotOpened>((resolve, reject) => {
-    const asked = request(url, {
+  return new Promise<Duplex | ConnectFailure>((resolve, reject) => {
+    const upgradeRequest = request(url, {
       method: 'POST',
       agent: false,
       headers: {
@@ -221,26 +231,26 @@ async function open(url: string, token: string | undefined): Promise<Duplex | No
         ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
       },
     });
-    asked.once('error', reject);
-    asked.once('response', (answer: IncomingMessage) => {
+    upgradeRequest.once('error', reject);
+    upgradeRequest.once('response', (response: IncomingMessage) => {
       let text = '';
-      answer.setEncoding('utf8').on('data', (part: string) => {
-        text += part;
+      response.setEncoding('utf8').on('data', (chunk: string) => {
+        text += chunk;
       });
-      const { statusCode: status = 0 } = answer;
-      answer.once('close', () => resolve({ problem: `${status} ${detailIn(text)}`, status }));
+      const { statusCode: status = 0 } = response;
+      response.once('close', () => resolve({ problem: `${status} ${parseErrorDetail(text)}`, status }));
     });
-    asked.once('upgrade', (_answer, socket, head) => {
-      socket.setTimeout(SILENT_MS_MAX, () => socket.destroy());
-      // The first question of the node may have come together with its answer.
+    upgradeRequest.once('upgrade', (_response, socket, head) => {
+      socket.setTimeout(IDLE_TIMEOUT_MS, () => socket.destroy());
+      // The node's first request may have arrived together with the upgrade response.
       if (head.length > 0) socket.unshift(head);
       resolve(socket);
     });
-    asked.end();
+    upgradeRequest.end();
   }).catch(({ message, code }: NodeJS.ErrnoException) => ({ problem: message || `${code}`, status: null }));
 }
 
-function detailIn(text: string): string {
+function parseErrorDetail(text: string): string {
   try {
     return (JSON.parse(text) as { readonly detail?: string }).detail ?? text;
   } catch {
@@ -248,36 +258,36 @@ function detailIn(text: string): string {
   }
 }
 
-function listenerOf(handler: Handler | RequestListener): RequestListener {
-  if (typeof handler === 'object') return (request, response) => void answerWith(request, response, handler.fetch);
-  // A listener has the response as its second parameter, and a function that does the work has only the run.
+function toRequestListener(handler: Handler | RequestListener): RequestListener {
+  if (typeof handler === 'object') return (request, response) => void respondWith(request, response, handler.fetch);
+  // A listener takes (request, response), whereas a run handler takes only the run.
   if (handler.length > 1) return handler as RequestListener;
   const work = handler as (run: ReceivedRun) => unknown;
   return (request, response) =>
-    void answerWith(request, response, async (received) => {
-      await work(await runOf(received));
+    void respondWith(request, response, async (received) => {
+      await work(await toReceivedRun(received));
       return new Response(null, { status: 204 });
     });
 }
 
-async function answerWith(
+async function respondWith(
   request: IncomingMessage,
   response: ServerResponse,
-  answer: (request: Request) => Response | Promise<Response>,
+  handle: (request: Request) => Response | Promise<Response>,
 ): Promise<void> {
   try {
-    const parts: Buffer[] = [];
-    for await (const part of request) parts.push(part as Buffer);
+    const chunks: Buffer[] = [];
+    for await (const chunk of request) chunks.push(chunk as Buffer);
     const { method = 'POST', url = '/', headers } = request;
     const hasBody = method !== 'GET' && method !== 'HEAD';
     const received = new Request(new URL(url, `http://${headers.host}`), {
       method,
       headers: headers as Record<string, string>,
-      ...(hasBody ? { body: Buffer.concat(parts) } : {}),
+      ...(hasBody ? { body: Buffer.concat(chunks) } : {}),
     });
-    const answered = await answer(received);
-    const body = Buffer.from(await answered.arrayBuffer());
-    response.writeHead(answered.status, { ...Object.fromEntries(answered.headers), 'content-length': body.length });
+    const result = await handle(received);
+    const body = Buffer.from(await result.arrayBuffer());
+    response.writeHead(result.status, { ...Object.fromEntries(result.headers), 'content-length': body.length });
     response.end(body);
   } catch (error) {
     const text = error instanceof Error ? error.message : String(error);
@@ -286,7 +296,7 @@ async function answerWith(
   }
 }
 
-async function runOf(request: Request): Promise<ReceivedRun> {
+async function toReceivedRun(request: Request): Promise<ReceivedRun> {
   const { headers, url } = request;
   const text = await request.text();
   const { pathname, search } = new URL(url);
@@ -298,7 +308,7 @@ async function runOf(request: Request): Promise<ReceivedRun> {
     id,
     taskId: headers.get('xcron-task-id') ?? '',
     scheduledAt: new Date(scheduledAt),
-    // Older nodes do not send it.
+    // Older nodes do not send `xcron-planned-at`.
     plannedAt: new Date(headers.get('xcron-planned-at') ?? scheduledAt),
     lastSuccessAt: lastSuccess === null ? null : new Date(lastSuccess),
     attempt: Number(headers.get('xcron-attempt') ?? 1),

@@ -3,10 +3,10 @@ import type { CreateMovableClock, StartNode } from './types.ts';
 
 export type * from './types.ts';
 
-/** The code of the node is loaded only when one is started. */
+/** Starts an embedded node. The node's code is loaded lazily, on the first call. */
 export const startNode: StartNode = async (options = {}) => {
-  const { runInside } = await import('./run-inside.ts');
-  return runInside(options);
+  const { runEmbeddedNode } = await import('./run-inside.ts');
+  return runEmbeddedNode(options);
 };
 
 export const movableClock: CreateMovableClock = createMovableClock;

@@ -4,31 +4,31 @@ import { parseRfc3339 } from '../http/requests/task-draft.ts';
 import { CLOCK_MS_MAX, CLOCK_MS_MIN } from '../node/limits.ts';
 import type { MovableClock } from './types.ts';
 
-/** The part of a node that its clock uses. */
-export interface Moved {
+/** The part of a node that a movable clock drives. */
+export interface ClockDrivenNode {
   /**
-   * Resolves when everything that is due now was sent and answered. Returns when something is due next, or null if that
-   * is after `untilMs`.
+   * Resolves when every callback that is due now has been sent and has completed. The result is the next due time, or
+   * null if that is after `untilMs`.
    */
   waitUntilIdle(untilMs: number): Promise<number | null>;
 }
 
-interface Inside {
+interface MovableClockInternals {
   readonly clock: Clock;
-  readonly nodes: Set<Moved>;
+  readonly nodes: Set<ClockDrivenNode>;
 }
 
-const INSIDE = new WeakMap<MovableClock, Inside>();
+const INTERNALS = new WeakMap<MovableClock, MovableClockInternals>();
 
-/** Returns undefined for an object that `movableClock` has not made. */
-export const insideOf = (clock: MovableClock): Inside | undefined => INSIDE.get(clock);
+/** Returns the internals of a clock, or undefined if `movableClock` did not create the object. */
+export const getClockInternals = (clock: MovableClock): MovableClockInternals | undefined => INTERNALS.get(clock);
 
-const RANGE = `from ${new Date(CLOCK_MS_MIN).toISOString()} to ${new Date(CLOCK_MS_MAX).toISOString()}`;
+const RANGE_DESCRIPTION = `from ${new Date(CLOCK_MS_MIN).toISOString()} to ${new Date(CLOCK_MS_MAX).toISOString()}`;
 
 export function createMovableClock(start: string | Date = new Date()): MovableClock {
-  const startMs = instantOf(start);
+  const startMs = parseInstant(start);
   if (startMs === null || startMs < CLOCK_MS_MIN || startMs > CLOCK_MS_MAX)
-    throw new TypeError(`a clock can begin at any instant ${RANGE}, such as '2027-01-01T00:00:00Z'`);
+    throw new TypeError(`a clock can begin at any instant ${RANGE_DESCRIPTION}, such as '2027-01-01T00:00:00Z'`);
   let nowMs = startMs;
   const moveTo = (ms: number): void => {
     nowMs = Math.max(nowMs, ms);
@@ -36,11 +36,11 @@ export function createMovableClock(start: string | Date = new Date()): MovableCl
   const clock: Clock = {
     ...systemClock,
     nowMs: () => nowMs,
-    // Leases and rates go on in real time, and are moved as well.
+    // Leases and rate limits advance with real time, and also when the clock is moved.
     monotonicMs: () => systemClock.monotonicMs() + nowMs - startMs,
   };
-  const nodes = new Set<Moved>();
-  let moving: Promise<void> = Promise.resolve();
+  const nodes = new Set<ClockDrivenNode>();
+  let pendingAdvance: Promise<void> = Promise.resolve();
 
   async function advanceTo(untilMs: number): Promise<void> {
     for (;;) {
@@ -54,30 +54,30 @@ export function createMovableClock(start: string | Date = new Date()): MovableCl
   const movable: MovableClock = {
     now: () => new Date(nowMs),
     advance(by) {
-      // One after the other, so that two calls of an hour each are two hours.
-      const moved = moving.then(() => advanceTo(targetOf(by, nowMs)));
-      moving = moved.catch(() => {});
-      return moved;
+      // Calls are serialized, so that two concurrent advances of one hour add up to two hours.
+      const advanced = pendingAdvance.then(() => advanceTo(resolveTargetMs(by, nowMs)));
+      pendingAdvance = advanced.catch(() => {});
+      return advanced;
     },
   };
-  INSIDE.set(movable, { clock, nodes });
+  INTERNALS.set(movable, { clock, nodes });
   return movable;
 }
 
-function targetOf(by: string | Date, nowMs: number): number {
+function resolveTargetMs(by: string | Date, nowMs: number): number {
   const durationMs = typeof by === 'string' ? parseDuration(by) : null;
-  const untilMs = durationMs === null ? instantOf(by) : nowMs + durationMs;
+  const untilMs = durationMs === null ? parseInstant(by) : nowMs + durationMs;
   if (untilMs === null)
     throw new TypeError(
       `a clock is moved by a duration such as '90s', '5m' or '36h', or to an instant; not by '${by}'`,
     );
   if (untilMs < nowMs)
     throw new RangeError(`this clock only moves forward, and it is ${new Date(nowMs).toISOString()}`);
-  if (untilMs > CLOCK_MS_MAX) throw new RangeError(`a clock can show any instant ${RANGE}`);
+  if (untilMs > CLOCK_MS_MAX) throw new RangeError(`a clock can show any instant ${RANGE_DESCRIPTION}`);
   return untilMs;
 }
 
-function instantOf(instant: string | Date): number | null {
+function parseInstant(instant: string | Date): number | null {
   const ms = typeof instant === 'string' ? parseRfc3339(instant) : instant.getTime();
   return ms === null || Number.isNaN(ms) ? null : ms;
 }

@@ -20,54 +20,55 @@ import { type Certificate, readCertificate } from '../http/connections/certifica
 import { RECEIVER_NAME } from '../http/connections/receiving.ts';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../http/namespaces.ts';
 import { secretEnvVarOf } from '../node/sending/callback-guard.ts';
-import { insideOf } from './movable-clock.ts';
+import { getClockInternals } from './movable-clock.ts';
 import type { NodeOptions } from './types.ts';
 
-export interface NodeSettings {
+export interface EmbeddedNodeSettings {
   readonly values: SettingValues;
   readonly peering: PeeringSettings | null;
   readonly certificate: Certificate | null;
-  /** How long to wait for a data directory that is in use. */
+  /** How long to wait for a data directory that another process has locked. */
   readonly waitMs: number;
-  /** The secrets of tasks, as if they were variables of the environment. */
+  /** The task secrets, in the form of environment variables. */
   readonly secrets: Readonly<Record<string, string>>;
 }
 
-/** Options that are settings of a node under shorter names. */
-const SHORT = {
+/** Options that are aliases of node settings. */
+const SETTING_ALIASES = {
   dataDir: 'dataDir',
   port: 'httpPort',
   host: 'httpHost',
   token: 'apiToken',
   timezone: 'defaultTimezone',
 } as const;
-const OPTIONS = [
-  ...Object.keys(SHORT),
+const OPTION_NAMES = [
+  ...Object.keys(SETTING_ALIASES),
   ...['waitForDataDir', 'namespace', 'secrets', 'receivers', 'clock', 'settings', 'log', 'onFailed'],
 ];
 
 /**
- * Checks the options as `xcron serve` checks its own. The environment of the program and an `xcron.toml` in its working
- * directory are for `xcron serve`, so they have no effect here.
+ * Validates the options in the same way as `xcron serve`. The host program's environment and any `xcron.toml` in its
+ * working directory are ignored, because they are meant for `xcron serve`.
  */
-export function settingsOf(options: NodeOptions): NodeSettings {
+export function resolveEmbeddedSettings(options: NodeOptions): EmbeddedNodeSettings {
   const given: [name: string, value: unknown][] = Object.entries(options).filter(([, value]) => value !== undefined);
   const problems = given.flatMap(([name]) =>
-    OPTIONS.includes(name) ? [] : [`there is no option ${name}${didYouMean(name, OPTIONS)}`],
+    OPTION_NAMES.includes(name) ? [] : [`there is no option ${name}${didYouMean(name, OPTION_NAMES)}`],
   );
   const variables: Record<string, string> = {};
-  const set = (name: SettingName, said: string, value: unknown): void => {
+  const set = (name: SettingName, optionName: string, value: unknown): void => {
     const text = Array.isArray(value) ? value.join(',') : String(value);
-    if (text === '') problems.push(`${said} is empty; leave it out for its default`);
+    if (text === '') problems.push(`${optionName} is empty; leave it out for its default`);
     variables[envVariableOf(name)] = text;
   };
   set('httpPort', 'port', 0);
   set('logLevel', 'log', options.log === undefined ? 'warn' : 'info');
-  for (const [name, value] of given) if (name in SHORT) set(SHORT[name as keyof typeof SHORT], name, value);
+  for (const [name, value] of given)
+    if (name in SETTING_ALIASES) set(SETTING_ALIASES[name as keyof typeof SETTING_ALIASES], name, value);
   const keys = new Map(SETTING_NAMES.map((name) => [tomlKeyOf(name), name]));
   for (const [key, value] of Object.entries(options.settings ?? {})) {
     const name = keys.get(key);
-    const option = Object.entries(SHORT).find(([, short]) => short === name)?.[0];
+    const option = Object.entries(SETTING_ALIASES).find(([, aliased]) => aliased === name)?.[0];
     if (name === undefined) problems.push(`there is no setting ${key}${didYouMean(key, [...keys.keys()])}`);
     else if (option !== undefined) problems.push(`${key} is an option of its own: ${option}`);
     else set(name, key, value);
@@ -93,7 +94,7 @@ export function settingsOf(options: NodeOptions): NodeSettings {
   const files = loaded.ok ? certificateFilesOf(loaded.values) : null;
   const certificate = files === null ? null : readCertificate(files);
   if (certificate?.ok === false) problems.push(`the certificate for HTTPS cannot be used: ${certificate.error}`);
-  if (options.clock !== undefined && insideOf(options.clock) === undefined)
+  if (options.clock !== undefined && getClockInternals(options.clock) === undefined)
     problems.push('clock must come from movableClock()');
   if (options.clock !== undefined && peering?.ok === true && peering.value !== null)
     problems.push('a movable clock works for single nodes only: leave out clock or nats_url');

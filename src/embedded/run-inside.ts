@@ -11,21 +11,22 @@ import { readPackageManifest } from '../cli/version.ts';
 import { connect, XcronError } from '../client/client.ts';
 import type { SchedulerNode } from '../node/api.ts';
 import { createTempDir } from '../node/maintenance.ts';
-import { insideOf } from './movable-clock.ts';
-import { type NodeSettings, settingsOf } from './node-settings.ts';
-import { receiveInside } from './receiving-inside.ts';
+import { getClockInternals } from './movable-clock.ts';
+import { type EmbeddedNodeSettings, resolveEmbeddedSettings } from './node-settings.ts';
+import { connectInProcessReceivers } from './receiving-inside.ts';
 import type { EmbeddedNode, LogEntry, NodeOptions } from './types.ts';
 
 /**
- * Runs a node in the process of somebody else: it handles no signals, never ends the process, writes nothing to stdout,
- * and leaves nothing open when it has stopped.
+ * Runs a node inside a host program. The node installs no signal handlers, never exits the process, writes nothing to
+ * stdout, and leaves no handles open after it has stopped.
  */
-export async function runInside(options: NodeOptions, lookEveryMs?: number): Promise<EmbeddedNode> {
-  const settings = settingsOf(options);
-  if (options.dataDir !== undefined) return runOn(resolve(options.dataDir), settings, options, lookEveryMs);
+export async function runEmbeddedNode(options: NodeOptions, diskPollIntervalMs?: number): Promise<EmbeddedNode> {
+  const settings = resolveEmbeddedSettings(options);
+  if (options.dataDir !== undefined)
+    return runInDirectory(resolve(options.dataDir), settings, options, diskPollIntervalMs);
   const folder = createTempDir(join(tmpdir(), 'xcron-embedded-'));
   try {
-    const node = await runOn(folder.path, settings, options);
+    const node = await runInDirectory(folder.path, settings, options);
     let stopped: Promise<void> | null = null;
     const stop = (): Promise<void> => {
       stopped ??= node.stop().finally(folder.remove);
@@ -38,32 +39,32 @@ export async function runInside(options: NodeOptions, lookEveryMs?: number): Pro
   }
 }
 
-async function runOn(
+async function runInDirectory(
   dataDir: string,
-  settings: NodeSettings,
+  settings: EmbeddedNodeSettings,
   options: NodeOptions,
-  lookEveryMs?: number,
+  diskPollIntervalMs?: number,
 ): Promise<EmbeddedNode> {
   const values = { ...settings.values, dataDir };
-  const log = logOf(options, settings);
-  const inside = options.clock === undefined ? undefined : insideOf(options.clock);
-  let assembled: ComposedNode | null = null;
+  const log = createEmbeddedLogger(options, settings);
+  const clockInternals = options.clock === undefined ? undefined : getClockInternals(options.clock);
+  let current: ComposedNode | null = null;
   let stopping: Promise<void> | null = null;
-  /** The latest start. It never rejects. */
+  /** The most recent start or restart. This promise never rejects. */
   let starting: Promise<unknown> = Promise.resolve();
   const closing = new AbortController();
   const stop = (): Promise<void> => {
     closing.abort(new XcronError('this node was stopped, and its client with it', { code: 'node_stopped' }));
-    if (assembled !== null) inside?.nodes.delete(assembled.node);
-    stopping ??= starting.then(() => assembled?.stop());
+    if (current !== null) clockInternals?.nodes.delete(current.node);
+    stopping ??= starting.then(() => current?.stop());
     return stopping;
   };
   let failure: Error | null = null;
-  const broken = (error: Error): void => {
+  const onInvariantViolation = (error: Error): void => {
     if (failure !== null) return;
     failure = error;
     log.error({ error: error.message, stack: error.stack ?? '' }, 'this node noticed a bug in itself and stops');
-    // The code that has found it must end first.
+    // Defer the stop until the code that detected the bug has returned.
     setImmediate(() => {
       void stop().finally(() => options.onFailed?.(error));
     });
@@ -76,94 +77,96 @@ async function runOn(
       log,
       manifest: readPackageManifest(),
       environment: settings.secrets,
-      onInvariantViolation: broken,
+      onInvariantViolation,
       restartHooks: {
         onDiskFull: (mayRestart) =>
-          void waitForDiskSpace(dataDir, log, mayRestart, lookEveryMs).then((restarts) => restarts && startAnew()),
-        onFenced: startAnew,
+          void waitForDiskSpace(dataDir, log, mayRestart, diskPollIntervalMs).then(
+            (shouldRestart) => shouldRestart && restart(),
+          ),
+        onFenced: restart,
       },
-      ...(inside === undefined ? {} : { clock: inside.clock }),
+      ...(clockInternals === undefined ? {} : { clock: clockInternals.clock }),
     });
     if (!opened.ok) throw new Error(describeListenError(opened.error, values.httpHost, httpPort));
-    await receiveInside(opened.value.receivers, options.receivers ?? {}, options.namespace);
+    await connectInProcessReceivers(opened.value.receivers, options.receivers ?? {}, options.namespace);
     return opened.value;
   };
-  /** The program keeps its client, so the node has to come back at the same port. */
-  const startAnew = (): void => {
+  /** Restarts the node on the same port, because the host program keeps using its client. */
+  const restart = (): void => {
     starting = starting
       .then(async () => {
-        const before = assembled;
-        if (before === null || stopping !== null) return;
-        inside?.nodes.delete(before.node);
-        await before.stop();
-        assembled = await open(before.bound.port);
-        // The program may have stopped the node meanwhile.
-        if (stopping === null) inside?.nodes.add(assembled.node);
+        const previous = current;
+        if (previous === null || stopping !== null) return;
+        clockInternals?.nodes.delete(previous.node);
+        await previous.stop();
+        current = await open(previous.bound.port);
+        // The host program may have stopped the node in the meantime.
+        if (stopping === null) clockInternals?.nodes.add(current.node);
       })
       .catch((error) => {
         failure ??= error instanceof Error ? error : new Error(String(error));
         log.error({ error: String(error) }, 'the node could not start again');
       });
   };
-  /** The node may have started anew since the first time. */
-  const latest = (): SchedulerNode | undefined => assembled?.node;
-  const first = whenFree(() => open(values.httpPort), settings.waitMs, log).then((opened) => {
-    assembled = opened;
+  /** Returns the current node, which is a new instance after a restart. */
+  const currentNode = (): SchedulerNode | undefined => current?.node;
+  const first = retryWhileLocked(() => open(values.httpPort), settings.waitMs, log).then((opened) => {
+    current = opened;
     return opened;
   });
   starting = first.catch(() => undefined);
   const { node, bound } = await first.catch((error: unknown) => {
-    const trouble = diagnoseStorageError(error, dataDir);
-    if (trouble === null) throw error;
-    const remedy = trouble.remedy.replace(/--data-dir(?=\.)/, 'dataDir');
-    throw new Error(`${trouble.message}. ${remedy}`, { cause: error });
+    const diagnosis = diagnoseStorageError(error, dataDir);
+    if (diagnosis === null) throw error;
+    const remedy = diagnosis.remedy.replace(/--data-dir(?=\.)/, 'dataDir');
+    throw new Error(`${diagnosis.message}. ${remedy}`, { cause: error });
   });
   for (;;) {
-    const { ready, state, reason } = (latest() ?? node).health();
+    const { ready, state, reason } = (currentNode() ?? node).health();
     if (failure !== null || state === 'storageFailed' || state === 'halted') {
       await stop();
       throw failure ?? new Error(reason ?? state);
     }
-    // A member of a cluster may have to wait for others, which the same program starts next.
+    // Do not wait for a cluster member to be ready: it may need peers that the same program starts next.
     if (ready || settings.peering !== null) break;
-    await pause(READY_LOOK_MS);
+    await pause(READY_POLL_INTERVAL_MS);
   }
-  inside?.nodes.add(latest() ?? node);
+  clockInternals?.nodes.add(currentNode() ?? node);
   const url = `${localClientUrl(bound, certificateFilesOf(values) !== null)}${values.httpBasePath}`;
   const { namespace } = options;
   const token = values.apiToken ?? undefined;
   return { url, client: connect({ url, token, namespace, closing: closing.signal }), stop };
 }
 
-const READY_LOOK_MS = 2;
-const FREE_LOOK_MS = 100;
+const READY_POLL_INTERVAL_MS = 2;
+const LOCK_POLL_INTERVAL_MS = 100;
 
-/** Tries again while another process uses the data directory. */
-async function whenFree<T>(open: () => Promise<T>, waitMs: number, log: Logger): Promise<T> {
+/** Retries `open` for up to `waitMs` while another process holds the lock on the data directory. */
+async function retryWhileLocked<T>(open: () => Promise<T>, waitMs: number, log: Logger): Promise<T> {
   const untilMs = performance.now() + waitMs;
-  for (let tries = 0; ; tries += 1) {
+  for (let attempt = 0; ; attempt += 1) {
     try {
       return await open();
     } catch (error) {
       const isInUse = error instanceof Error && 'code' in error && error.code === 'locked';
       if (!isInUse || performance.now() >= untilMs) throw error;
-      if (tries === 0) log.info({}, 'another process uses the data directory: waiting until it has ended');
-      await pause(FREE_LOOK_MS);
+      if (attempt === 0) log.info({}, 'another process uses the data directory: waiting until it has ended');
+      await pause(LOCK_POLL_INTERVAL_MS);
     }
   }
 }
 
-function logOf({ log }: NodeOptions, { values }: NodeSettings): Logger {
+function createEmbeddedLogger({ log }: NodeOptions, { values }: EmbeddedNodeSettings): Logger {
   const write = (line: string): void => {
     if (log === undefined) process.stderr.write(`xcron: ${prettyPrintLogLine(line)}\n`);
-    else log(entryOf(line));
+    else log(parseLogEntry(line));
   };
   const timestamp = (): string => `,"time":"${new Date().toISOString()}"`;
   const formatters = { level: (level: string) => ({ level }) };
   return pino({ level: values.logLevel, base: null, timestamp, formatters }, { write });
 }
 
-function entryOf(line: string): LogEntry {
+function parseLogEntry(line: string): LogEntry {
   const { level, msg, time: _, ...details } = JSON.parse(line);
   return { level, message: String(msg ?? ''), details };
 }

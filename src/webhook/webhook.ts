@@ -2,22 +2,22 @@ import { createHmac, timingSafeEqual } from 'node:crypto';
 import { parsedJson } from '../parsed-json.ts';
 
 /**
- * For the targets of callbacks: `import { verifyCallback } from 'xcron/webhook'` checks that a request comes from
- * xcron, and reads it.
+ * Signature verification for callback targets: `import { verifyCallback } from 'xcron/webhook'` verifies that a request
+ * comes from xcron, and parses it.
  */
 export interface ReceivedCallback {
-  /** The same for all attempts of one run. Remember it to avoid handling a callback twice. */
+  /** The ID of the run, identical for all its attempts. Use it to deduplicate callbacks. */
   readonly id: string;
   readonly taskId: string;
   /** When the run was due. */
   readonly scheduledAt: Date;
-  /** The time that the schedule names. It is earlier than `scheduledAt` if the task has `jitter`. */
+  /** The time defined by the schedule. It is earlier than `scheduledAt` if the task has `jitter`. */
   readonly plannedAt: Date;
-  /** When the last run that has succeeded was sent, for what is new since. Null if there is none yet. */
+  /** When the last successful run was sent, for incremental processing. Null if no run has succeeded yet. */
   readonly lastSuccessAt: Date | null;
-  /** 1 for the first attempt. */
+  /** The attempt number, starting at 1. */
   readonly attempt: number;
-  /** For `report` of the client, if the task has `completion: report`. Otherwise null. */
+  /** The value to pass to the client's `report` if the task has `completion: report`, otherwise null. */
   readonly accepted: { readonly id: string; readonly token: string } | null;
   /** The body as it was received. */
   readonly text: string;
@@ -49,24 +49,21 @@ export type GivenHeaders = Readonly<Record<string, HeaderValue>> | { get(name: s
 
 export interface VerifyOptions {
   readonly headers: GivenHeaders;
-  /** The original bytes or text of the body. Do not parse and print it again. */
+  /** The raw bytes or text of the body. Do not parse and reserialize it. */
   readonly body: string | Uint8Array;
-  /**
-   * The secret of the node: base64, with or without the prefix `whsec_`. Give several while one secret replaces
-   * another.
-   */
+  /** The signing secret in base64, with or without the prefix `whsec_`. Pass several secrets during key rotation. */
   readonly secret: string | readonly string[];
   /** The maximum age of a callback. The default is 300, as in Standard Webhooks. */
   readonly toleranceSeconds?: number;
-  /** Replaces the clock of this machine. */
+  /** Overrides the current time. */
   readonly now?: Date;
 }
 
 const TOLERANCE_SECONDS = 300;
 
 /**
- * Throws CallbackRefused if the request is not signed with the secret, was changed, or is too old
- * (https://www.standardwebhooks.com).
+ * Verifies and parses a callback (https://www.standardwebhooks.com). Throws `CallbackRefused` if the request is not
+ * signed with the secret, was modified, or is too old.
  */
 export function verifyCallback(options: VerifyOptions): ReceivedCallback {
   const { body, secret, toleranceSeconds = TOLERANCE_SECONDS, now = new Date() } = options;
@@ -77,11 +74,11 @@ export function verifyCallback(options: VerifyOptions): ReceivedCallback {
       'signature_missing',
       'the request has no webhook-id, webhook-timestamp or webhook-signature',
     );
-  const keys = (typeof secret === 'string' ? [secret] : secret).map(keyOf);
+  const keys = (typeof secret === 'string' ? [secret] : secret).map(decodeSecret);
   const text = typeof body === 'string' ? body : new TextDecoder('utf-8', { ignoreBOM: true }).decode(body);
   const isSigned = keys.some((key) => {
-    const wanted = createHmac('sha256', key).update(`${id}.${timestamp}.`).update(body).digest();
-    return signature.split(' ').some((one) => isSame(one, wanted));
+    const expected = createHmac('sha256', key).update(`${id}.${timestamp}.`).update(body).digest();
+    return signature.split(' ').some((one) => matchesSignature(one, expected));
   });
   if (!isSigned) throw new CallbackRefused('signature_wrong', 'the signature does not match this request and secret');
   // The age is checked after the signature, because an unsigned timestamp proves nothing.
@@ -98,7 +95,7 @@ export function verifyCallback(options: VerifyOptions): ReceivedCallback {
     id,
     taskId: header('xcron-task-id'),
     scheduledAt: new Date(header('xcron-scheduled-at')),
-    // Older nodes do not send it.
+    // Older nodes do not send `xcron-planned-at`.
     plannedAt: new Date(header('xcron-planned-at') || header('xcron-scheduled-at')),
     lastSuccessAt: header('xcron-last-success-at') === '' ? null : new Date(header('xcron-last-success-at')),
     attempt: Number(header('xcron-attempt')),
@@ -115,7 +112,7 @@ function headerOf(headers: GivenHeaders, name: string): string {
   return typeof value === 'string' ? value : (value?.[0] ?? '');
 }
 
-function keyOf(secret: string): Buffer {
+function decodeSecret(secret: string): Buffer {
   const text = secret.trim().replace(/^whsec_/, '');
   const key = Buffer.from(text, 'base64');
   if (key.length === 0 || !/^[A-Za-z0-9+/_-]+={0,2}$/.test(text))
@@ -124,8 +121,8 @@ function keyOf(secret: string): Buffer {
 }
 
 /** A signature is `v1,` followed by the digest in base64. Other versions are ignored. */
-function isSame(written: string, wanted: Buffer): boolean {
-  const [version, digest = ''] = written.split(',');
+function matchesSignature(signature: string, expected: Buffer): boolean {
+  const [version, digest = ''] = signature.split(',');
   const given = Buffer.from(digest, 'base64');
-  return version === 'v1' && given.length === wanted.length && timingSafeEqual(given, wanted);
+  return version === 'v1' && given.length === expected.length && timingSafeEqual(given, expected);
 }

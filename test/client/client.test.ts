@@ -6,12 +6,12 @@ import { connect, type Task, type Xcron, XcronError } from '../../src/client/cli
 import type { TaskId } from '../../src/tasks/task.ts';
 import { problemResponse, startFakeNode } from '../cli/running.ts';
 import { JOB_ACCEPTED, responseOutcome } from '../tasks/scenario.ts';
-import { connected } from './connected.ts';
+import { connectTestClient } from './connected.ts';
 
 const CALLBACK = { url: 'http://127.0.0.1:9000/run', body: { kind: 'reminder' } };
 
-test('a reminder is put, moved, found, paused and cancelled by its key', async (t) => {
-  const { xcron } = await connected(t);
+test('the client upserts, reschedules, pauses, resumes and cancels a task by its key', async (t) => {
+  const { xcron } = await connectTestClient(t);
   const task = { schedule: new Date(Date.UTC(2030, 0, 1)), callback: CALLBACK };
   assert.equal((await xcron.put('order 7/ä', task)).result, 'created');
   assert.equal((await xcron.put('order 7/ä', task)).result, 'unchanged');
@@ -23,8 +23,8 @@ test('a reminder is put, moved, found, paused and cancelled by its key', async (
   assert.equal(await xcron.get({ key: 'nobody' }), null);
 });
 
-test('each namespace has its own keys, and a list without one names that of each task', async (t) => {
-  const { xcron, node } = await connected(t);
+test('client keys are scoped to a namespace, and a client without one lists all tasks', async (t) => {
+  const { xcron, node } = await connectTestClient(t);
   const mail = connect({ url: node.url, namespace: 'mail' });
   const task = { schedule: '@daily', callback: CALLBACK };
   for (const client of [xcron, mail]) assert.equal((await client.put('cleanup', task)).result, 'created');
@@ -37,28 +37,28 @@ test('each namespace has its own keys, and a list without one names that of each
   assert.deepEqual(await namespacesIn(mail), ['mail', 'mail']);
 });
 
-test('a wrong namespace is refused at once, and a node that knows none says so', async (t) => {
+test('connect rejects an invalid namespace, and the client reports a node without namespace support', async (t) => {
   for (const namespace of ['', '..', 'a/b', 'bär']) assert.throws(() => connect({ namespace }), /is not a namespace/);
   const old = await startFakeNode(t, () => problemResponse(404, 'route_not_found', 'this path does not exist'));
   await assert.rejects(connect({ url: old.url, namespace: 'mail' }).get({ key: 'a' }), /knows no namespaces/);
 });
 
-test('a cancel may be repeated, as after a lost answer, and leaves a task that is over as it is', async (t) => {
-  const { xcron, api } = await connected(t);
+test('cancel is idempotent and returns a finished task unchanged', async (t) => {
+  const { xcron, api } = await connectTestClient(t);
   const key = 'order 7/ä';
-  const seen = ({ id, state }: Task) => [id, state];
+  const idAndState = ({ id, state }: Task) => [id, state];
   const { task } = await xcron.put(key, { schedule: '@daily', callback: CALLBACK });
   for (let times = 0; times < 2; times += 1)
-    assert.deepEqual(seen(await xcron.cancel({ key })), [task.id, 'cancelled']);
+    assert.deepEqual(idAndState(await xcron.cancel({ key })), [task.id, 'cancelled']);
   const { task: next } = await xcron.put(key, { schedule: new Date(api.clock.nowMs()), callback: CALLBACK });
   api.node.fire(next.id as TaskId, responseOutcome(200));
-  assert.deepEqual(seen(await xcron.cancel({ key })), [next.id, 'completed']);
+  assert.deepEqual(idAndState(await xcron.cancel({ key })), [next.id, 'completed']);
   const isUnknown = (error: unknown) => error instanceof XcronError && error.code === 'task_not_found';
   await assert.rejects(xcron.cancel({ key: 'nobody' }), isUnknown);
 });
 
-test('an invalid date is named before anything is sent, and not turned into null', async (t) => {
-  const { xcron, node } = await connected(t);
+test('the client rejects an invalid Date by field name before it sends a request', async (t) => {
+  const { xcron, node } = await connectTestClient(t);
   const [never, task] = [new Date('tomorrow'), { schedule: '@daily', callback: CALLBACK }];
   for (const [field, call] of [
     ['schedule', () => xcron.put('reminder', { ...task, schedule: never })],
@@ -76,8 +76,8 @@ test('an invalid date is named before anything is sent, and not turned into null
   assert.deepEqual(node.requests, []);
 });
 
-test('a program that has accepted a run reports how it ends, and hears that it is too late', async (t) => {
-  const { xcron, api } = await connected(t, 1);
+test('report records progress and success, and a later conflicting report fails with report_late', async (t) => {
+  const { xcron, api } = await connectTestClient(t, 1);
   const { id } = await xcron.create({
     schedule: '* * * * *',
     callback: CALLBACK,
@@ -93,8 +93,8 @@ test('a program that has accepted a run reports how it ends, and hears that it i
   await assert.rejects(xcron.report(run, { status: 'failed' }), isLate);
 });
 
-test('a list is read page by page, and a refusal names its code and field', async (t) => {
-  const { xcron } = await connected(t);
+test('list iterates over the matching tasks, and a rejected create exposes its code and field', async (t) => {
+  const { xcron } = await connectTestClient(t);
   for (let number = 0; number < 3; number += 1)
     await xcron.create({ schedule: '@daily', name: `task ${number}`, tags: ['x'], callback: CALLBACK });
   const names: (string | null)[] = [];
@@ -107,37 +107,40 @@ test('a list is read page by page, and a refusal names its code and field', asyn
   });
 });
 
-test('where nobody leads, and where a node is away, it goes on with the next and creates one task', async (t) => {
-  const { api, node } = await connected(t, 2);
-  const away = 'http://127.0.0.1:1';
-  const task = await connect({ url: [away, node.url] }).create({ schedule: '@daily', callback: CALLBACK });
+test('the client fails over from an unreachable node, retries on 503, and creates exactly one task', async (t) => {
+  const { api, node } = await connectTestClient(t, 2);
+  const unreachableUrl = 'http://127.0.0.1:1';
+  const task = await connect({ url: [unreachableUrl, node.url] }).create({ schedule: '@daily', callback: CALLBACK });
   assert.deepEqual([...api.node.tasks.keys()], [task.id]);
-  const alone = connect({ url: away, timeoutMs: 300 });
-  await assert.rejects(alone.get('1'), (error: unknown) => error instanceof XcronError && error.code === 'not_reached');
+  const singleNodeClient = connect({ url: unreachableUrl, timeoutMs: 300 });
+  await assert.rejects(
+    singleNodeClient.get('1'),
+    (error: unknown) => error instanceof XcronError && error.code === 'not_reached',
+  );
 });
 
-test('a call that counts twice is repeated only if nobody took the first one', async (t) => {
-  const { xcron, node } = await connected(t);
+test('a non-idempotent call fails over only if the first node certainly did not receive it', async (t) => {
+  const { xcron, node } = await connectTestClient(t);
   const task = await xcron.create({ key: 'report', schedule: '@hourly', callback: CALLBACK });
   const closed = createServer();
-  await new Promise<void>((listens) => closed.listen(0, '127.0.0.1', listens));
+  await new Promise<void>((resolve) => closed.listen(0, '127.0.0.1', resolve));
   const { port } = closed.address() as AddressInfo;
-  await new Promise((ends) => closed.close(ends));
+  await new Promise((resolve) => closed.close(resolve));
   const nextOf = (first: string) => connect({ url: [first, node.url] });
   assert.equal((await nextOf(`http://127.0.0.1:${port}`).skip(task.id)).next_at, '2027-01-01T02:00:00.000Z');
-  // This one may have done it, and only its answer was lost.
-  const silent = await startFakeNode(t, ({ url }) => (url === '/livez' ? { status: 200 } : null));
-  const asked = node.requests.length;
+  // This node may have executed the request and lost only the response.
+  const dropping = await startFakeNode(t, ({ url }) => (url === '/livez' ? { status: 200 } : null));
+  const requestCount = node.requests.length;
   for (const call of [
-    () => nextOf(silent.url).skip(task.id),
-    () => nextOf(silent.url).update(task.id, { name: 'weekly' }, task.version),
+    () => nextOf(dropping.url).skip(task.id),
+    () => nextOf(dropping.url).update(task.id, { name: 'weekly' }, task.version),
   ])
     await assert.rejects(call, (error: unknown) => error instanceof XcronError && error.code === 'not_reached');
-  assert.equal(node.requests.length, asked);
+  assert.equal(node.requests.length, requestCount);
 });
 
-test('an update of what was read is refused if the task has changed, or another one has its key', async (t) => {
-  const { xcron } = await connected(t);
+test('a conditional update fails if the task has changed or another task has taken its key', async (t) => {
+  const { xcron } = await connectTestClient(t);
   const named = { key: 'report' };
   const task = { schedule: '@daily', callback: CALLBACK };
   const { task: mine } = await xcron.put('report', task);
@@ -152,14 +155,14 @@ test('an update of what was read is refused if the task has changed, or another 
   assert.equal((await xcron.update(named, { name: 'c' }, theirs)).name, 'c');
 });
 
-test('runs by hand: one with another body, the next one skipped, and a range in the past', async (t) => {
-  const { api, xcron } = await connected(t, 1);
+test('the client runs a task with a body override, skips a run and backfills a range', async (t) => {
+  const { api, xcron } = await connectTestClient(t, 1);
   const task = { key: 'report' };
   await xcron.create({ ...task, schedule: '@hourly', callback: CALLBACK });
   assert.equal((await xcron.run(task, { body: { day: 1 } })).run_count, 1);
   assert.match((await api.inject('GET', '/v1/tasks/key:report/executions/1')).text, /"body":\{"day":1\}/);
   const at = new Date(Date.UTC(2027, 0, 1, 1));
-  for (let asked = 0; asked < 2; asked += 1)
+  for (let attempt = 0; attempt < 2; attempt += 1)
     assert.equal((await xcron.skip(task, at)).next_at, '2027-01-01T02:00:00.000Z');
   const range = { from: new Date(Date.UTC(2026, 10, 1)), to: '2027-01-01T00:00:00Z' };
   assert.deepEqual(await xcron.backfill(task, range), { runs: 1_464, ran_already: 0 });

@@ -2,15 +2,15 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { connect, type NewTask, XcronError } from '../../src/client/client.ts';
 import { problemResponse, startFakeNode } from '../cli/running.ts';
-import { connected } from './connected.ts';
+import { connectTestClient } from './connected.ts';
 
 const task = (more: Partial<NewTask> = {}): NewTask => ({
   schedule: '@daily',
   callback: { url: 'http://127.0.0.1:9000/run' },
   ...more,
 });
-test('tasks that are created at the same moment share a request, and each caller hears of its own', async (t) => {
-  const { xcron, api, node } = await connected(t);
+test('concurrent creates share one bulk request, and each caller gets its own result', async (t) => {
+  const { xcron, api, node } = await connectTestClient(t);
   await xcron.create(task({ key: 'taken' }));
   node.requests.splice(0);
   const names = ['a', 'b', 'c'];
@@ -28,21 +28,21 @@ test('tasks that are created at the same moment share a request, and each caller
     names,
   );
   assert.deepEqual(tasks[0], await xcron.get(tasks[0]?.id ?? ''));
-  const asked = node.requests.filter(({ method }) => method === 'POST').map(({ url }) => url);
-  assert.deepEqual(asked.toSorted(), ['/v1/tasks', '/v1/tasks/bulk']);
+  const postedUrls = node.requests.filter(({ method }) => method === 'POST').map(({ url }) => url);
+  assert.deepEqual(postedUrls.toSorted(), ['/v1/tasks', '/v1/tasks/bulk']);
   assert.equal(api.node.tasks.size, 4);
 });
 
-test('a task alone, and a long one, has a request of its own', async (t) => {
-  const { xcron, node } = await connected(t);
+test('a single create and a large create are not batched', async (t) => {
+  const { xcron, node } = await connectTestClient(t);
   await xcron.create(task());
   const body = 'x'.repeat(100_000);
   await Promise.all([xcron.create(task()), xcron.create(task({ callback: { url: 'http://127.0.0.1:9000/', body } }))]);
   assert.deepEqual(new Set(node.requests.map(({ url }) => url)), new Set(['/v1/tasks']));
 });
 
-test('hundreds of tasks are created with as many requests as a node takes', async (t) => {
-  const { xcron, api, node } = await connected(t);
+test('hundreds of concurrent creates are split into batches that fit a node’s limits', async (t) => {
+  const { xcron, api, node } = await connectTestClient(t);
   const body = 'ä'.repeat(5_000);
   const many = Array.from({ length: 700 }, (_, at) =>
     xcron.create(task({ name: `${at}`, callback: { url: 'http://127.0.0.1:9000/', ...(at < 200 ? { body } : {}) } })),
@@ -52,24 +52,24 @@ test('hundreds of tasks are created with as many requests as a node takes', asyn
   assert.ok(node.requests.length < 20, `${node.requests.length} requests`);
 });
 
-test('older nodes, which know no keys for the tasks of a bulk request, get single requests', async (t) => {
-  const { node } = await connected(t);
+test('batched creates fall back to single requests on nodes without idempotency_keys', async (t) => {
+  const { node } = await connectTestClient(t);
   const old = await startFakeNode(t, async ({ method, url, headers, body }) => {
     if (url.endsWith('/bulk')) return problemResponse(400, 'validation_failed', 'must not have idempotency_keys');
     const sent = { 'content-type': 'application/json', 'idempotency-key': String(headers['idempotency-key']) };
-    const told = await fetch(`${node.url}${url}`, { method, headers: sent, body });
-    return { status: told.status, body: await told.text() };
+    const response = await fetch(`${node.url}${url}`, { method, headers: sent, body });
+    return { status: response.status, body: await response.text() };
   });
   const xcron = connect({ url: old.url });
   const tasks = await Promise.all([xcron.create(task({ name: 'a' })), xcron.create(task({ name: 'b' }))]);
   assert.deepEqual([tasks[0]?.name, tasks[1]?.name], ['a', 'b']);
 });
 
-test('a task whose outcome is unknown is asked for again under its own key, and there is only one', async (t) => {
-  const { xcron, api, node } = await connected(t);
+test('a batched create with an unknown outcome is retried under its own key, without a duplicate', async (t) => {
+  const { xcron, api, node } = await connectTestClient(t);
   const { submitMany } = api.node;
-  api.node.submitMany = async (...about) => {
-    const outcomes = await submitMany.apply(api.node, about);
+  api.node.submitMany = async (...args) => {
+    const outcomes = await submitMany.apply(api.node, args);
     return outcomes.map((one, at) => (at === 0 ? { outcome: 'unknown', taskId: null } : one));
   };
   const tasks = await Promise.all([xcron.create(task({ name: 'a' })), xcron.create(task({ name: 'b' }))]);
@@ -81,8 +81,8 @@ test('a task whose outcome is unknown is asked for again under its own key, and 
   assert.equal(api.node.tasks.size, 2);
 });
 
-test('many tasks are put with one call, which tells what became of each', async (t) => {
-  const { xcron } = await connected(t);
+test('putAll writes many tasks in one call and returns a result for each', async (t) => {
+  const { xcron } = await connectTestClient(t);
   const all = [task({ key: 'a' }), task({ schedule: 'never' }), task()];
   const results = async (dryRun: boolean) => (await xcron.putAll(all, { dryRun })).map(({ result }) => result);
   assert.deepEqual(await results(true), ['created', 'refused', 'created']);

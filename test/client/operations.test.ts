@@ -4,20 +4,22 @@ import type { FailureCause, Xcron } from '../../src/client/client.ts';
 import { BASE_ROUTES } from '../../src/http/routes/api-operations.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { JOB_ACCEPTED, responseOutcome } from '../tasks/scenario.ts';
-import { connected } from './connected.ts';
+import { connectTestClient } from './connected.ts';
 
 const callback = { url: 'http://127.0.0.1:9000/run' };
 const daily = { schedule: '@daily', callback };
 
-/** What operators do, with the command line or the pages, and what is for programs of another kind. */
-const NOT_FOR_PROGRAMS = [
+/**
+ * Routes that the client deliberately omits: those for operators (CLI and dashboard) and for other kinds of clients.
+ */
+const ROUTES_NOT_IN_CLIENT = [
   ...['originalCreateTask', 'originalDeleteTask', 'originalQueryTask', 'previewSchedule'],
   ...['connectReceiver', 'readEvents', 'readForecast', 'readStatistics', 'readTrace', 'readLiveness', 'readReadiness'],
   ...['createToken', 'listTokens', 'revokeToken', 'whoAmI'],
 ];
 
-test('the client has a method for each operation that programs need, and each method works', async (t) => {
-  const { xcron, api, node } = await connected(t);
+test('the client has a working method for every application-facing route', async (t) => {
+  const { xcron, api, node } = await connectTestClient(t);
   const failing = await xcron.create({ ...daily, schedule: '* * * * *', retry: { attempts: 1 } });
   const job = await xcron.create({ ...daily, schedule: '* * * * *', completion: 'report' });
   api.clock.advance(60_000);
@@ -70,20 +72,20 @@ test('the client has a method for each operation that programs need, and each me
     retryTarget: () => xcron.retryTarget('http://127.0.0.1:9000'),
     cancel: () => xcron.cancel(failing.id),
   };
-  const told: Record<string, unknown> = {};
-  for (const [method, call] of Object.entries(calls)) told[method] = await call();
+  const results: Record<string, unknown> = {};
+  for (const [method, call] of Object.entries(calls)) results[method] = await call();
   const used = BASE_ROUTES.filter(({ method, path }) => {
     const pattern = new RegExp(`^${path.replaceAll(/\{\w+\}/g, '[^/?]+')}(\\?|$)`);
-    return node.requests.some((asked) => asked.method === method && pattern.test(asked.url));
+    return node.requests.some((request) => request.method === method && pattern.test(request.url));
   });
-  const left = BASE_ROUTES.filter(
-    (one) => !used.includes(one) && !one.id.endsWith('Cluster') && !NOT_FOR_PROGRAMS.includes(one.id),
+  const uncovered = BASE_ROUTES.filter(
+    (one) => !used.includes(one) && !one.id.endsWith('Cluster') && !ROUTES_NOT_IN_CLIENT.includes(one.id),
   );
   assert.deepEqual(
-    left.map(({ id }) => id),
+    uncovered.map(({ id }) => id),
     [],
   );
-  const { preview, failures, calendar, failureCauses } = told as Record<string, object>;
+  const { preview, failures, calendar, failureCauses } = results as Record<string, object>;
   const [cause] = failureCauses as readonly FailureCause[];
   assert.deepEqual([cause?.reason, cause?.runs, cause?.tasks], ['500', 1, 1]);
   assert.deepEqual(

@@ -1,6 +1,6 @@
 import { test } from 'node:test';
-import { passWithNode } from './with-node.ts';
+import { runClientTestSuite } from './with-node.ts';
 
-test('the client and the receiver for Python work with a node', (t) =>
-  // Without -B, Python would leave compiled files in the clone.
-  passWithNode(t, 'python', 'python3', '-B', '-W', 'error', 'test_xcron.py'));
+test('the Python client and receiver pass their tests against a real node', (t) =>
+  // Without -B, Python would leave bytecode files in the repository.
+  runClientTestSuite(t, 'python', 'python3', '-B', '-W', 'error', 'test_xcron.py'));

@@ -15,8 +15,8 @@ import type { TaskId } from '../../src/tasks/task.ts';
 import { createTemporaryDirectory } from '../cli/running.ts';
 import { responseOutcome, Scenario } from '../tasks/scenario.ts';
 
-/** The types of the client are written by hand. These are theirs, and what /openapi.json has instead. */
-const ANSWERS = {
+/** The client's types are handwritten. This table maps each response type to its counterpart in /openapi.json. */
+const RESPONSES = {
   Task: 'Task',
   ListedTask: 'ListedTask',
   Execution: 'Execution',
@@ -44,9 +44,9 @@ const REQUESTS = {
   BackfillRange: "Omit<BackfillTaskRequest, 'limit' | 'dry_run'>",
   FailureFilter: "Omit<RetryDeadLettersRequest['filter'], 'all'>",
 };
-/** Parameters are texts, so only their names are compared. */
+/** Query parameters are strings, so only their names are compared. */
 const QUERIES = { TaskFilter: 'listTasks', FailureFilter: 'listFailureGroups' };
-const OF_PAGES = ['limit', 'cursor', 'consistency'];
+const PAGINATION_PARAMETERS = ['limit', 'cursor', 'consistency'];
 
 const HELPERS = `
 type Sent<T> = T extends Date ? string : T extends object ? { [K in keyof T]: Sent<T[K]> } : T;
@@ -69,7 +69,7 @@ interface Schema {
   readonly additionalProperties?: Schema | boolean;
 }
 
-/** A schema of /openapi.json as a type. */
+/** Converts a schema from /openapi.json to TypeScript type syntax. */
 function typeOf(schema: Schema): string {
   if (schema.$ref !== undefined) return schema.$ref.split('/').at(-1) ?? '';
   if (schema.enum !== undefined) return schema.enum.map((value) => JSON.stringify(value)).join(' | ');
@@ -87,55 +87,57 @@ function typeOf(schema: Schema): string {
   return `{ ${members.join(' ')} }`;
 }
 
-/** The body of the notice that a failed run causes. */
-function noticeOfFailure(): string | null {
+/** Returns the body of the notification for a failed run. */
+function failureNotificationBody(): string | null {
   const url = 'http://127.0.0.1:9000/';
-  const given = new Scenario().create({ retry: { ...DEFAULT_RETRY, attempts: 1 }, onFailure: { url } });
-  given.after(60_000).claim();
-  const { task, nowMs } = given;
-  const [pair = assert.fail()] = decideOutcome(task, given.run(1), responseOutcome(500), { nowMs, random: 0 });
+  const scenario = new Scenario().create({ retry: { ...DEFAULT_RETRY, attempts: 1 }, onFailure: { url } });
+  scenario.after(60_000).claim();
+  const { task, nowMs } = scenario;
+  const [pair = assert.fail()] = decideOutcome(task, scenario.run(1), responseOutcome(500), { nowMs, random: 0 });
   const context = { nowMs, common: { url: null }, nextTaskId: () => '2' as TaskId };
-  const notice = addNotifications(pair, task, given.run(1), context).events.find(({ type }) => type === 'TaskCreated');
-  return notice?.type === 'TaskCreated' ? notice.definition.callback.body : null;
+  const notification = addNotifications(pair, task, scenario.run(1), context).events.find(
+    ({ type }) => type === 'TaskCreated',
+  );
+  return notification?.type === 'TaskCreated' ? notification.definition.callback.body : null;
 }
 
-test('the types of the client are those of the API', async (t) => {
+test('the client’s handwritten types match the API schemas and notification bodies', async (t) => {
   const { schemas } = buildOpenApiDocument(BASE_ROUTES, '', '').components;
   const lines = Object.entries(schemas).map(([name, schema]) => `type ${name} = ${typeOf(schema as Schema)};`);
-  const compare = (ours: string, theirs: string): void => {
+  const compare = (clientType: string, apiType: string): void => {
     lines.push(
-      `check<Members<C.${ours}>>({} as Members<${theirs}>);`,
-      `check<Members<${theirs}>>({} as Members<C.${ours}>);`,
+      `check<Members<C.${clientType}>>({} as Members<${apiType}>);`,
+      `check<Members<${apiType}>>({} as Members<C.${clientType}>);`,
     );
   };
-  for (const [ours, theirs] of Object.entries(ANSWERS)) {
-    const named = ours.replace('<', '<C.');
-    // In the API, \`over\` could also be false.
-    lines.push(`check<Omit<C.${named}, 'over'>>({} as ${theirs});`);
-    compare(named, theirs);
+  for (const [clientType, apiType] of Object.entries(RESPONSES)) {
+    const named = clientType.replace('<', '<C.');
+    // The API schema also allows `over` to be false.
+    lines.push(`check<Omit<C.${named}, 'over'>>({} as ${apiType});`);
+    compare(named, apiType);
   }
-  for (const [ours, theirs] of Object.entries(REQUESTS)) {
-    lines.push(`check<${theirs}>({} as Sent<C.${ours}>);`);
-    compare(ours, theirs);
+  for (const [clientType, apiType] of Object.entries(REQUESTS)) {
+    lines.push(`check<${apiType}>({} as Sent<C.${clientType}>);`);
+    compare(clientType, apiType);
   }
   lines.push("check<PauseTasksRequest['filter']>({} as Sent<C.TaskSelection>);");
-  for (const [ours, id] of Object.entries(QUERIES)) {
-    const operation = BASE_ROUTES.find((one) => one.id === id) ?? assert.fail(id);
-    const { properties } = operation.query as Schema;
-    const names = Object.keys(properties ?? {}).filter((name) => !OF_PAGES.includes(name));
+  for (const [clientType, id] of Object.entries(QUERIES)) {
+    const route = BASE_ROUTES.find((one) => one.id === id) ?? assert.fail(id);
+    const { properties } = route.query as Schema;
+    const names = Object.keys(properties ?? {}).filter((name) => !PAGINATION_PARAMETERS.includes(name));
     const union = names.map((name) => `'${name}'`).join(' | ');
-    lines.push(`check<keyof C.${ours}>({} as ${union});`, `check<${union}>({} as keyof C.${ours});`);
+    lines.push(`check<keyof C.${clientType}>({} as ${union});`, `check<${union}>({} as keyof C.${clientType});`);
   }
   const outage = { target: 'https://api.example', sinceMs: 0, reason: '502' };
   const back = { ...outage, backAtMs: 1, delivered: 1, tookMs: 1, waiting: 0 };
   const to = { url: 'http://127.0.0.1:9000/', isChat: false, nowMs: 0 };
   const waiting = buildBacklogNotification({ target: outage, waiting: 1, oldestDueAtMs: 0 }, to, { tags: [] }, 0);
-  const notices = {
-    RunNotice: noticeOfFailure(),
+  const notifications = {
+    RunNotice: failureNotificationBody(),
     WaitingNotice: waiting.callback.body,
     TargetsNotice: buildOutageNotification({ down: [outage], back: [back] }, to).callback.body,
   };
-  for (const [name, body] of Object.entries(notices)) lines.push(`check<C.${name} & C.Notice>(${body});`);
+  for (const [name, body] of Object.entries(notifications)) lines.push(`check<C.${name} & C.Notice>(${body});`);
 
   const folder = createTemporaryDirectory(t);
   const types = fileURLToPath(new URL('../../src/client/types.ts', import.meta.url));

@@ -7,8 +7,8 @@ import { childWithOutput } from '../whole/serving.ts';
 
 const CLIENTS = join(import.meta.dirname, '..', '..', 'clients');
 
-/** Runs the tests of a client in another language, which get a node of their own. They have to pass. */
-export async function passWithNode(
+/** Runs the test suite of the Python or Go client against a dedicated node, and asserts that it passes. */
+export async function runClientTestSuite(
   t: TestContext,
   folder: 'python' | 'go',
   command: string,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { duplexPair } from 'node:stream';
 import { test } from 'node:test';
 import { createServer as createTlsServer } from 'node:tls';
-import { answerCallbacks } from '../../src/client/receive.ts';
+import { createCallbackServer } from '../../src/client/receive.ts';
 import { systemClock } from '../../src/clock.ts';
 import { Receivers } from '../../src/dispatch/receivers.ts';
 import { createSelfSigned } from './self-signed.ts';
@@ -85,7 +85,7 @@ test('a worker URL is reachable while its worker is connected', async (t) => {
   const sender = createTestSender(t, { receivers });
   assert.equal(await probe(sender, 'xcron://shop/close'), false);
   const [nodeEnd, workerEnd] = duplexPair();
-  void (await answerCallbacks(() => {})).serve(workerEnd);
+  void (await createCallbackServer(() => {})).serve(workerEnd);
   receivers.join('shop', nodeEnd);
   assert.equal(await probe(sender, 'xcron://shop/close'), true);
 });

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type Duplex, duplexPair } from 'node:stream';
 import { test } from 'node:test';
-import { answerCallbacks } from '../../src/client/receive.ts';
+import { createCallbackServer } from '../../src/client/receive.ts';
 import { systemClock } from '../../src/clock.ts';
 import { Receivers } from '../../src/dispatch/receivers.ts';
 import { createSteppedClock } from '../node/stepped-clock.ts';
@@ -31,7 +31,7 @@ test('on shutdown, idle workers are disconnected immediately and busy ones after
   const join = createJoiner(receivers);
   const started = Promise.withResolvers<void>();
   const mayEnd = Promise.withResolvers<void>();
-  const { serve } = await answerCallbacks(() => {
+  const { serve } = await createCallbackServer(() => {
     started.resolve();
     return mayEnd.promise;
   });
@@ -51,7 +51,7 @@ test('a callback that races with a worker’s shutdown goes to the next worker, 
   const receivers = new Receivers(systemClock);
   const sender = createTestSender(t, { receivers });
   const started: string[] = [];
-  const { serve } = await answerCallbacks(({ path }) => void started.push(path));
+  const { serve } = await createCallbackServer(({ path }) => void started.push(path));
   const join = createJoiner(receivers);
   const send = (path: string) =>
     sendAndWait(sender, createCallbackRequest(`xcron://shop/${path}`, { atMostOnce: true }));

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { createTemporaryDirectory, runCliInProcess } from '../cli/running.ts';
-import { nodeThatIsOff } from './node-that-is-off.ts';
+import { startRestartableNode } from './node-that-is-off.ts';
 
 const setDays = (url: string, ...days: readonly string[]) =>
   fetch(`${url}/v1/calendars/off`, {
@@ -12,13 +12,13 @@ const setDays = (url: string, ...days: readonly string[]) =>
     body: JSON.stringify(days),
   });
 
-test('when a calendar changes, the next runs of its tasks move, and what is put off is looked at again', async (t) => {
-  const { clock, target, client, url, put, offUntil } = await nodeThatIsOff(t, '2027-03-01T12:00:00Z');
+test('changing a calendar moves the next runs of its tasks, and re-evaluates postponed runs', async (t) => {
+  const { clock, target, client, url, put, stopUntil } = await startRestartableNode(t, '2027-03-01T12:00:00Z');
   const file = join(createTemporaryDirectory(t), 'off.txt');
-  const calendar = async (verb: string, name: string, days?: string) => {
+  const calendar = async (subcommand: string, name: string, days?: string) => {
     if (days !== undefined) writeFileSync(file, days);
     const { code, out, err } = await runCliInProcess([
-      ...['calendar', verb, name, '--server', url()],
+      ...['calendar', subcommand, name, '--server', url()],
       ...(days === undefined ? [] : [file]),
     ]);
     return [code, `${out}${err}`];
@@ -30,22 +30,22 @@ test('when a calendar changes, the next runs of its tasks move, and what is put 
   await calendar('set', 'off', '2027-03-02\n2027-03-03\n');
   assert.equal(await nextAt(), '2027-03-04T09:00:00.000Z');
   assert.match(String(await calendar('remove', 'off')), /names this calendar in "except"/);
-  // The run of Thursday is missed, and Friday to Sunday are off.
+  // Thursday's run is missed, and Friday to Sunday are excluded.
   await calendar('set', 'off', '2027-03-05/2027-03-07');
   await clock.advance('2027-03-04T08:00:00Z');
-  await offUntil('2027-03-05T10:00:00Z');
+  await stopUntil('2027-03-05T10:00:00Z');
   await clock.advance('1m');
   assert.equal(await nextAt(), '2027-03-08T00:00:00.000Z');
   const before = target.received.length;
-  // Friday is no day off after all.
+  // Friday is no longer excluded.
   await calendar('set', 'off', '2027-03-06/2027-03-07');
   await clock.advance('1m');
   assert.equal(target.received.length, before + 1);
   assert.equal(await nextAt(), '2027-03-08T09:00:00.000Z');
 });
 
-test('a mistake in a calendar ends no task for good, and what moves into the past is listed', async (t) => {
-  const { clock, target, client, url, put } = await nodeThatIsOff(t, '2027-03-12T12:00:00Z');
+test('correcting a calendar revives the tasks that it completed, and a run moved into the past is missed', async (t) => {
+  const { clock, target, client, url, put } = await startRestartableNode(t, '2027-03-12T12:00:00Z');
   const set = (...days: readonly string[]) => setDays(url(), ...days);
   const states = async () => {
     const tasks = await Promise.all(['ends', 'paused'].map((key) => client().get({ key })));
@@ -62,7 +62,7 @@ test('a mistake in a calendar ends no task for good, and what moves into the pas
   await set('2027-12-24');
   assert.deepEqual(await states(), ['scheduled 2027-03-13', 'paused undefined']);
   assert.equal((await client().resume({ key: 'paused' })).next_at, '2027-03-13T09:00:00.000Z');
-  // Monday the 15th would be Friday the 12th now, three hours ago.
+  // The run of Monday the 15th now moves to Friday the 12th, three hours ago.
   await set('2027-03-15');
   assert.equal((await client().get({ key: 'pay' }))?.next_at, '2027-04-15T09:00:00.000Z');
   assert.match(await (await fetch(`${url()}/v1/missed`)).text(), /"key":"pay".*"from":"2027-03-12T09:00:00.000Z"/);
@@ -70,11 +70,11 @@ test('a mistake in a calendar ends no task for good, and what moves into the pas
   assert.equal(target.received.length, 0);
 });
 
-test('a run that was sent or skipped does not come back on another day', async (t) => {
-  const { clock, client, url, put } = await nodeThatIsOff(t, '2027-03-11T12:00:00Z');
+test('a run that was sent or skipped is not repeated when a calendar change moves it to another day', async (t) => {
+  const { clock, client, url, put } = await startRestartableNode(t, '2027-03-11T12:00:00Z');
   const set = (day: string) => setDays(url(), day);
   const nextOf = async (key: string) => (await client().get({ key }))?.next_at?.slice(0, 10);
-  // Monday the 15th is off.
+  // Monday the 15th is excluded.
   await set('2027-03-15');
   const pay = { timezone: 'UTC', except: ['off'], otherwise: 'previous_workday' } as const;
   await put('sent', { ...pay, schedule: '0 9 15 * *' });
@@ -85,13 +85,13 @@ test('a run that was sent or skipped does not come back on another day', async (
   assert.deepEqual([await nextOf('sent'), await nextOf('skipped')], ['2027-04-15', '2027-04-16']);
   await client().update({ key: 'sent' }, { ends_at: '2029-01-01T00:00:00Z' });
   assert.equal(await nextOf('sent'), '2027-04-15');
-  // With another line, it is another run.
+  // With a different schedule, it is a different run.
   await client().update({ key: 'sent' }, { schedule: '0 9 17 * *' });
   assert.equal(await nextOf('sent'), '2027-03-17');
 });
 
-test('a task that a calendar has completed stays so if another has its key, or the calendar is removed', async (t) => {
-  const { clock, client, url, put, target } = await nodeThatIsOff(t, '2027-03-12T12:00:00Z');
+test('a task completed by a calendar stays completed if its key was reused or the calendar is removed', async (t) => {
+  const { clock, client, url, put, target } = await startRestartableNode(t, '2027-03-12T12:00:00Z');
   await setDays(url(), '2027-12-24');
   const daily = { schedule: '0 9 * * *', timezone: 'UTC', except: ['off'] };
   const ending = await put('k', { ...daily, ends_at: '2027-03-31T00:00:00Z' });
@@ -104,7 +104,7 @@ test('a task that a calendar has completed stays so if another has its key, or t
     [await state(), (await client().get({ key: 'k' }))?.next_at],
     ['completed', '2027-03-13T09:00:00.000Z'],
   );
-  // The next change is followed all the same.
+  // The next calendar change still applies to the new task.
   await setDays(url(), '2027-03-01/2027-04-24');
   assert.equal((await client().get({ key: 'k' }))?.next_at, '2027-04-25T09:00:00.000Z');
   await client().cancel(next.id);
@@ -113,8 +113,8 @@ test('a task that a calendar has completed stays so if another has its key, or t
   assert.deepEqual([await state(), target.received.length], ['completed', 0]);
 });
 
-test('no run is lost after another that was moved, or that jitter has delayed beyond midnight', async (t) => {
-  const { clock, client, url, put } = await nodeThatIsOff(t, '2027-03-11T12:00:00Z');
+test('a calendar change loses no run after one that was moved, or delayed past midnight by jitter', async (t) => {
+  const { clock, client, url, put } = await startRestartableNode(t, '2027-03-11T12:00:00Z');
   await setDays(url(), '2027-03-15');
   const moved = { timezone: 'UTC', except: ['off'], otherwise: 'next_workday' } as const;
   await put('moved', { ...moved, schedule: '0 9 15 * *' });
@@ -127,8 +127,8 @@ test('no run is lost after another that was moved, or that jitter has delayed be
   for (const key of late) assert.match((await client().get({ key }))?.next_at ?? '', /^2027-04-1[67]/);
 });
 
-test('a run that was skipped does not come back with another jitter', async (t) => {
-  const { client, put } = await nodeThatIsOff(t, '2027-03-11T12:00:00Z');
+test('a skipped run stays skipped when the jitter of its task changes', async (t) => {
+  const { client, put } = await startRestartableNode(t, '2027-03-11T12:00:00Z');
   await put('daily', { schedule: '0 9 * * *', timezone: 'UTC' });
   await client().skip({ key: 'daily' });
   const changes = [{ jitter: '5m' }, { ends_at: '2029-01-01T00:00:00Z' }, { jitter: null }, { ends_at: null }];
@@ -138,10 +138,10 @@ test('a run that was skipped does not come back with another jitter', async (t) 
   }
 });
 
-test('whoever skips a run that waits for the end of days off skips all that was missed', async (t) => {
-  const { clock, target, client, url, put, offUntil } = await nodeThatIsOff(t, '2027-03-05T12:00:00Z');
+test('skipping a run that is postponed by excluded days skips all missed runs', async (t) => {
+  const { clock, target, client, url, put, stopUntil } = await startRestartableNode(t, '2027-03-05T12:00:00Z');
   await put('report', { schedule: '0 0,20,22 * * *', timezone: 'UTC', except: ['2027-03-06/2027-03-07'] });
-  await offUntil('2027-03-06T10:00:00Z');
+  await stopUntil('2027-03-06T10:00:00Z');
   await clock.advance('1m');
   const shown = (await client().get({ key: 'report' }))?.next_at;
   assert.equal(shown, '2027-03-08T00:00:00.000Z');
@@ -153,7 +153,7 @@ test('whoever skips a run that waits for the end of days off skips all that was 
     }).then((response) => response.json());
   const skipped = { skipped_at: shown, next_at: '2027-03-08T20:00:00.000Z' };
   assert.deepEqual(await skip(), skipped);
-  assert.deepEqual(await skip(), skipped, 'also when it is asked again');
+  assert.deepEqual(await skip(), skipped, 'a repeated request gives the same result');
   await clock.advance('2027-03-08T20:01:00Z');
   assert.equal(target.received.length, 1);
 });

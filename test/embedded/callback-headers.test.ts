@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { nodeThatIsOff } from './node-that-is-off.ts';
+import { startRestartableNode } from './node-that-is-off.ts';
 
 const TRACE = '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01';
 
-test('a callback says when the last success was sent, and belongs to a trace', async (t) => {
-  const { clock, target, client, put, url } = await nodeThatIsOff(t, '2027-03-01T12:00:00Z');
+test('a callback carries the time of the last success, and a traceparent header', async (t) => {
+  const { clock, target, client, put, url } = await startRestartableNode(t, '2027-03-01T12:00:00Z');
   const calls: (readonly unknown[])[] = [];
   let status = 204;
-  target.answer = ({ path, headers }) => {
+  target.respond = ({ path, headers }) => {
     calls.push([path.slice(1), headers['xcron-last-success-at']?.slice(11, 16), headers.traceparent]);
     return status;
   };
@@ -24,19 +24,19 @@ test('a callback says when the last success was sent, and belongs to a trace', a
   );
   const traces = calls.map(([, , trace]) => String(trace));
   for (const trace of traces) assert.match(trace, /^00-[0-9a-f]{32}-[0-9a-f]{16}-01$/);
-  // Both attempts of the third run have the same one.
+  // Both attempts of the third run share one traceparent.
   assert.equal(new Set(traces).size, 4);
   assert.equal(traces[2], traces[3]);
 
   const send = async (method: string, path: string, body: object = {}, traceparent = TRACE) => {
     const headers = { 'content-type': 'application/json', traceparent };
-    const answer = await fetch(`${url()}/v1/tasks${path}`, { method, headers, body: JSON.stringify(body) });
-    assert.ok(answer.ok, await answer.text());
+    const response = await fetch(`${url()}/v1/tasks${path}`, { method, headers, body: JSON.stringify(body) });
+    assert.ok(response.ok, await response.text());
   };
   calls.length = 0;
   const once = { schedule: 'in 5 minutes', callback: { url: `${target.url}/once` } };
   await send('PUT', '/key:once', once);
-  // It is no part of the task.
+  // The traceparent is not part of the task definition, so the version stays the same.
   const again = TRACE.replace('4bf9', 'aaaa');
   await send('PUT', '/key:once', once, again);
   assert.equal((await client().get({ key: 'once' }))?.version, 1);

@@ -5,27 +5,27 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { type EmbeddedNode, type LogEntry, movableClock, startNode } from '../../src/embedded/embedded.ts';
-import { insideOf } from '../../src/embedded/movable-clock.ts';
+import { getClockInternals } from '../../src/embedded/movable-clock.ts';
 import { InvariantBroken } from '../../src/invariant.ts';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import { CallbackRefused, verifyCallback } from '../../src/webhook/webhook.ts';
 import { until } from '../whole/serving.ts';
-import { openTarget, type Target } from './target.ts';
+import { type CallbackTarget, startCallbackTarget } from './target.ts';
 
 const SECRET = Buffer.alloc(32, 7).toString('base64');
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'uncaughtException', 'unhandledRejection'];
 
-describe('a node inside a program, with a clock that is moved', () => {
+describe('an embedded node with a movable clock', () => {
   const clock = movableClock('2027-03-27T00:00:00Z');
   const listeners = SIGNALS.map((name) => process.listenerCount(name));
-  // Other tests start such nodes at the same time, and each has a folder in the system's temporary one.
+  // Use a private TMPDIR, because concurrent tests also create node directories in the system's temporary directory.
   const { TMPDIR } = process.env;
   const folder = mkdtempSync(join(tmpdir(), 'xcron-test-'));
-  let target: Target;
+  let target: CallbackTarget;
   let node: EmbeddedNode;
   before(async () => {
     process.env.TMPDIR = folder;
-    target = await openTarget();
+    target = await startCallbackTarget();
     node = await startNode({ clock, namespace: 'mail', secrets: { mine: SECRET } });
   });
   after(async () => {
@@ -39,14 +39,14 @@ describe('a node inside a program, with a clock that is moved', () => {
   const dueAt = (path: string): readonly unknown[] =>
     target.received.filter((one) => one.path === path).map(({ headers }) => headers['xcron-scheduled-at']);
 
-  test('what falls due on the way is sent at its time, and answered before `advance` resolves', async () => {
+  test('clock.advance sends each due callback at its time, and resolves after all have completed', async () => {
     await node.client.put('nightly', {
       schedule: '30 2 * * *',
       timezone: 'Europe/Berlin',
       callback: { url: `${target.url}/nightly` },
     });
     await clock.advance('72h');
-    // On the 28th the clock jumps from 2:00 to 3:00.
+    // On the 28th, daylight saving time moves the clock from 2:00 to 3:00.
     assert.deepEqual(dueAt('/nightly'), [
       '2027-03-27T01:30:00.000Z',
       '2027-03-28T01:00:00.000Z',
@@ -58,7 +58,7 @@ describe('a node inside a program, with a clock that is moved', () => {
     await node.client.cancel({ key: 'nightly' });
   });
 
-  test('with jitter, the target still learns the time that the schedule names', async () => {
+  test('with jitter, xcron-planned-at still carries the time from the schedule', async () => {
     const { id } = await node.client.create({
       schedule: '59 23 * * *',
       timezone: 'Europe/Berlin',
@@ -76,7 +76,7 @@ describe('a node inside a program, with a clock that is moved', () => {
     await node.client.cancel(id);
   });
 
-  test('a target that reports later may work for hours, and is called again at its deadline', async () => {
+  test('a job with completion: report may run for hours, and is retried at its deadline', async () => {
     const { id } = await node.client.create({
       schedule: new Date(clock.now().getTime() + 60_000),
       callback: { url: `${target.url}/job` },
@@ -96,9 +96,9 @@ describe('a node inside a program, with a clock that is moved', () => {
     await node.client.cancel(id);
   });
 
-  test('retries come at their time, and so does what a callback creates', async () => {
+  test('clock.advance sends retries, and tasks created by a callback, at their due times', async () => {
     const at = new Date(clock.now().getTime() + 3_600_000);
-    target.answer = async ({ path }) => {
+    target.respond = async ({ path }) => {
       if (path === '/first')
         await node.client.put('second', { schedule: at, callback: { url: `${target.url}/second` } });
       return path === '/first' && dueAt('/first').length < 3 ? 503 : 204;
@@ -114,7 +114,7 @@ describe('a node inside a program, with a clock that is moved', () => {
     assert.deepEqual([dueAt('/first').length, dueAt('/second').length], [3, 1]);
   });
 
-  test('a rate is kept, and time passes for it too', async () => {
+  test('a rate limit is enforced in the time of the movable clock', async () => {
     await fetch(`${node.url}/v1/cluster/set-limit`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
@@ -129,7 +129,7 @@ describe('a node inside a program, with a clock that is moved', () => {
     assert.equal(dueAt('/limited').length, 3);
   });
 
-  test('signatures carry the time of the machine, because programs that receive them have no other', async () => {
+  test('signatures use the system time instead of the movable clock, so that receivers can verify them', async () => {
     await node.client.create({
       schedule: new Date(clock.now().getTime() + 1_000),
       signature: 'mine',
@@ -141,7 +141,7 @@ describe('a node inside a program, with a clock that is moved', () => {
     assert.throws(() => verifyCallback({ headers, body: '{}', secret: SECRET }), CallbackRefused);
   });
 
-  test('moving it by nonsense, or back, is refused', async () => {
+  test('the movable clock rejects an invalid duration or instant, and a move backwards', async () => {
     const now = clock.now();
     await assert.rejects(clock.advance('1 day'), /'90s', '5m' or '36h'/);
     await assert.rejects(clock.advance('2026-12-01T00:00:00Z'), /only moves forward/);
@@ -149,7 +149,7 @@ describe('a node inside a program, with a clock that is moved', () => {
     assert.throws(() => movableClock('tomorrow'), /'2027-01-01T00:00:00Z'/);
   });
 
-  test('it leaves the process as it was', async () => {
+  test('an embedded node installs no process handlers, and stop removes its temporary directory', async () => {
     assert.deepEqual(
       SIGNALS.map((name) => process.listenerCount(name)),
       listeners,
@@ -162,17 +162,17 @@ describe('a node inside a program, with a clock that is moved', () => {
   });
 });
 
-test('people are told that a target is back as soon as it is, and not when something else is due', async (t) => {
+test('the recovery notification is sent as soon as a target recovers, not at the next due run', async (t) => {
   const clock = movableClock();
-  const target = await openTarget();
+  const target = await startCallbackTarget();
   t.after(() => target.close());
   const node = await startNode({ clock, settings: { on_target_url: `${target.url}/told` } });
   t.after(() => node.stop());
   let isDown = true;
   const deliveredAtMs: number[] = [];
-  const toldAtMs: number[] = [];
-  target.answer = ({ path }) => {
-    if (path === '/told') toldAtMs.push(clock.now().getTime());
+  const notifiedAtMs: number[] = [];
+  target.respond = ({ path }) => {
+    if (path === '/told') notifiedAtMs.push(clock.now().getTime());
     else if (!isDown) deliveredAtMs.push(clock.now().getTime());
     return isDown && path === '/app' ? 502 : 204;
   };
@@ -181,37 +181,39 @@ test('people are told that a target is back as soon as it is, and not when somet
   await clock.advance('20m');
   isDown = false;
   await clock.advance('24h');
-  assert.deepEqual([toldAtMs.length, deliveredAtMs.length], [2, 12]);
-  // Without a health check, only the next retry shows that the target is back.
-  const afterMs = (toldAtMs[1] ?? 0) - (deliveredAtMs[0] ?? 0);
+  assert.deepEqual([notifiedAtMs.length, deliveredAtMs.length], [2, 12]);
+  // Without a health check, only the next retry reveals that the target has recovered.
+  const afterMs = (notifiedAtMs[1] ?? 0) - (deliveredAtMs[0] ?? 0);
   assert.ok(afterMs <= 15_000, `after ${afterMs} ms`);
 });
 
-test('a node that notices a bug in itself stops, says so, and leaves the program running', async () => {
+test('an embedded node stops on an invariant violation and calls onFailed, without exiting the process', async () => {
   const clock = movableClock();
-  const said: LogEntry[] = [];
+  const logEntries: LogEntry[] = [];
   let failure: Error | null = null;
   const node = await startNode({
     clock,
-    log: (entry) => said.push(entry),
+    log: (entry) => logEntries.push(entry),
     onFailed: (error) => {
       failure = error;
     },
   });
-  const [inside] = (insideOf(clock)?.nodes ?? []) as unknown as Iterable<SchedulerNode & { fail(error: Error): void }>;
-  inside?.fail(new InvariantBroken('I4', 'two states differ'));
+  const [internalNode] = (getClockInternals(clock)?.nodes ?? []) as unknown as Iterable<
+    SchedulerNode & { fail(error: Error): void }
+  >;
+  internalNode?.fail(new InvariantBroken('I4', 'two states differ'));
   await until(
     () => failure !== null,
-    () => JSON.stringify(said),
+    () => JSON.stringify(logEntries),
   );
   assert.match(String(failure), /I4 broken: two states differ/);
-  assert.match(said.find(({ level }) => level === 'error')?.message ?? '', /noticed a bug in itself and stops/);
+  assert.match(logEntries.find(({ level }) => level === 'error')?.message ?? '', /noticed a bug in itself and stops/);
   await assert.rejects(fetch(node.url));
   await clock.advance('1h');
   await node.stop();
 });
 
-test('options that are wrong are named, all at once', async () => {
+test('startNode reports all invalid options in one error', async () => {
   const wrong = {
     port: 99_999,
     tokn: 'x',
@@ -235,7 +237,7 @@ test('options that are wrong are named, all at once', async () => {
   await assert.rejects(startNode(clustered), /single nodes only/);
 });
 
-test('a node whose file `identity` was put back from an older copy starts anew above its last number', async () => {
+test('a node whose identity file was restored from an older copy restarts with a higher incarnation', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-outrun-'));
   const dataDir = join(folder, 'data');
   const files = ['identity', 'identity.copy'] as const;
@@ -253,11 +255,11 @@ test('a node whose file `identity` was put back from an older copy starts anew a
   }
 });
 
-test('the new program of a deploy waits for the directory of the old one', async () => {
+test('waitForDataDir lets a new node wait until the old one releases the data directory', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-test-'));
   const dataDir = join(folder, 'data');
-  const told: string[] = [];
-  const log = ({ message }: LogEntry): void => void told.push(message);
+  const messages: string[] = [];
+  const log = ({ message }: LogEntry): void => void messages.push(message);
   try {
     const old = await startNode({ dataDir, log });
     await old.client.put('kept', { schedule: '@yearly', callback: { url: 'http://127.0.0.1:9/' } });
@@ -265,8 +267,8 @@ test('the new program of a deploy waits for the directory of the old one', async
     await assert.rejects(startNode({ dataDir, waitForDataDir: '10' }), /write a duration such as 60s/);
     const starting = startNode({ dataDir, log, waitForDataDir: '10m' });
     await until(
-      () => told.includes('another process uses the data directory: waiting until it has ended'),
-      () => told.join('\n'),
+      () => messages.includes('another process uses the data directory: waiting until it has ended'),
+      () => messages.join('\n'),
     );
     await old.stop();
     const node = await starting;

@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
-import { openTarget } from './target.ts';
+import { startCallbackTarget } from './target.ts';
 
-async function working(t: TestContext, reports: readonly ('running' | 'succeeded')[]) {
+async function setUpReportingJob(t: TestContext, reports: readonly ('running' | 'succeeded')[]) {
   const clock = movableClock('2027-01-01T00:00:00Z');
   const node = await startNode({ clock });
-  const target = await openTarget();
+  const target = await startCallbackTarget();
   t.after(async () => {
     await node.stop();
     await target.close();
@@ -19,7 +19,7 @@ async function working(t: TestContext, reports: readonly ('running' | 'succeeded
     }
   };
   let failed: unknown = null;
-  target.answer = async ({ headers }) => {
+  target.respond = async ({ headers }) => {
     const run = { id: String(headers['webhook-id']), token: String(headers['xcron-report-token']) };
     work(run).catch((error) => {
       failed = error;
@@ -37,15 +37,15 @@ async function working(t: TestContext, reports: readonly ('running' | 'succeeded
   return { clock, client: node.client, job, runs };
 }
 
-test('the clock waits for jobs that report in real time', async (t) => {
-  const { clock, client, job, runs } = await working(t, ['running', 'running', 'running', 'succeeded']);
+test('the movable clock waits for jobs that send their reports in real time', async (t) => {
+  const { clock, client, job, runs } = await setUpReportingJob(t, ['running', 'running', 'running', 'succeeded']);
   await client.put('export', { ...job, schedule: '0 * * * *', deadline: '30s', overlap: 'skip' });
   await clock.advance('6h');
   assert.deepEqual(await runs(), Array(6).fill('succeeded after 1'));
 });
 
-test('a job that never reports is given up', async (t) => {
-  const { clock, client, job, runs } = await working(t, ['running']);
+test('a job that never reports completion fails after its last attempt', async (t) => {
+  const { clock, client, job, runs } = await setUpReportingJob(t, ['running']);
   await client.put('export', { ...job, schedule: '0 1 * * *', deadline: '1h', retry: { attempts: 3 } });
   await clock.advance('23h');
   assert.deepEqual(await runs(), ['failed after 3']);

@@ -5,12 +5,12 @@ import type { TestContext } from 'node:test';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import type { NewTask } from '../../src/client/types.ts';
 import { type EmbeddedNode, movableClock, startNode } from '../../src/embedded/embedded.ts';
-import { openTarget } from './target.ts';
+import { startCallbackTarget } from './target.ts';
 
-/** A node with a clock that is moved, and a target. The node can be off for some time. */
-export async function nodeThatIsOff(t: TestContext, startsAt: string) {
+/** Starts an embedded node with a movable clock, and a callback target. `stopUntil` simulates downtime of the node. */
+export async function startRestartableNode(t: TestContext, startsAt: string) {
   const clock = movableClock(startsAt);
-  const target = await openTarget();
+  const target = await startCallbackTarget();
   const dataDir = mkdtempSync(join(tmpdir(), 'xcron-off-'));
   const open = (): Promise<EmbeddedNode> => startNode({ clock, dataDir });
   let node = await open();
@@ -26,7 +26,7 @@ export async function nodeThatIsOff(t: TestContext, startsAt: string) {
     url: () => node.url,
     put: (key: string, task: Omit<NewTask, 'callback'>) =>
       node.client.put(key, { ...task, callback: { url: `${target.url}/${key}` } }),
-    async offUntil(instant: string) {
+    async stopUntil(instant: string) {
       await node.stop();
       await clock.advance(instant);
       node = await open();

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 import { until } from '../whole/serving.ts';
-import { openTarget } from './target.ts';
+import { startCallbackTarget } from './target.ts';
 
 async function setUp(t: TestContext) {
   const clock = movableClock();
-  const target = await openTarget();
+  const target = await startCallbackTarget();
   t.after(() => target.close());
   const node = await startNode({ clock, log: () => {} });
   t.after(() => node.stop());
@@ -14,10 +14,10 @@ async function setUp(t: TestContext) {
   return { clock, target, client: node.client, requestsTo };
 }
 
-test('runs wait while a health check fails, and arrive with their first attempt when it passes', async (t) => {
+test('runs wait while a health check fails, and are delivered as first attempts once it passes', async (t) => {
   const { clock, target, client, requestsTo } = await setUp(t);
   let isHealthy = false;
-  target.answer = ({ path }) => (path === '/health' && !isHealthy ? 503 : 204);
+  target.respond = ({ path }) => (path === '/health' && !isHealthy ? 503 : 204);
   await client.setHealthCheck(`${target.url}/app`, `${target.url}/health`);
   const listOutages = async () =>
     (await client.targets()).items
@@ -44,20 +44,22 @@ test('runs wait while a health check fails, and arrive with their first attempt 
   assert.deepEqual(await listOutages(), []);
   assert.ok(requestsTo('/health').length > 2);
   for (const { method, headers: sent, body } of requestsTo('/health')) {
-    const ofTasks = Object.keys(sent).filter((name) => name in headers || /^(xcron|webhook|idempotency)-/.test(name));
-    assert.deepEqual([method, ofTasks, body], ['GET', [], '']);
+    const taskHeaders = Object.keys(sent).filter(
+      (name) => name in headers || /^(xcron|webhook|idempotency)-/.test(name),
+    );
+    assert.deepEqual([method, taskHeaders, body], ['GET', [], '']);
   }
 });
 
-test('without a health check, a target that is down gets only the runs themselves, and no OPTIONS', async (t) => {
+test('without a health check, a target that is down receives only callbacks, and no OPTIONS probes', async (t) => {
   const { clock, target, client } = await setUp(t);
-  target.answer = () => 502;
+  target.respond = () => 502;
   for (const delivery of ['at_least_once', 'at_most_once'] as const)
     for (let count = 0; count < 6; count += 1)
       await client.create({ schedule: clock.now(), delivery, callback: { url: `${target.url}/app` } });
   await clock.advance('2m');
   assert.equal((await client.targets()).items[0]?.state, 'down');
-  target.answer = () => 204;
+  target.respond = () => 204;
   await clock.advance('1h');
   assert.deepEqual((await client.targets()).items, []);
   const kinds = target.received.map(({ method, path, headers }) => `${method} ${path} ${'xcron-task-id' in headers}`);

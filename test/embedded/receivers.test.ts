@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 import { verifyCallback } from '../../src/webhook/webhook.ts';
 
-test('a function of the program gets callbacks without a port, at the times of a clock that is moved', async () => {
+test('an in-process receiver gets callbacks without a port, at the times of a movable clock', async () => {
   const clock = movableClock('2027-01-31T08:00:00Z');
   const closed: string[] = [];
   const node = await startNode({
@@ -28,29 +28,29 @@ test('a function of the program gets callbacks without a port, at the times of a
   await node.stop();
 });
 
-test('while a node stops, its client ends calls at once, so that no callback holds the stop up', async () => {
+test('during shutdown, client calls fail immediately, so that a callback cannot block the stop', async () => {
   const task = { schedule: '@monthly', callback: { url: 'xcron://job/' } };
-  const [begun, goesOn, ended] = [1, 2, 3].map(() => Promise.withResolvers<unknown>());
+  const [started, proceed, finished] = [1, 2, 3].map(() => Promise.withResolvers<unknown>());
   const node = await startNode({
     receivers: {
       job: async () => {
-        begun?.resolve(null);
-        await goesOn?.promise;
-        await node.client.create(task).catch((error) => ended?.resolve(error.code));
+        started?.resolve(null);
+        await proceed?.promise;
+        await node.client.create(task).catch((error) => finished?.resolve(error.code));
       },
     },
   });
   const { id } = await node.client.create(task);
   await node.client.run(id);
-  await begun?.promise;
+  await started?.promise;
   const stopped = node.stop();
-  goesOn?.resolve(null);
-  assert.equal(await ended?.promise, 'node_stopped');
+  proceed?.resolve(null);
+  assert.equal(await finished?.promise, 'node_stopped');
   await stopped;
   await assert.rejects(node.client.get(id), { code: 'node_stopped' });
 });
 
-test('with --signature, all callbacks are signed, also those of tasks that know nothing of it', async () => {
+test('the signature setting signs all callbacks, including those of tasks without their own signature', async () => {
   const secret = Buffer.alloc(32, 7).toString('base64');
   const clock = movableClock('2027-01-31T08:00:00Z');
   const received: string[] = [];

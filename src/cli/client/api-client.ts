@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
-import { createNodes, urlsIn } from '../../client/nodes.ts';
+import { createNodePool, parseNodeUrls } from '../../client/nodes.ts';
 import { namespacedPath } from '../../http/namespaces.ts';
 import { parsedJson } from '../../parsed-json.ts';
 import { EXIT, type ExitCode } from '../action.ts';
@@ -81,8 +81,8 @@ const STREAM_IDLE_TIMEOUT_MS = 30_000;
 const RESPONSE_BYTES_MAX = 128 * 1_024 * 1_024;
 
 export function createApiClient({ server: given, token, namespace }: ClientOptions): ApiClient {
-  const servers = urlsIn(given);
-  const nodes = createNodes(servers);
+  const servers = parseNodeUrls(given);
+  const nodes = createNodePool(servers);
   let current = servers[0] ?? '';
   const authorization: Readonly<Record<string, string>> = token === null ? {} : { authorization: `Bearer ${token}` };
   const toNamespacedPath = (path: string): string => (namespace === null ? path : namespacedPath(namespace, path));
@@ -140,18 +140,18 @@ export function createApiClient({ server: given, token, namespace }: ClientOptio
     async send(request) {
       const isIdempotent = isIdempotentRequest(request);
       let failure: ApiFailure | null = null;
-      return nodes.ask<ApiResponse>(async (server, signal) => {
+      return nodes.request<ApiResponse>(async (server, signal) => {
         const result = await sendTo(server, request, signal);
         if (result.ok || !canFailOver(result, isIdempotent)) {
           current = server;
-          return { answer: result, goesOn: false };
+          return { result, isRetryable: false };
         }
         if (failure === null || failurePriority(result) >= failurePriority(failure)) failure = result;
-        return { answer: failure, goesOn: true };
+        return { result: failure, isRetryable: true };
       }, isIdempotent);
     },
     async open(path, signal) {
-      const server = await nodes.awake(signal);
+      const server = await nodes.findResponsive(signal);
       current = server;
       try {
         const { request: call } = await import('undici');

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { type Command, Option } from 'commander';
-import { urlsIn } from '../../client/nodes.ts';
+import { parseNodeUrls } from '../../client/nodes.ts';
 import { decodeText } from '../../decoded-text.ts';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../http/namespaces.ts';
 import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
@@ -60,7 +60,7 @@ export function openClient(options: ServerOptions, { terminal, environment }: Co
   const given = options.server ?? (environment.XCRON_SERVER || undefined);
   const server = given ?? DEFAULT_SERVER;
   const source = options.server === undefined ? 'XCRON_SERVER' : '--server';
-  const invalidUrl = urlsIn(server).find((one) => !isPlainUrl(one));
+  const invalidUrl = parseNodeUrls(server).find((one) => !isPlainUrl(one));
   if (invalidUrl !== undefined) {
     // The part before an @ may contain a password (I11).
     const shown = invalidUrl.includes('@') ? '(not shown)' : `"${toPrintable(invalidUrl)}"`;
