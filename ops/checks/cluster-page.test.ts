@@ -28,7 +28,7 @@ after(async () => {
 const EVERY_SECOND = { schedule: '@every 1s' };
 
 test('leadership is handed over from the page, and the page shows it by itself', async (t) => {
-  const { page, complaints } = await openPage(t, browser, `${cluster.node('n2').url}/#/cluster`);
+  const { page, pageErrors } = await openPage(t, browser, `${cluster.node('n2').url}/#/cluster`);
   const leading = page.getByRole('row').filter({ has: page.getByText('leader', { exact: true }) });
   await leading.waitFor();
   await page.getByText('live', { exact: true }).waitFor();
@@ -70,7 +70,7 @@ test('leadership is handed over from the page, and the page shows it by itself',
   await page.getByRole('button', { name: `Remove: ${next}` }).click();
   await page.keyboard.press('Escape');
   await dialog.waitFor({ state: 'hidden' });
-  assert.deepEqual(complaints, []);
+  assert.deepEqual(pageErrors, []);
 });
 
 test('a task that is paused on its page does not fire; all scheduling is held and let go on the cluster’s', async (t) => {
@@ -89,7 +89,7 @@ test('a task that is paused on its page does not fire; all scheduling is held an
     );
   };
   await fired(held.taskId, 1);
-  const { page, complaints } = await openPage(t, browser, `${url}/#/tasks/${held.taskId}`);
+  const { page, pageErrors } = await openPage(t, browser, `${url}/#/tasks/${held.taskId}`);
   await page.getByRole('button', { name: 'Pause', exact: true }).click();
   await page.getByText('Paused. No callbacks are sent until you resume it.').waitFor();
   const paused = fires(held.taskId);
@@ -128,7 +128,7 @@ test('a task that is paused on its page does not fire; all scheduling is held an
   await page.getByText('Show as a table').click();
   await page.getByRole('table', { name: 'Figures by time' }).waitFor();
   await assertAccessible(page, 'figures');
-  assert.deepEqual(complaints, []);
+  assert.deepEqual(pageErrors, []);
 });
 
 test('nodes that go away while they are watched are said to be silent, and in the end the page’s own, too', async (t) => {

@@ -21,7 +21,7 @@ test('printed into a file, the debugger opens a trace from a disk, with no serve
 
   const browser = await openBrowser();
   t.after(() => browser.close());
-  const { page, complaints } = await openPage(t, browser, pathToFileURL(file).href);
+  const { page, pageErrors } = await openPage(t, browser, pathToFileURL(file).href);
   await page.getByText('No trace is open').waitFor();
   assert.equal(await page.getByRole('button', { name: 'Watch the cluster' }).count(), 0, 'there is none');
   assert.equal(await page.getByRole('navigation').getByRole('link').count(), 0, 'there are no other pages');
@@ -33,7 +33,7 @@ test('printed into a file, the debugger opens a trace from a disk, with no serve
   await page.getByText(/^n\d: follower → preCandidate$/).waitFor();
   await page.locator('[data-highlighted="true"]').first().waitFor();
   assert.deepEqual(
-    complaints.filter((complaint) => complaint !== `asked ${pathToFileURL(file).href}`),
+    pageErrors.filter((complaint) => complaint !== `asked ${pathToFileURL(file).href}`),
     [],
   );
 });

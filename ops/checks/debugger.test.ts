@@ -69,7 +69,7 @@ describe('the debugger and three nodes', () => {
   test('a leader is killed: the lanes change role, the others go on, and the way back shows how it was', async (t) => {
     const leader = await cluster.leader();
     const [asked = '', third = ''] = MEMBERS.filter((node) => node !== leader);
-    const { page, complaints } = await openPage(t, browser, `${cluster.node(asked).url}/debug`);
+    const { page, pageErrors } = await openPage(t, browser, `${cluster.node(asked).url}/debug`);
     await page.getByRole('button', { name: 'Watch the cluster' }).click();
     await roleIn(page, leader, 'leader');
     for (const node of [asked, third]) await roleIn(page, node, 'follower');
@@ -140,7 +140,7 @@ describe('the debugger and three nodes', () => {
     await page.getByText(/The file is cut: line \d+ does not end\./).waitFor();
     await openTrace(page, 'photo.jpg', 'JFIF');
     await page.getByText('This is not a trace of xcron').waitFor();
-    assert.deepEqual(complaints, []);
+    assert.deepEqual(pageErrors, []);
   });
 
   test('the history replays how a killed leader was replaced, and a run shows what the nodes did for it', async (t) => {
@@ -150,7 +150,7 @@ describe('the debugger and three nodes', () => {
     const { taskId } = await createTask(url, { schedule: '@every 1s', callback: { url: `${sink.url}/replayed` } });
     await cluster.kill(killed, 'SIGKILL');
     const next = await cluster.leader();
-    const { page, complaints } = await openPage(t, browser, `${url}/#/cluster`);
+    const { page, pageErrors } = await openPage(t, browser, `${url}/#/cluster`);
     await page
       .getByRole('link', { name: `Replay: ${next} became the leader` })
       .first()
@@ -181,7 +181,7 @@ describe('the debugger and three nodes', () => {
     await page.getByRole('button', { name: 'Watch the cluster' }).click();
     await roleIn(page, next, 'leader');
     assert.equal(new URL(page.url()).hash, '');
-    assert.deepEqual(complaints, []);
+    assert.deepEqual(pageErrors, []);
   });
 
   test('on a phone, in the dark, under a base path and with a token: all of it is there', async (t) => {
@@ -194,7 +194,7 @@ describe('the debugger and three nodes', () => {
     });
     const phone = { viewport: { width: 360, height: 690 }, colorScheme: 'dark', hasTouch: true } as const;
     const base = `${locked.url.replace(/\/scheduler$/, '')}/scheduler`;
-    const { page, complaints } = await openPage(t, browser, `${base}/debug`, phone);
+    const { page, pageErrors } = await openPage(t, browser, `${base}/debug`, phone);
     await page.getByText('This node asks for a token').waitFor();
     await page.getByLabel('API token').fill(environment.XCRON_API_TOKEN);
     await page.getByRole('button', { name: 'Sign in' }).click();
@@ -218,7 +218,7 @@ describe('the debugger and three nodes', () => {
     await page.getByRole('listbox').press('Home');
     await page.getByRole('listbox').press('ArrowDown');
     await page.locator('.row[aria-selected="true"]').waitFor();
-    assert.deepEqual(complaints, []);
+    assert.deepEqual(pageErrors, []);
   });
 
   test('10,000 events a second, and more: the page goes on, and says what it leaves out', async (t) => {

@@ -48,7 +48,7 @@ describe('the pages, at length', () => {
 
   test('every page and dialog fits each size, and can be read by all in both themes', async (t) => {
     // The name of this time zone is as long as they get.
-    const { page, complaints } = await openPage(t, browser, node.url, { timezoneId: 'Asia/Kolkata' });
+    const { page, pageErrors } = await openPage(t, browser, node.url, { timezoneId: 'Asia/Kolkata' });
     for (const [name, { path, heading, open }] of Object.entries(placesOf(taskId)))
       await t.test(name, async () => {
         const address = `${node.url}${path}`;
@@ -59,7 +59,7 @@ describe('the pages, at length', () => {
         await open?.(page);
         await assertLooksWell(page, name);
         await page.keyboard.press('Escape');
-        assert.deepEqual(complaints, []);
+        assert.deepEqual(pageErrors, []);
       });
     await t.test('while something loads', async () => {
       await page.route('**/v1/**', () => {});
@@ -95,7 +95,7 @@ describe('the pages, at length', () => {
     const callback = { url: `${sink.url}/past` };
     const { taskId: hourly } = await createTask(node.url, { schedule: '@hourly', callback });
     const address = `${node.url}/#/tasks/${hourly}`;
-    const { page, complaints } = await openPage(t, browser, address, { timezoneId: 'UTC' });
+    const { page, pageErrors } = await openPage(t, browser, address, { timezoneId: 'UTC' });
     await page.getByRole('button', { name: 'Skip the next run' }).click();
     await page.getByText('Skipped by hand').waitFor();
     const chooseDay = async (): Promise<void> => {
@@ -114,12 +114,12 @@ describe('the pages, at length', () => {
     await page.getByText('Run 24', { exact: true }).waitFor();
     await chooseDay();
     await page.getByText('24 have run already').waitFor();
-    assert.deepEqual(complaints, []);
+    assert.deepEqual(pageErrors, []);
   });
 
   test('what was typed outlives a look at another page, and meets what somebody else has saved meanwhile', async (t) => {
     const { taskId: id } = await createTask(node.url, { ...YEARLY, name: 'shared', tags: ['old'] });
-    const { page, complaints } = await openPage(t, browser, `${node.url}/#/tasks/${id}/edit`);
+    const { page, pageErrors } = await openPage(t, browser, `${node.url}/#/tasks/${id}/edit`);
     await page.getByLabel('Name').fill('mine');
     await page.getByLabel('Schedule').fill('@weekly');
     await page.getByRole('link', { name: 'Cluster' }).click();
@@ -144,7 +144,7 @@ describe('the pages, at length', () => {
       unknown
     >;
     assert.deepEqual([name, schedule, tags], ['mine', '@daily', ['new']]);
-    assert.deepEqual(complaints, []);
+    assert.deepEqual(pageErrors, []);
   });
 
   test('a run has a page with the body that it alone was sent, and can be tried again there', async (t) => {
@@ -152,14 +152,14 @@ describe('the pages, at length', () => {
     const { taskId: id } = await createTask(node.url, { ...YEARLY, callback, retry: { attempts: 1 } });
     const headers = { 'content-type': 'application/json' };
     await fetch(`${node.url}/v1/tasks/${id}/run`, { method: 'POST', headers, body: '{"body": {"only": "once"}}' });
-    const { page, complaints } = await openPage(t, browser, `${node.url}/#/tasks/${id}`);
+    const { page, pageErrors } = await openPage(t, browser, `${node.url}/#/tasks/${id}`);
     await page.getByRole('link', { name: 'Run 1', exact: true }).click();
     await page.getByRole('heading', { name: `Run 1 of ${id}` }).waitFor();
     await page.getByText('"only": "once"').waitFor();
     await page.getByText(/^Started by hand at .+ later\.$/).waitFor();
     await page.getByRole('button', { name: 'Retry' }).click();
     await page.getByText('Attempt 2').waitFor();
-    assert.deepEqual(complaints, []);
+    assert.deepEqual(pageErrors, []);
   });
 
   test('the theme that is chosen stays', async (t) => {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import type { Browser, Page } from 'playwright-core';
-import { READY_STORIES } from '../../src/ui/sandbox/ready-stories.ts';
+import { PRESET_SCENARIOS } from '../../src/ui/sandbox/ready-stories.ts';
 import { runCliInProcess } from '../../test/cli/running.ts';
 import { assertAccessible } from '../../test/ui/accessible.ts';
 import { openBrowser, openPage } from '../../test/ui/browser.ts';
@@ -48,7 +48,7 @@ describe('the sandbox', () => {
   const address = () => `${node.url.replace(/\/scheduler$/, '')}/scheduler/sandbox`;
 
   test('an election after a node was stopped, step by step, and the same again by its link', async (t) => {
-    const { page, complaints } = await openPage(t, browser, address());
+    const { page, pageErrors } = await openPage(t, browser, address());
     await page.getByText('Press “Next step”').waitFor();
     await stepUntil(page, /^.*n1 has two of three votes/);
     await leads(page, 'n1');
@@ -69,17 +69,17 @@ describe('the sandbox', () => {
     const again = await openPage(t, browser, page.url());
     await stepUntil(again.page, /n[23] has two of three votes/);
     assert.deepEqual(await again.page.getByRole('listitem').allTextContents(), told);
-    assert.deepEqual([...complaints, ...again.complaints], []);
+    assert.deepEqual([...pageErrors, ...again.pageErrors], []);
   });
 
   test('a story that comes with the page plays by itself, and can be halted', async (t) => {
-    const { page, complaints } = await openPage(t, browser, address());
-    const [first] = READY_STORIES;
+    const { page, pageErrors } = await openPage(t, browser, address());
+    const [first] = PRESET_SCENARIOS;
     await page.getByRole('link', { name: first?.title ?? '' }).click();
     await page.getByText('It asks the others whether').waitFor();
     await page.getByRole('button', { name: 'Pause' }).click();
     await page.getByRole('button', { name: 'Play' }).waitFor();
-    assert.deepEqual(complaints, []);
+    assert.deepEqual(pageErrors, []);
   });
 
   test('a link that is damaged or of another version says so, and plays what it can', async (t) => {
@@ -96,7 +96,7 @@ describe('the sandbox', () => {
       { viewport: { width: 768, height: 1024 }, colorScheme: 'dark' },
       { viewport: { width: 390, height: 844 }, colorScheme: 'light', hasTouch: true },
     ] as const) {
-      const { page, complaints } = await openPage(t, browser, `${address()}#network-cut`, {
+      const { page, pageErrors } = await openPage(t, browser, `${address()}#network-cut`, {
         ...options,
         reducedMotion: 'reduce',
       });
@@ -111,7 +111,7 @@ describe('the sandbox', () => {
         box !== null && box.y > 0 && box.y + box.height < options.viewport.height,
         `${where}: the newest is in view`,
       );
-      assert.deepEqual(complaints, []);
+      assert.deepEqual(pageErrors, []);
     }
   });
 
@@ -121,13 +121,13 @@ describe('the sandbox', () => {
     const file = join(folder, 'sandbox.html');
     writeFileSync(file, out);
     const { href } = pathToFileURL(file);
-    const { page, complaints } = await openPage(t, browser, href);
+    const { page, pageErrors } = await openPage(t, browser, href);
     await stepUntil(page, /n2 follows n1/);
     await nodeOf(page, 'n2').getByRole('button', { name: 'Create a task' }).click();
     await stepUntil(page, /n2 answers the program: task\s1 is created/);
     assert.match(page.url(), /#v=\d+\.\d+\.\d+&seed=1&do=\w+t1$/);
     assert.deepEqual(
-      complaints.filter((complaint) => !complaint.startsWith(`asked ${href}`)),
+      pageErrors.filter((complaint) => !complaint.startsWith(`asked ${href}`)),
       [],
     );
   });

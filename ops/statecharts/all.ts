@@ -1,8 +1,8 @@
 import { machines } from '../../machines/all.ts';
 import { chartOf } from '../../machines/chart.ts';
-import type { DrawnChart } from '../../src/ui/debug/drawn-chart.ts';
+import type { ChartLayout } from '../../src/ui/debug/drawn-chart.ts';
 import { drawChart } from './layout.ts';
 
 /** The charts of all machines. */
-export const drawAll = (): Promise<readonly DrawnChart[]> =>
+export const drawAll = (): Promise<readonly ChartLayout[]> =>
   Promise.all(Object.entries(machines).map(([name, machine]) => drawChart(chartOf(name, machine))));

@@ -2,7 +2,7 @@ import type { ELK, ElkEdgeSection, ElkExtendedEdge, ElkNode } from 'elkjs/lib/el
 import elkModule from 'elkjs/lib/elk.bundled.js';
 import type { Chart, ChartState, ChartTransition } from '../../machines/chart.ts';
 import { formatTransition } from '../../machines/chart.ts';
-import type { DrawnArrow, DrawnChart, DrawnLine, DrawnState } from '../../src/ui/debug/drawn-chart.ts';
+import type { ArrowLayout, ChartLayout, LabelLayout, StateLayout } from '../../src/ui/debug/drawn-chart.ts';
 
 /**
  * Places everything in a chart. We draw it ourselves, but a library finds the places for boxes and arrows, so that few
@@ -46,7 +46,7 @@ const OPTIONS = {
 // The types of this package describe an ES module, which it is not. The import returns the class itself.
 const elk = new (elkModule as unknown as new () => ELK)();
 
-export async function drawChart(chart: Chart): Promise<DrawnChart> {
+export async function drawChart(chart: Chart): Promise<ChartLayout> {
   const boxes = chart.states.map(boxOf);
   const arrows = chart.arrows.map(({ from, to, moves }, at) => ({
     id: `arrow-${at}`,
@@ -79,7 +79,7 @@ export async function drawChart(chart: Chart): Promise<DrawnChart> {
     .filter(({ id }) => id !== START)
     .map((node) => drawnState(node, box.get(node.id.slice('state-'.length))));
   const lines = new Map(arrows.map((arrow) => [arrow.id, arrow]));
-  const drawn = (placed.edges ?? []).map((edge): DrawnArrow => {
+  const drawn = (placed.edges ?? []).map((edge): ArrowLayout => {
     const arrow = lines.get(edge.id);
     if (arrow === undefined) return { from: null, to: chart.initial, path: pathOf(edge), lines: [] };
     const label = edge.labels?.[0];
@@ -112,7 +112,7 @@ interface Box {
   readonly lines: readonly Line[];
 }
 
-type Line = Omit<DrawnLine, 'x' | 'y'>;
+type Line = Omit<LabelLayout, 'x' | 'y'>;
 
 function boxOf(state: ChartState): Box {
   const lines = [
@@ -131,7 +131,7 @@ const linesOf = (move: ChartTransition): readonly Line[] =>
 const widthOf = (lines: readonly { readonly text: string }[]): number =>
   Math.max(0, ...lines.map(({ text }) => text.length * CHAR_WIDTH));
 
-function drawnState({ x, y, width = 0, height = 0 }: ElkNode, box: Box | undefined): DrawnState {
+function drawnState({ x, y, width = 0, height = 0 }: ElkNode, box: Box | undefined): StateLayout {
   const at = { x: whole(x), y: whole(y), width, height };
   if (box === undefined)
     return { ...at, id: ANY, title: ANY_TITLE, description: 'Wherever it stands.', isFinal: false, lines: [] };

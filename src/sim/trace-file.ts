@@ -4,19 +4,19 @@ import type { Effect, Input } from '../raft/ports.ts';
 import { step } from '../raft/step.ts';
 import type { LogIndex } from '../raft/types.ts';
 import {
-  type MoveLine,
   type NoteLine,
   type StepLine,
   TRACE_FORMAT,
   TRACE_VERSION,
   type TraceHeader,
+  type TransitionLine,
 } from '../trace/format.ts';
-import { publicLine, withoutData } from '../trace/public-line.ts';
-import { type StepSeen, saysNothing, stepLine } from '../trace/step-line.ts';
+import { sanitizeTraceLine, stripEntryData } from '../trace/public-line.ts';
+import { isIdleStep, type ObservedStep, toStepLine } from '../trace/step-line.ts';
 
 /** A source of trace lines, such as the tracer of a full node. */
 export interface TraceLineSource {
-  onRecord: ((line: StepLine | MoveLine) => void) | null;
+  onRecord: ((line: StepLine | TransitionLine) => void) | null;
   setEnabled(on: boolean): void;
 }
 
@@ -39,16 +39,16 @@ export interface TraceFile {
 export function createTraceFile(write: (line: object) => void): TraceFile {
   let lines = 0;
   const written = new Set<string>();
-  const writeLine = (line: NoteLine | StepLine | MoveLine): void => {
+  const writeLine = (line: NoteLine | StepLine | TransitionLine): void => {
     lines += 1;
     write({ ...line, line: lines });
   };
   /** Entry data is the same on all nodes, so it is written only once. */
-  const stripRepeatedData = (line: StepLine | MoveLine): StepLine | MoveLine => {
+  const stripRepeatedData = (line: StepLine | TransitionLine): StepLine | TransitionLine => {
     if (line.what !== 'step' || line.wrote === undefined) return line;
     const wrote = line.wrote.map((entry) => {
       const key = `${entry.index}/${entry.term}`;
-      if (written.has(key)) return withoutData(entry);
+      if (written.has(key)) return stripEntryData(entry);
       written.add(key);
       return entry;
     });
@@ -78,7 +78,7 @@ export function createTraceFile(write: (line: object) => void): TraceFile {
     },
     attach(source, worldMs) {
       source.onRecord = (line) =>
-        writeLine({ ...publicLine(stripRepeatedData(line)), atMs: roundToMicroseconds(worldMs()) });
+        writeLine({ ...sanitizeTraceLine(stripRepeatedData(line)), atMs: roundToMicroseconds(worldMs()) });
       source.setEnabled(true);
     },
     end() {
@@ -100,11 +100,11 @@ export function createStepTracer(file: TraceFile, node: string, worldMs: () => n
       const effects = step(core, inputs);
       core.tracedEvents = null;
       const atMs = worldMs();
-      const observed: StepSeen = { line, atMs, node, core, applied, before, moves, inputs, effects, refused: [] };
+      const observed: ObservedStep = { line, atMs, node, core, applied, before, moves, inputs, effects, refused: [] };
       // The first line is always written, because it records the initial state.
-      if (line === 1 || !saysNothing(observed)) {
+      if (line === 1 || !isIdleStep(observed)) {
         line += 1;
-        source.onRecord?.(stepLine(observed));
+        source.onRecord?.(toStepLine(observed));
       }
       return effects;
     },

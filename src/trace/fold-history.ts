@@ -1,57 +1,59 @@
-import type { CommittedEntry, TraceBook } from './trace-book.ts';
+import type { CommittedEntry, TraceIndex } from './trace-book.ts';
 import { type FoldedEntry, TracedTasks } from './traced-tasks.ts';
 
 /**
- * Gives the state of all tasks after any entry of a trace. It continues from the last answer or from a
- * saved copy, whichever is closer.
+ * Time travel for the debugger: computes the state of all tasks after any committed entry of a trace. It folds forward
+ * from the last result or from a checkpoint, whichever is closer.
  */
-export interface FoldedAt {
-  /** Do not change this or keep it: it becomes the state after the next entry. */
+
+/** The state of all tasks after one committed entry, and the changes that the entry made. */
+export interface StateAtEntry {
+  /** Do not modify or retain this object: folding the next entry mutates it. */
   readonly state: TracedTasks;
   readonly entry: CommittedEntry;
   readonly folded: FoldedEntry;
 }
 
-const ASIDE_EVERY_ENTRIES = 256;
+const CHECKPOINT_INTERVAL_ENTRIES = 256;
 
 export class FoldHistory {
-  readonly #book: TraceBook;
-  /** Saved copies of the state, by the index of the last entry in them. */
-  readonly #aside = new Map<number, TracedTasks>();
+  readonly #trace: TraceIndex;
+  /** State checkpoints, keyed by the index of their last entry. */
+  readonly #checkpoints = new Map<number, TracedTasks>();
   #state = new TracedTasks();
-  #last: FoldedAt | null = null;
+  #last: StateAtEntry | null = null;
 
-  constructor(book: TraceBook) {
-    this.#book = book;
+  constructor(trace: TraceIndex) {
+    this.#trace = trace;
   }
 
-  /** The state after the committed entry at this position, counted within the trace. */
-  at(position: number): FoldedAt | null {
-    const { committed } = this.#book;
+  /** Returns the state after the committed entry at this position in the trace's list of committed entries. */
+  at(position: number): StateAtEntry | null {
+    const { committed } = this.#trace;
     const wanted = committed[position];
     if (wanted === undefined) return null;
     if (this.#last?.entry.index === wanted.index) return this.#last;
-    let next = this.#begin(wanted.index);
+    let next = this.#restoreBefore(wanted.index);
     for (; next <= position; next += 1) {
       const entry = committed[next];
       if (entry === undefined) break;
-      const folded = this.#state.fold(entry, (pair) => this.#book.refusedOf(entry.index, pair));
+      const folded = this.#state.fold(entry, (pair) => this.#trace.failedPreconditionOf(entry.index, pair));
       this.#last = { state: this.#state, entry, folded };
-      if (next % ASIDE_EVERY_ENTRIES === 0) this.#aside.set(entry.index, new TracedTasks(this.#state));
+      if (next % CHECKPOINT_INTERVAL_ENTRIES === 0) this.#checkpoints.set(entry.index, new TracedTasks(this.#state));
     }
     return this.#last;
   }
 
   /**
-   * Finds the closest known state before the entry with this index, and returns the position of the first
-   * entry that is still missing in it.
+   * Restores the closest known state before the entry with this index, and returns the position of the first entry that
+   * still has to be folded.
    */
-  #begin(index: number): number {
-    const { committed } = this.#book;
+  #restoreBefore(index: number): number {
+    const { committed } = this.#trace;
     const reached = this.#last?.entry.index ?? 0;
     let from = reached < index ? reached : 0;
-    for (const at of this.#aside.keys()) if (at < index && at > from) from = at;
-    if (from !== reached || this.#last === null) this.#state = new TracedTasks(this.#aside.get(from) ?? null);
+    for (const at of this.#checkpoints.keys()) if (at < index && at > from) from = at;
+    if (from !== reached || this.#last === null) this.#state = new TracedTasks(this.#checkpoints.get(from) ?? null);
     const next = committed.findIndex((entry) => entry.index > from);
     return next < 0 ? committed.length : next;
   }

@@ -4,11 +4,13 @@ import type { EntryKind, LogIndex, Term } from '../raft/types.ts';
 import type { Precondition } from '../tasks/entry.ts';
 
 /**
- * The trace format, version 1. It is text with one JSON object per line. The first line is a header. Then follow lines
- * about the nodes and the world around them, in the order in which they were seen. The last line is `end`, so that a
- * cut file can be recognised. Live clusters and the simulator write the same format, so both open in the same page. A
- * reader skips lines with an unknown `what`, because a later minor change may have added them. A change to the meaning
- * of existing lines needs a new version.
+ * The trace format, version 1, is JSON Lines. The first line is a header. The lines about the nodes and their
+ * environment follow in the order in which they were observed. The last line is `end`, so that a truncated file can be
+ * detected.
+ *
+ * Live clusters and the simulator write the same format, so the same debugger opens both. A reader skips lines with an
+ * unknown `what`, because a later minor change may have added them. Changing the meaning of an existing line requires a
+ * new version.
  */
 export const TRACE_FORMAT = 'xcron-trace';
 export const TRACE_VERSION = 1;
@@ -19,58 +21,55 @@ export interface TraceHeader {
   readonly source: 'live' | 'sim';
   readonly clusterId: string;
   readonly nodes: readonly string[];
-  /** For a simulated run, the command that repeats it. For a live trace, what recorded it. */
+  /** For a simulation, the command that reproduces it. For a live trace, the program that recorded it. */
   readonly made: string;
 }
 
-/** The state of the role machine. `vote` and `leader` are members: node id and instance. */
-export interface RoleSeen {
+/** The traced state of the role machine. `vote` and `leader` are member IDs (node ID and instance). */
+export interface TracedRole {
   readonly role: RaftRole;
   readonly term: Term;
   readonly vote: string | null;
   readonly leader: string | null;
 }
 
-/**
- * A message between two nodes. The data of its entries is left out, because it is in the line
- * where the entries were written.
- */
-export interface MessageSeen {
+/** A summary of a Raft message. Entry data is omitted, because the line that wrote the entries has it. */
+export interface TracedMessage {
   readonly kind: string;
   /** The node at the other end. */
   readonly peer: string;
   readonly term: Term;
-  /** The other fields of the message: numbers, words and lists of numbers. */
+  /** The remaining fields of the message: numbers, strings and lists of numbers. */
   readonly says: Readonly<Record<string, unknown>>;
 }
 
-/** What a leader knows about a peer (paper Figure 2, "volatile state on leaders"). */
-export interface PeerSeen {
+/** A leader's replication progress for one peer (paper Figure 2, "volatile state on leaders"). */
+export interface TracedPeer {
   readonly state: 'probe' | 'replicate' | 'snapshot';
   readonly match: LogIndex;
   readonly next: LogIndex;
   readonly inFlight: number;
 }
 
-export interface EntrySeen {
+export interface TracedEntry {
   readonly index: LogIndex;
   readonly term: Term;
   readonly kind: EntryKind;
-  /** Absent if the data was too long, or if an earlier line of the trace has it. */
+  /** The entry data. Absent if it was too long, or if an earlier line of the trace has it. */
   readonly data?: string;
 }
 
-/** A pair whose precondition did not hold when the entry was applied. It had no effect on any node (I5). */
-export interface PairRefused {
+/** A decision whose precondition failed when its entry was applied. It had no effect on any node (I5). */
+export interface RejectedDecision {
   readonly index: LogIndex;
   readonly pair: number;
   readonly failed: Precondition;
 }
 
-/** One step of consensus on one node: its inputs, its effects, and its state after that. */
-export interface StepLine extends RoleSeen {
+/** One Raft step on one node: its inputs, its effects, and the resulting state. */
+export interface StepLine extends TracedRole {
   readonly what: 'step';
-  /** Counts up from 1 while the node's process runs. */
+  /** The line number, which starts at 1 for each process of the node. */
   readonly line: number;
   readonly atMs: number;
   readonly node: string;
@@ -78,36 +77,36 @@ export interface StepLine extends RoleSeen {
   readonly commit: LogIndex;
   readonly applied: LogIndex;
   /**
-   * The state of the role machine before the step, and all events that it received. Running the
-   * machine with them gives the rest.
+   * The state of the role machine before the step. Replaying `moves`, the events that the machine received, from this
+   * state yields the transitions.
    */
-  readonly before?: RoleSeen & { readonly self: string };
+  readonly before?: TracedRole & { readonly self: string };
   readonly moves?: readonly RaftRoleEvent[];
-  readonly got?: readonly MessageSeen[];
-  readonly sent?: readonly MessageSeen[];
-  /** Entries that were given to the disk. An entry replaces the one at its index and all that follow it. */
-  readonly wrote?: readonly EntrySeen[];
-  readonly peers?: Readonly<Record<string, PeerSeen>>;
-  readonly refused?: readonly PairRefused[];
+  readonly got?: readonly TracedMessage[];
+  readonly sent?: readonly TracedMessage[];
+  /** The entries that were submitted to the disk. An entry replaces the one at its index and all later ones. */
+  readonly wrote?: readonly TracedEntry[];
+  readonly peers?: Readonly<Record<string, TracedPeer>>;
+  readonly refused?: readonly RejectedDecision[];
   /** All other inputs and effects, by type. */
   readonly also?: readonly Readonly<Record<string, unknown>>[];
 }
 
-/** A step of another machine: the life of the node, or one attempt. */
-export interface MoveLine {
+/** A transition of the node lifecycle machine or of an attempt machine. */
+export interface TransitionLine {
   readonly what: 'move';
   readonly line: number;
   readonly atMs: number;
   readonly node: string;
   readonly machine: 'node' | 'attempt';
-  /** For an attempt, its execution and number. */
+  /** The machine's subject. For an attempt, this is its execution and attempt number. */
   readonly of: string;
   readonly event: string;
   readonly from: string;
   readonly to: string;
 }
 
-/** Something that happened around the nodes: a fault, a start, a request. */
+/** An event in the nodes' environment, such as a fault, a start or a client request. */
 export interface NoteLine {
   readonly what: 'note';
   readonly line: number;
@@ -118,8 +117,8 @@ export interface NoteLine {
 }
 
 /**
- * Some lines of a node are missing, because there were too many to keep or to send. With `unseen`, nobody could
- * ask the node during that time.
+ * Marks missing lines of a node. Either there were too many to retain or send, or, if `why` is `unseen`, the node was
+ * unreachable.
  */
 export interface GapLine {
   readonly what: 'gap';
@@ -134,4 +133,4 @@ export interface EndLine {
   readonly lines: number;
 }
 
-export type TraceLine = StepLine | MoveLine | NoteLine | GapLine;
+export type TraceLine = StepLine | TransitionLine | NoteLine | GapLine;

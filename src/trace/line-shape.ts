@@ -1,6 +1,6 @@
 import type { TraceHeader } from './format.ts';
 
-/** Checks that a parsed line has all fields that the page reads. Other fields are ignored. */
+/** Validates that a parsed trace line has all fields that the debugger reads. Extra fields are ignored. */
 
 type Fields = Readonly<Record<string, unknown>>;
 type Check = (value: unknown) => boolean;
@@ -11,7 +11,7 @@ const isCount: Check = (value) => Number.isSafeInteger(value) && (value as numbe
 const isRecord = (value: unknown): value is Fields =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 const isTextOrNull: Check = (value) => value === null || isText(value);
-const orAbsent =
+const optional =
   (check: Check): Check =>
   (value) =>
     value === undefined || check(value);
@@ -19,7 +19,7 @@ const listOf =
   (check: Check): Check =>
   (value) =>
     Array.isArray(value) && value.every(check);
-const shaped =
+const objectWith =
   (checks: Readonly<Record<string, Check>>): Check =>
   (value) =>
     isRecord(value) && Object.entries(checks).every(([name, check]) => check(value[name]));
@@ -36,12 +36,12 @@ const ROLES: ReadonlySet<unknown> = new Set([
 const isRole: Check = (value) => ROLES.has(value);
 
 const role = { role: isRole, term: isCount, vote: isTextOrNull, leader: isTextOrNull };
-const message = shaped({ kind: isText, peer: isText, term: isCount, says: isRecord });
-const entry = shaped({ index: isCount, term: isCount, kind: isText, data: orAbsent(isText) });
-const peer = shaped({ state: isText, match: isCount, next: isCount, inFlight: isCount });
+const message = objectWith({ kind: isText, peer: isText, term: isCount, says: isRecord });
+const entry = objectWith({ index: isCount, term: isCount, kind: isText, data: optional(isText) });
+const peer = objectWith({ state: isText, match: isCount, next: isCount, inFlight: isCount });
 const at = { line: isCount, atMs: isNumber };
 
-export const SHAPES: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
+export const TRACE_LINE_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
   step: {
     ...at,
     ...role,
@@ -49,22 +49,22 @@ export const SHAPES: Readonly<Record<string, Readonly<Record<string, Check>>>> =
     last: isCount,
     commit: isCount,
     applied: isCount,
-    before: orAbsent(shaped({ ...role, self: isText })),
-    moves: orAbsent(listOf(shaped({ type: isText }))),
-    got: orAbsent(listOf(message)),
-    sent: orAbsent(listOf(message)),
-    wrote: orAbsent(listOf(entry)),
-    peers: orAbsent((value) => isRecord(value) && Object.values(value).every(peer)),
-    refused: orAbsent(listOf(shaped({ index: isCount, pair: isCount, failed: isRecord }))),
-    also: orAbsent(listOf(isRecord)),
+    before: optional(objectWith({ ...role, self: isText })),
+    moves: optional(listOf(objectWith({ type: isText }))),
+    got: optional(listOf(message)),
+    sent: optional(listOf(message)),
+    wrote: optional(listOf(entry)),
+    peers: optional((value) => isRecord(value) && Object.values(value).every(peer)),
+    refused: optional(listOf(objectWith({ index: isCount, pair: isCount, failed: isRecord }))),
+    also: optional(listOf(isRecord)),
   },
   move: { ...at, node: isText, machine: isText, of: isText, event: isText, from: isText, to: isText },
-  note: { ...at, node: orAbsent(isText), kind: isText, says: orAbsent(isRecord) },
-  gap: { atMs: isNumber, node: isText, lines: isCount, why: orAbsent((value) => value === 'unseen') },
+  note: { ...at, node: optional(isText), kind: isText, says: optional(isRecord) },
+  gap: { atMs: isNumber, node: isText, lines: isCount, why: optional((value) => value === 'unseen') },
   end: { lines: isCount },
 };
 
-const header = shaped({
+const header = objectWith({
   version: isCount,
   source: (value) => value === 'live' || value === 'sim',
   clusterId: isText,
@@ -72,23 +72,26 @@ const header = shaped({
   made: isText,
 });
 
-export const isHeaderShaped = (value: unknown): value is TraceHeader => header(value);
+export const isTraceHeader = (value: unknown): value is TraceHeader => header(value);
 
-/** Returns `unknown` for a type of line that this build does not know. Any other text is an error message. */
-export function isLineShaped(value: unknown): 'line' | 'end' | 'unknown' | (string & {}) {
+/**
+ * Classifies a parsed line as `line`, `end`, or `unknown` for a type that this build does not know. Any other result is
+ * an error message.
+ */
+export function classifyTraceLine(value: unknown): 'line' | 'end' | 'unknown' | (string & {}) {
   if (!isRecord(value) || typeof value.what !== 'string') return 'it has no field "what"';
-  const checks = Object.hasOwn(SHAPES, value.what) ? SHAPES[value.what] : undefined;
+  const checks = Object.hasOwn(TRACE_LINE_SCHEMAS, value.what) ? TRACE_LINE_SCHEMAS[value.what] : undefined;
   if (checks === undefined) return 'unknown';
   for (const [name, check] of Object.entries(checks)) {
-    if (!check(value[name])) return `"${name}" of a ${value.what} is ${shown(value[name])}`;
+    if (!check(value[name])) return `"${name}" of a ${value.what} is ${formatExcerpt(value[name])}`;
   }
   return value.what === 'end' ? 'end' : 'line';
 }
 
-const SHOWN_CHARS = 40;
+const EXCERPT_CHARS = 40;
 
-function shown(value: unknown): string {
+function formatExcerpt(value: unknown): string {
   if (value === undefined) return 'missing';
   const text = JSON.stringify(value);
-  return text.length > SHOWN_CHARS ? `${text.slice(0, SHOWN_CHARS)}…` : text;
+  return text.length > EXCERPT_CHARS ? `${text.slice(0, EXCERPT_CHARS)}…` : text;
 }

@@ -1,8 +1,10 @@
 /**
- * Merges lists by time, but keeps the order within each list. The times of one node may go back a little, because they
- * are corrected by the clocks of the others.
+ * Merges lists by timestamp, preserving the order within each list. A node's timestamps may step back slightly, because
+ * they are corrected against the other nodes' clocks.
  */
-export function merged<Line extends { readonly atMs: number }>(lists: readonly (readonly Line[])[]): readonly Line[] {
+export function mergeByTime<Line extends { readonly atMs: number }>(
+  lists: readonly (readonly Line[])[],
+): readonly Line[] {
   const queues = lists.filter((list) => list.length > 0).map((list) => ({ list, next: 0 }));
   const all: Line[] = [];
   const total = lists.reduce((sum, { length }) => sum + length, 0);

@@ -1,12 +1,12 @@
-import type { TraceBook } from './trace-book.ts';
+import type { TraceIndex } from './trace-book.ts';
 
-/** A time during which a node was away. Nobody knows what it did then. */
-export interface Outage {
-  /** The kind of note that reported it. */
+/** A period in which a node was down or unreachable, so the trace has no data for it. */
+export interface NodeDowntime {
+  /** The kind of the note that reported the downtime. */
   readonly kind: string;
   /**
-   * The position of the first line of the outage, and of the line in which the node is back.
-   * `to` is null if it is still away.
+   * The index of the line that starts the downtime. `to` is the index of the line that ends it, or null if the node is
+   * still down.
    */
   readonly from: number;
   readonly fromMs: number;
@@ -14,23 +14,25 @@ export interface Outage {
   readonly toMs: number | null;
 }
 
-const GONE: ReadonlySet<string> = new Set(['does not answer', 'is not seen', 'stopped']);
-const BACK: ReadonlySet<string> = new Set(['answers again', 'is seen again', 'started', 'was started again']);
+const DOWN_NOTE_KINDS: ReadonlySet<string> = new Set(['does not answer', 'is not seen', 'stopped']);
+const UP_NOTE_KINDS: ReadonlySet<string> = new Set(['answers again', 'is seen again', 'started', 'was started again']);
 
-export function outagesOf(book: Pick<TraceBook, 'notes' | 'line'>, node: string): readonly Outage[] {
-  const outages: Outage[] = [];
-  let open: Outage | null = null;
-  for (const place of book.notes) {
-    const line = book.line(place);
+export function downtimesOf(trace: Pick<TraceIndex, 'notes' | 'line'>, node: string): readonly NodeDowntime[] {
+  const downtimes: NodeDowntime[] = [];
+  let open: NodeDowntime | null = null;
+  for (const lineIndex of trace.notes) {
+    const line = trace.line(lineIndex);
     if (line?.what !== 'note' || line.node !== node) continue;
     const { kind, atMs } = line;
-    if (open === null && GONE.has(kind)) open = { kind, from: place, fromMs: atMs, to: null, toMs: null };
-    else if (open !== null && BACK.has(kind)) {
-      outages.push({ ...open, to: place, toMs: atMs });
+    if (open === null && DOWN_NOTE_KINDS.has(kind))
+      open = { kind, from: lineIndex, fromMs: atMs, to: null, toMs: null };
+    else if (open !== null && UP_NOTE_KINDS.has(kind)) {
+      downtimes.push({ ...open, to: lineIndex, toMs: atMs });
       open = null;
     }
   }
-  return open === null ? outages : [...outages, open];
+  return open === null ? downtimes : [...downtimes, open];
 }
 
-export const isAwayAt = ({ from, to }: Outage, place: number): boolean => from <= place && (to === null || place < to);
+export const isDownAt = ({ from, to }: NodeDowntime, lineIndex: number): boolean =>
+  from <= lineIndex && (to === null || lineIndex < to);

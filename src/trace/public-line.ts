@@ -1,48 +1,48 @@
-import type { EntrySeen, MoveLine, StepLine } from './format.ts';
+import type { StepLine, TracedEntry, TransitionLine } from './format.ts';
 
-/** Prepares a trace line for leaving the node: it limits the size and removes secrets of callbacks (I11). */
+/** Sanitizes a trace line before it leaves the node: limits its size and redacts callback secrets (I11). */
 
-/** The data of a longer entry is left out. */
+/** The data of a longer entry is omitted. */
 const ENTRY_CHARS_MAX = 64 * 1_024;
-/** Limits the data of all entries in one line, so that a page always has room for at least one line. */
+/** The limit for the data of all entries in one line, so that at least one line always fits in a response page. */
 export const LINE_ENTRY_CHARS_MAX = 128 * 1_024;
 
-export function publicLine<Line extends StepLine | MoveLine>(line: Line): Line {
+export function sanitizeTraceLine<Line extends StepLine | TransitionLine>(line: Line): Line {
   if (line.what !== 'step' || line.wrote === undefined) return line;
-  let room = LINE_ENTRY_CHARS_MAX;
+  let remaining = LINE_ENTRY_CHARS_MAX;
   const wrote = line.wrote.map((entry) => {
     const chars = entry.data?.length ?? 0;
-    if (chars > ENTRY_CHARS_MAX || chars > room) return withoutData(entry);
-    room -= chars;
-    return entry.kind === 'events' ? withoutSecrets(entry) : entry;
+    if (chars > ENTRY_CHARS_MAX || chars > remaining) return stripEntryData(entry);
+    remaining -= chars;
+    return entry.kind === 'events' ? redactSecrets(entry) : entry;
   });
   return { ...line, wrote };
 }
 
-export function withoutData({ index, term, kind }: EntrySeen): EntrySeen {
+export function stripEntryData({ index, term, kind }: TracedEntry): TracedEntry {
   return { index, term, kind };
 }
 
 const HEADERS = '"headers":{"';
 const REPORT_KEY = '"reportKey":';
-const HIDDEN = 'hidden';
+const REDACTED = 'hidden';
 
 /**
- * The header values of callbacks often contain tokens, so they are hidden. The names stay, because
- * people look for missing headers. The key of reports is hidden as well.
+ * Redacts callback header values, which often contain tokens, and the report key. Header names are kept, because they
+ * help to diagnose missing headers.
  */
-function withoutSecrets(entry: EntrySeen): EntrySeen {
+function redactSecrets(entry: TracedEntry): TracedEntry {
   const { data } = entry;
   if (data === undefined || !(data.includes(HEADERS) || data.includes(REPORT_KEY))) return entry;
   try {
-    return { ...entry, data: JSON.stringify(JSON.parse(data, hidden)) };
+    return { ...entry, data: JSON.stringify(JSON.parse(data, redactingReviver)) };
   } catch {
-    return withoutData(entry);
+    return stripEntryData(entry);
   }
 }
 
-function hidden(key: string, value: unknown): unknown {
-  if (key === 'reportKey') return HIDDEN;
+function redactingReviver(key: string, value: unknown): unknown {
+  if (key === 'reportKey') return REDACTED;
   if (key !== 'headers' || typeof value !== 'object' || value === null) return value;
-  return Object.fromEntries(Object.keys(value).map((name) => [name, HIDDEN]));
+  return Object.fromEntries(Object.keys(value).map((name) => [name, REDACTED]));
 }

@@ -1,32 +1,32 @@
 import { parsedJson } from '../parsed-json.ts';
 import { type EndLine, TRACE_FORMAT, TRACE_VERSION, type TraceHeader, type TraceLine } from './format.ts';
-import { isHeaderShaped, isLineShaped } from './line-shape.ts';
+import { classifyTraceLine, isTraceHeader } from './line-shape.ts';
 
 /**
- * Reads a trace file. If something is wrong, the result contains a message for the user and everything before the
- * error. So a cut file, or one from a newer version, still shows as much as possible.
+ * A parsed trace file. After an error, it has a message for the user and all lines before the error, so a truncated
+ * file or one from a newer version still shows as much as possible.
  */
-export interface ReadTrace {
+export interface ParsedTrace {
   readonly header: TraceHeader;
   readonly lines: readonly TraceLine[];
-  /** Null if the file is complete and everything in it was understood. */
+  /** The message for the user, or null if the file is complete and was fully understood. */
   readonly problem: string | null;
 }
 
-export type NoTrace = { readonly header: null; readonly problem: string };
+export type UnreadableTrace = { readonly header: null; readonly problem: string };
 
-/** Longer files are read up to this line, and the user is told. */
+/** Longer files are read up to this line, with a warning. */
 const LINES_READ_MAX = 500_000;
 
-export function readTrace(text: string): ReadTrace | NoTrace {
-  const begin = readHeader(text);
-  if (begin.header === null) return begin;
-  const { header } = begin;
+export function readTrace(text: string): ParsedTrace | UnreadableTrace {
+  const parsedHeader = readHeader(text);
+  if (parsedHeader.header === null) return parsedHeader;
+  const { header } = parsedHeader;
   const lines: TraceLine[] = [];
   const skipped = new Map<string, number>();
   let end: EndLine | null = null;
   let number = 1;
-  for (const { row, ends } of rowsAfter(text, begin.length)) {
+  for (const { row, ends } of rowsAfter(text, parsedHeader.length)) {
     number += 1;
     if (end !== null) return { header, lines, problem: `Line ${number} comes after the end of the trace.` };
     if (lines.length >= LINES_READ_MAX) {
@@ -41,27 +41,29 @@ export function readTrace(text: string): ReadTrace | NoTrace {
       return {
         header,
         lines,
-        problem: ends ? notOfTrace(number, 'not JSON', lines.length) : cutAt(number, lines.length),
+        problem: ends
+          ? describeInvalidLine(number, 'not JSON', lines.length)
+          : describeTruncation(number, lines.length),
       };
     }
-    const shape = isLineShaped(line);
+    const shape = classifyTraceLine(line);
     if (shape === 'end') end = line as EndLine;
     else if (shape === 'line') lines.push(line as TraceLine);
     else if (shape === 'unknown') {
       const { what } = line as { readonly what: string };
       skipped.set(what, (skipped.get(what) ?? 0) + 1);
-    } else return { header, lines, problem: notOfTrace(number, shape, lines.length) };
+    } else return { header, lines, problem: describeInvalidLine(number, shape, lines.length) };
   }
-  return { header, lines, problem: whatIsWrong(header, lines.length, end, skipped) };
+  return { header, lines, problem: checkCompleteness(header, lines.length, end, skipped) };
 }
 
-function readHeader(text: string): { readonly header: TraceHeader; readonly length: number } | NoTrace {
+function readHeader(text: string): { readonly header: TraceHeader; readonly length: number } | UnreadableTrace {
   const newline = text.indexOf('\n');
   const first = (newline < 0 ? text : text.slice(0, newline)).replace(/^\uFEFF/, '');
   const value = parsedJson(first);
   const format = typeof value === 'object' && value !== null ? (value as Partial<TraceHeader>).format : undefined;
   if (text.trim() === '') return { header: null, problem: 'The file is empty.' };
-  if (value === undefined && newline < 0 && mayBegin(first)) {
+  if (value === undefined && newline < 0 && isHeaderPrefix(first)) {
     return { header: null, problem: 'The file is cut: not even its first line is complete.' };
   }
   if (format !== TRACE_FORMAT) {
@@ -74,21 +76,21 @@ function readHeader(text: string): { readonly header: TraceHeader; readonly leng
   if (!Number.isSafeInteger(version) || (version as number) < 1) {
     return { header: null, problem: `The trace has the version ${JSON.stringify(version)}, which does not exist.` };
   }
-  if (!isHeaderShaped(value)) {
+  if (!isTraceHeader(value)) {
     return {
       header: null,
       problem:
         (version as number) > TRACE_VERSION
-          ? `${newer(version as number)} It cannot be read at all: open it with the xcron that wrote it.`
+          ? `${describeNewerVersion(version as number)} It cannot be read at all: open it with the xcron that wrote it.`
           : 'The first line of this trace is incomplete: the file is damaged.',
     };
   }
   return { header: value, length: newline < 0 ? text.length : newline + 1 };
 }
 
-/** Every header written by `writeTrace`, a node or the simulator begins with this. */
-const BEGIN = `{"format":"${TRACE_FORMAT}"`;
-const mayBegin = (row: string): boolean => row.startsWith(BEGIN) || BEGIN.startsWith(row);
+/** The prefix of every header that `writeTrace`, a node or the simulator writes. */
+const HEADER_PREFIX = `{"format":"${TRACE_FORMAT}"`;
+const isHeaderPrefix = (row: string): boolean => row.startsWith(HEADER_PREFIX) || HEADER_PREFIX.startsWith(row);
 
 function* rowsAfter(text: string, from: number): Generator<{ readonly row: string; readonly ends: boolean }> {
   for (let at = from; at < text.length; ) {
@@ -99,19 +101,19 @@ function* rowsAfter(text: string, from: number): Generator<{ readonly row: strin
   }
 }
 
-const newer = (version: number): string =>
+const describeNewerVersion = (version: number): string =>
   `This trace has format version ${version}; this xcron reads up to ${TRACE_VERSION}.`;
 
-const whatIsShown = (lines: number): string =>
+const describeLinesRead = (lines: number): string =>
   lines === 0 ? 'Nothing could be read before it.' : `The ${lines} lines before it are shown.`;
 
-const notOfTrace = (number: number, why: string, lines: number): string =>
-  `Line ${number} is not a line of a trace: ${why}. ${whatIsShown(lines)}`;
+const describeInvalidLine = (number: number, why: string, lines: number): string =>
+  `Line ${number} is not a line of a trace: ${why}. ${describeLinesRead(lines)}`;
 
-const cutAt = (number: number, lines: number): string =>
-  `The file is cut: line ${number} does not end. ${whatIsShown(lines)}`;
+const describeTruncation = (number: number, lines: number): string =>
+  `The file is cut: line ${number} does not end. ${describeLinesRead(lines)}`;
 
-function whatIsWrong(
+function checkCompleteness(
   { version }: TraceHeader,
   lines: number,
   end: EndLine | null,
@@ -119,7 +121,7 @@ function whatIsWrong(
 ): string | null {
   const unread = [...skipped].map(([what, count]) => `${count} of "${what}"`).join(', ');
   if (version > TRACE_VERSION) {
-    return `${newer(version)} The part that it understands is shown: ${lines} lines${unread === '' ? '' : `, without ${unread}`}.`;
+    return `${describeNewerVersion(version)} The part that it understands is shown: ${lines} lines${unread === '' ? '' : `, without ${unread}`}.`;
   }
   if (unread !== '') return `Lines of a kind that this xcron does not know are left out: ${unread}.`;
   if (end === null) return `The file is cut: its last line is missing. ${lines} lines are shown.`;
@@ -127,7 +129,7 @@ function whatIsWrong(
   return null;
 }
 
-/** Writes a trace as text that `readTrace` reads back unchanged. */
+/** Serializes a trace to text that `readTrace` parses back unchanged. */
 export function writeTrace(header: TraceHeader, lines: readonly TraceLine[]): string {
   const end: EndLine = { what: 'end', lines: lines.length };
   return [header, ...lines, end].map((line) => `${JSON.stringify(line)}\n`).join('');

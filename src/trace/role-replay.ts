@@ -1,41 +1,41 @@
 import { type RaftRoleContext, type RaftRoleEvent, raftRoleMachine } from '../../machines/raft-role.ts';
 import { createRoleSnapshot, transitionRole } from '../raft/role.ts';
-import type { RoleSeen, StepLine } from './format.ts';
-import { roleSeen } from './step-line.ts';
+import type { StepLine, TracedRole } from './format.ts';
+import { toTracedRole } from './step-line.ts';
 
 /**
- * Runs the role machine with the events of a trace line. It is the same machine that the node used, so the
- * result shows what really happened.
+ * One transition of the role machine, reconstructed by replaying the events of a trace line. The replay uses the same
+ * machine as the node, so it shows what really happened.
  */
 
-export interface RoleStep {
+export interface RoleTransition {
   readonly event: RaftRoleEvent;
-  readonly from: RoleSeen;
-  readonly to: RoleSeen;
+  readonly from: TracedRole;
+  readonly to: TracedRole;
   readonly actions: readonly string[];
-  /** Why the machine ignored the event. Null if it did not. */
+  /** Why the machine ignored the event, or null if it accepted the event. */
   readonly refused: string | null;
 }
 
-export function replayRole(line: Pick<StepLine, 'before' | 'moves'>): readonly RoleStep[] {
+export function replayRoleMachine(line: Pick<StepLine, 'before' | 'moves'>): readonly RoleTransition[] {
   const { before, moves = [] } = line;
   if (before === undefined) return [];
   let at = createRoleSnapshot(before.role, contextOf(before));
   return moves.map((event) => {
-    const from = roleSeen(at);
+    const from = toTracedRole(at);
     const { snapshot, actions } = transitionRole(at, event);
-    const refused = whyNotTaken(from, event);
+    const refused = explainIgnoredEvent(from, event);
     at = snapshot;
-    return { event, from, to: roleSeen(at), actions: actions.map(({ type }) => type), refused };
+    return { event, from, to: toTracedRole(at), actions: actions.map(({ type }) => type), refused };
   });
 }
 
 /**
- * Whether the replay ends in the recorded state. If the machine has changed since the line was written, it may not, and
- * then the replayed steps cannot be trusted.
+ * Whether the replay ends in the recorded state. It may not if the machine has changed since the line was written, and
+ * the replayed transitions are then unreliable.
  */
-export function agrees(line: StepLine): boolean {
-  const last = replayRole(line).at(-1)?.to;
+export function replayMatchesTrace(line: StepLine): boolean {
+  const last = replayRoleMachine(line).at(-1)?.to;
   if (last === undefined) return true;
   return last.role === line.role && last.term === line.term && last.vote === line.vote && last.leader === line.leader;
 }
@@ -48,24 +48,24 @@ const contextOf = ({ self, term, vote, leader }: NonNullable<StepLine['before']>
 });
 
 /**
- * Explains why a role ignored an event: the state does not handle it, or a guard was false. The explanation
- * comes from the machine itself.
+ * Explains why a role ignored an event: either the state does not handle it or a guard was false. The explanation is
+ * derived from the machine definition. Returns null if the event was accepted.
  */
-export function whyNotTaken(from: RoleSeen, event: RaftRoleEvent): string | null {
+export function explainIgnoredEvent(from: TracedRole, event: RaftRoleEvent): string | null {
   const { states, transitions } = raftRoleMachine.root;
   const found = states[from.role]?.transitions.get(event.type) ?? transitions.get(event.type);
   if (found === undefined || found.length === 0)
-    return `${from.role} ignores ${event.type}; accepted by: ${takers(event.type)}`;
+    return `${from.role} ignores ${event.type}; accepted by: ${rolesAccepting(event.type)}`;
   for (const { guard } of found) {
     const name = typeof guard === 'string' ? guard : null;
-    const said = name === null ? null : GUARDS[name]?.(from, event);
-    if (said === null || said === undefined) return null;
-    if (said !== '') return `${name} is false: ${said}`;
+    const reason = name === null ? null : GUARD_EXPLANATIONS[name]?.(from, event);
+    if (reason === null || reason === undefined) return null;
+    if (reason !== '') return `${name} is false: ${reason}`;
   }
   return null;
 }
 
-function takers(type: string): string {
+function rolesAccepting(type: string): string {
   const names = Object.values(raftRoleMachine.root.states)
     .filter((state) => state.transitions.has(type))
     .map(({ key }) => key);
@@ -73,10 +73,10 @@ function takers(type: string): string {
 }
 
 /**
- * Explains why each guard was false, or returns '' if it was true. A test checks that these functions agree
- * with the guards of the machine.
+ * For each guard, a function that explains why it was false, or returns '' if it was true. A test checks that these
+ * match the machine's guards.
  */
-export const GUARDS: Readonly<Record<string, (from: RoleSeen, event: RaftRoleEvent) => string>> = {
+export const GUARD_EXPLANATIONS: Readonly<Record<string, (from: TracedRole, event: RaftRoleEvent) => string>> = {
   isHigherTerm: ({ term }, event) =>
     event.type === 'HIGHER_TERM' && event.term > term
       ? ''

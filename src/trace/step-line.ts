@@ -4,14 +4,16 @@ import type { Message } from '../raft/messages.ts';
 import type { Effect, Input } from '../raft/ports.ts';
 import { type RoleSnapshot, roleOf } from '../raft/role.ts';
 import type { Entry, LogIndex, MemberId } from '../raft/types.ts';
-import type { EntrySeen, MessageSeen, PairRefused, PeerSeen, RoleSeen, StepLine } from './format.ts';
+import type { RejectedDecision, StepLine, TracedEntry, TracedMessage, TracedPeer, TracedRole } from './format.ts';
 
 /**
- * Turns one step into a trace line. It keeps summaries of messages and no bytes of snapshots. The only large
- * data in a line is that of entries.
+ * Converts a Raft step to a trace line. Messages are summarized and snapshot bytes are omitted, so entry data is the
+ * only large part of a line.
  */
 
-export interface StepSeen {
+/** The inputs, effects and resulting state of one Raft step, as passed to the tracer. */
+
+export interface ObservedStep {
   readonly line: number;
   readonly atMs: number;
   readonly node: string;
@@ -21,119 +23,119 @@ export interface StepSeen {
   readonly moves: readonly RaftRoleEvent[];
   readonly inputs: readonly Input[];
   readonly effects: readonly Effect[];
-  readonly refused: readonly PairRefused[];
+  readonly refused: readonly RejectedDecision[];
 }
 
-/** Whether the step did nothing except notice the time. Such lines would only push out useful ones. */
-export const saysNothing = ({ moves, inputs, effects, refused }: StepSeen): boolean =>
+/** Whether the step only advanced the clock. Such lines would just evict useful ones from the trace buffer. */
+export const isIdleStep = ({ moves, inputs, effects, refused }: ObservedStep): boolean =>
   effects.length === 0 &&
   moves.length === 0 &&
   refused.length === 0 &&
   inputs.every(({ type }) => type === 'tick' || type === 'now');
 
-export function stepLine(seen: StepSeen): StepLine {
-  const { core, moves, refused } = seen;
-  const parts: Parts = { got: [], sent: [], wrote: [], also: [] };
-  for (const input of seen.inputs) take(parts, input);
-  for (const effect of seen.effects) answer(parts, effect);
-  const { got, sent, wrote, also } = parts;
+export function toStepLine(step: ObservedStep): StepLine {
+  const { core, moves, refused } = step;
+  const fields: StepFields = { got: [], sent: [], wrote: [], also: [] };
+  for (const input of step.inputs) recordInput(fields, input);
+  for (const effect of step.effects) recordEffect(fields, effect);
+  const { got, sent, wrote, also } = fields;
   return {
     what: 'step',
-    line: seen.line,
-    atMs: seen.atMs,
-    node: seen.node,
-    ...roleSeen(core.role),
+    line: step.line,
+    atMs: step.atMs,
+    node: step.node,
+    ...toTracedRole(core.role),
     last: core.log.lastIndex,
     commit: core.commitIndex,
-    applied: seen.applied,
-    ...(moves.length === 0 ? {} : { before: { self: core.self, ...roleSeen(seen.before) }, moves }),
+    applied: step.applied,
+    ...(moves.length === 0 ? {} : { before: { self: core.self, ...toTracedRole(step.before) }, moves }),
     ...(got.length === 0 ? {} : { got }),
     ...(sent.length === 0 ? {} : { sent }),
     ...(wrote.length === 0 ? {} : { wrote }),
-    ...(core.leading === null ? {} : { peers: peersSeen(core) }),
+    ...(core.leading === null ? {} : { peers: toTracedPeers(core) }),
     ...(refused.length === 0 ? {} : { refused }),
     ...(also.length === 0 ? {} : { also }),
   };
 }
 
-interface Parts {
-  readonly got: MessageSeen[];
-  readonly sent: MessageSeen[];
-  readonly wrote: EntrySeen[];
+interface StepFields {
+  readonly got: TracedMessage[];
+  readonly sent: TracedMessage[];
+  readonly wrote: TracedEntry[];
   readonly also: Readonly<Record<string, unknown>>[];
 }
 
-function take(parts: Parts, input: Input): void {
+function recordInput(fields: StepFields, input: Input): void {
   switch (input.type) {
     case 'tick':
     case 'now':
       return;
     case 'receive':
-      for (const message of input.messages) parts.got.push(messageSeen(message, message.from));
+      for (const message of input.messages) fields.got.push(toTracedMessage(message, message.from));
       return;
     case 'propose':
-      parts.also.push({ type: 'propose', count: input.proposals.length });
+      fields.also.push({ type: 'propose', count: input.proposals.length });
       return;
     case 'snapshot-read': {
-      const { piece, ...asked } = input;
-      parts.also.push({ ...asked, bytes: piece?.data.byteLength ?? null });
+      const { piece, ...request } = input;
+      fields.also.push({ ...request, bytes: piece?.data.byteLength ?? null });
       return;
     }
     case 'read':
-      parts.also.push({ type: input.type, count: input.readIds.length });
+      fields.also.push({ type: input.type, count: input.readIds.length });
       return;
     default:
-      parts.also.push(input);
+      fields.also.push(input);
   }
 }
 
-function answer(parts: Parts, effect: Effect): void {
+function recordEffect(fields: StepFields, effect: Effect): void {
   switch (effect.type) {
     case 'send':
-      for (const message of effect.messages) parts.sent.push(messageSeen(message, message.to));
+      for (const message of effect.messages) fields.sent.push(toTracedMessage(message, message.to));
       return;
     case 'persist':
-      for (const entry of effect.entries) parts.wrote.push(entrySeen(entry));
-      parts.also.push({
+      for (const entry of effect.entries) fields.wrote.push(toTracedEntry(entry));
+      fields.also.push({
         type: 'persist',
         persistId: effect.persistId,
         ...(effect.hardState === undefined ? {} : { hardState: effect.hardState }),
       });
       return;
     case 'accepted':
-      parts.also.push({ type: 'accepted', count: effect.at.length, index: effect.at.at(-1)?.index ?? null });
+      fields.also.push({ type: 'accepted', count: effect.at.length, index: effect.at.at(-1)?.index ?? null });
       return;
     case 'refused':
-      parts.also.push({ type: effect.type, count: effect.proposalIds.length, leader: effect.leader });
+      fields.also.push({ type: effect.type, count: effect.proposalIds.length, leader: effect.leader });
       return;
     case 'read-ready':
-      parts.also.push({ type: effect.type, count: effect.readIds.length, index: effect.index });
+      fields.also.push({ type: effect.type, count: effect.readIds.length, index: effect.index });
       return;
     case 'read-refused':
-      parts.also.push({ type: effect.type, count: effect.readIds.length, leader: effect.leader });
+      fields.also.push({ type: effect.type, count: effect.readIds.length, leader: effect.leader });
       return;
     case 'write-snapshot': {
       const { data, ...rest } = effect;
-      parts.also.push({ ...rest, bytes: data.byteLength });
+      fields.also.push({ ...rest, bytes: data.byteLength });
       return;
     }
     default:
-      parts.also.push(effect);
+      fields.also.push(effect);
   }
 }
 
-const entrySeen = ({ index, term, kind, data }: Entry): EntrySeen => ({ index, term, kind, data });
+const toTracedEntry = ({ index, term, kind, data }: Entry): TracedEntry => ({ index, term, kind, data });
 
-const nodeOf = (member: string): string => {
+const nodeIdOf = (member: string): string => {
   const slash = member.indexOf('/');
   return slash < 0 ? member : member.slice(0, slash);
 };
 
-function messageSeen(message: Message, other: MemberId): MessageSeen {
-  return { kind: message.type, peer: nodeOf(other), term: message.term, says: saysOf(message) };
+function toTracedMessage(message: Message, other: MemberId): TracedMessage {
+  return { kind: message.type, peer: nodeIdOf(other), term: message.term, says: summarizeMessage(message) };
 }
 
-function saysOf(message: Message): Readonly<Record<string, unknown>> {
+function summarizeMessage(message: Message): Readonly<Record<string, unknown>> {
   switch (message.type) {
     case 'append': {
       const { prevIndex, prevTerm, entries, commitIndex } = message;
@@ -158,16 +160,16 @@ function saysOf(message: Message): Readonly<Record<string, unknown>> {
   }
 }
 
-export function roleSeen(role: RoleSnapshot): RoleSeen {
+export function toTracedRole(role: RoleSnapshot): TracedRole {
   const { term, votedFor, leader }: RaftRoleContext = role.context;
   return { role: roleOf(role), term, vote: votedFor, leader };
 }
 
-function peersSeen({ leading }: RaftCore): Readonly<Record<string, PeerSeen>> {
-  const peers: Record<string, PeerSeen> = {};
+function toTracedPeers({ leading }: RaftCore): Readonly<Record<string, TracedPeer>> {
+  const peers: Record<string, TracedPeer> = {};
   for (const [member, progress] of leading?.peers ?? []) {
     const { state, matchIndex, nextIndex, inFlight } = progress;
-    peers[nodeOf(member)] = { state, match: matchIndex, next: nextIndex, inFlight: inFlight.length };
+    peers[nodeIdOf(member)] = { state, match: matchIndex, next: nextIndex, inFlight: inFlight.length };
   }
   return peers;
 }
@@ -175,9 +177,9 @@ function peersSeen({ leading }: RaftCore): Readonly<Record<string, PeerSeen>> {
 const LINE_BYTES = 320;
 const MESSAGE_BYTES = 160;
 
-/** The approximate size of a line, in memory and as JSON. */
-export function weightOf(line: StepLine): number {
+/** Estimates the size of a line in bytes, both in memory and as JSON. */
+export function estimateLineBytes(line: StepLine): number {
   const { got = [], sent = [], also = [], moves = [], wrote = [] } = line;
-  const parts = got.length + sent.length + also.length + moves.length;
-  return wrote.reduce((sum, { data }) => sum + MESSAGE_BYTES + (data?.length ?? 0), LINE_BYTES + parts * MESSAGE_BYTES);
+  const items = got.length + sent.length + also.length + moves.length;
+  return wrote.reduce((sum, { data }) => sum + MESSAGE_BYTES + (data?.length ?? 0), LINE_BYTES + items * MESSAGE_BYTES);
 }

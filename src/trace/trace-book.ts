@@ -1,78 +1,80 @@
 import type { Precondition } from '../tasks/entry.ts';
-import type { EntrySeen, GapLine, RoleSeen, StepLine, TraceHeader, TraceLine } from './format.ts';
+import type { GapLine, StepLine, TracedEntry, TracedRole, TraceHeader, TraceLine } from './format.ts';
 
 /**
- * A trace in memory. It answers questions about any position: the state of each node, and the entries that were
- * committed by then. Positions keep their numbers when old lines are dropped.
+ * An in-memory index of a trace. For any line, it returns the state of each node and the entries committed so far. Line
+ * indexes stay stable when old lines are dropped.
  */
-export interface RoleSpan extends Pick<RoleSeen, 'role' | 'term'> {
+
+/** A period in which a node kept the same role and term, starting at line `from`. */
+export interface RoleSpan extends Pick<TracedRole, 'role' | 'term'> {
   readonly from: number;
   readonly fromMs: number;
 }
 
-export interface CommittedEntry extends EntrySeen {
-  /** The first line that shows this entry as committed. */
-  readonly place: number;
+export interface CommittedEntry extends TracedEntry {
+  /** The index of the first line that shows this entry as committed. */
+  readonly lineIndex: number;
 }
 
-interface NodeBook {
+interface NodeIndex {
   steps: number[];
   spans: RoleSpan[];
 }
 
-/** Entries at an index that is not known to be committed yet: term and kind by node, and the data by term. */
-interface Written {
-  readonly byNode: Map<string, Pick<EntrySeen, 'term' | 'kind'>>;
-  readonly said: Map<number, string>;
+/** The entries at a log index that is not yet known to be committed: term and kind by node, and data by term. */
+interface UncommittedEntries {
+  readonly byNode: Map<string, Pick<TracedEntry, 'term' | 'kind'>>;
+  readonly dataByTerm: Map<number, string>;
 }
 
-/** Far more entries than a leader appends before it notices that it has lost leadership. */
+/** Far more entries than a deposed leader appends before it detects that it has lost leadership. */
 const UNCOMMITTED_MAX = 8_192;
 
-export interface BookBounds {
+export interface TraceLimits {
   readonly linesMax: number;
   readonly entriesMax: number;
 }
 
-export class TraceBook {
+export class TraceIndex {
   header: TraceHeader;
-  readonly #bounds: BookBounds;
+  readonly #limits: TraceLimits;
   #lines: TraceLine[] = [];
-  /** The position of the first line that is still kept. */
+  /** The index of the oldest retained line. */
   #first = 0;
-  readonly #nodes = new Map<string, NodeBook>();
-  readonly #written = new Map<number, Written>();
+  readonly #nodes = new Map<string, NodeIndex>();
+  readonly #written = new Map<number, UncommittedEntries>();
   readonly #refused = new Map<string, Precondition>();
   #committed: CommittedEntry[] = [];
-  /** The highest index that is known to be committed. */
+  /** The highest log index that is known to be committed. */
   #commit = 0;
-  /** The number of lines missing in the trace because there were too many of them. */
+  /** The number of lines that are missing from the trace because there were too many. */
   skipped = 0;
-  /** Nodes that could not be asked for a while, and the number of lines that are missing because of that. */
+  /** The nodes that were unreachable for a while, and the number of lines lost as a result. */
   readonly unseen: { readonly nodes: Set<string>; lines: number } = { nodes: new Set(), lines: 0 };
-  /** The positions of notes: starts, stops, faults and so on. */
+  /** The indexes of the note lines, such as starts, stops and faults. */
   notes: number[] = [];
   /** The number of old lines that were dropped from memory. */
   dropped = 0;
   lastMs = 0;
 
-  constructor(header: TraceHeader, bounds: BookBounds) {
+  constructor(header: TraceHeader, limits: TraceLimits) {
     this.header = header;
-    this.#bounds = bounds;
-    for (const node of header.nodes) this.#node(node);
+    this.#limits = limits;
+    for (const node of header.nodes) this.#getOrCreateNode(node);
   }
 
   get first(): number {
     return this.#first;
   }
-  /** The position after the last line. */
+  /** The index after the last line. */
   get end(): number {
     return this.#first + this.#lines.length;
   }
   get nodes(): readonly string[] {
     return [...this.#nodes.keys()].sort();
   }
-  /** In the order of the log. */
+  /** The committed entries, in log order. */
   get committed(): readonly CommittedEntry[] {
     return this.#committed;
   }
@@ -80,25 +82,25 @@ export class TraceBook {
     return this.#lines[0]?.atMs ?? 0;
   }
 
-  line(place: number): TraceLine | undefined {
-    return this.#lines[place - this.#first];
+  line(lineIndex: number): TraceLine | undefined {
+    return this.#lines[lineIndex - this.#first];
   }
 
   append(lines: readonly TraceLine[]): void {
     for (const line of lines) this.#add(line);
-    if (this.#lines.length > this.#bounds.linesMax) this.#drop();
+    if (this.#lines.length > this.#limits.linesMax) this.#drop();
   }
 
   #add(line: TraceLine): void {
-    const place = this.end;
+    const lineIndex = this.end;
     this.#lines.push(line);
     this.lastMs = Math.max(this.lastMs, line.atMs);
-    if (line.what === 'gap') this.#gap(line);
-    if (line.what === 'note') this.notes.push(place);
-    if (line.what === 'step') this.#step(line, place);
+    if (line.what === 'gap') this.#recordGap(line);
+    if (line.what === 'note') this.notes.push(lineIndex);
+    if (line.what === 'step') this.#recordStep(line, lineIndex);
   }
 
-  #gap({ node, lines, why }: GapLine): void {
+  #recordGap({ node, lines, why }: GapLine): void {
     if (why !== 'unseen') this.skipped += lines;
     else {
       this.unseen.nodes.add(node);
@@ -106,27 +108,27 @@ export class TraceBook {
     }
   }
 
-  #step(line: StepLine, place: number): void {
-    const node = this.#node(line.node);
-    node.steps.push(place);
+  #recordStep(line: StepLine, lineIndex: number): void {
+    const node = this.#getOrCreateNode(line.node);
+    node.steps.push(lineIndex);
     const span = node.spans.at(-1);
     if (span?.role !== line.role || span.term !== line.term) {
-      node.spans.push({ from: place, fromMs: line.atMs, role: line.role, term: line.term });
+      node.spans.push({ from: lineIndex, fromMs: line.atMs, role: line.role, term: line.term });
     }
     for (const { index, term, kind, data } of line.wrote ?? []) {
       if (index <= this.#commit) continue;
       const written = this.#writtenAt(index);
       written.byNode.set(line.node, { term, kind });
-      if (data !== undefined) written.said.set(term, data);
+      if (data !== undefined) written.dataByTerm.set(term, data);
     }
     for (const { index, pair, failed } of line.refused ?? []) this.#refused.set(`${index}/${pair}`, failed);
-    if (line.commit > this.#commit) this.#commitThrough(line.commit, line.node, place);
+    if (line.commit > this.#commit) this.#commitThrough(line.commit, line.node, lineIndex);
   }
 
-  #writtenAt(index: number): Written {
+  #writtenAt(index: number): UncommittedEntries {
     let written = this.#written.get(index);
     if (written === undefined) {
-      written = { byNode: new Map(), said: new Map() };
+      written = { byNode: new Map(), dataByTerm: new Map() };
       this.#written.set(index, written);
       const [oldest = index] = this.#written.keys();
       if (this.#written.size > UNCOMMITTED_MAX) this.#written.delete(oldest);
@@ -134,28 +136,31 @@ export class TraceBook {
     return written;
   }
 
-  #commitThrough(index: number, node: string, place: number): void {
+  #commitThrough(index: number, node: string, lineIndex: number): void {
     const through = this.#writtenThrough(index);
     this.#commit = index;
     for (const at of through) {
       const written = this.#written.get(at);
       this.#written.delete(at);
-      // The entry was written before the trace began, or in a line that is missing.
+      // The entry is unknown if it was written before the trace began, or in a missing line.
       const entry = written?.byNode.get(node);
       if (entry === undefined) continue;
-      const data = written?.said.get(entry.term);
-      this.#committed.push({ index: at, ...entry, place, ...(data === undefined ? {} : { data }) });
+      const data = written?.dataByTerm.get(entry.term);
+      this.#committed.push({ index: at, ...entry, lineIndex, ...(data === undefined ? {} : { data }) });
     }
   }
 
-  /** Takes the shorter of two ways, because a damaged file may contain any commit index. */
+  /**
+   * Returns the pending log indexes up to `index`. Iterates the range or the map, whichever is smaller, because a
+   * corrupt file may contain any commit index.
+   */
   #writtenThrough(index: number): readonly number[] {
     const count = index - this.#commit;
     if (count <= this.#written.size) return Array.from({ length: count }, (_, at) => this.#commit + 1 + at);
     return [...this.#written.keys()].filter((at) => at <= index).sort((a, b) => a - b);
   }
 
-  #node(name: string): NodeBook {
+  #getOrCreateNode(name: string): NodeIndex {
     let node = this.#nodes.get(name);
     if (node === undefined) {
       node = { steps: [], spans: [] };
@@ -164,10 +169,10 @@ export class TraceBook {
     return node;
   }
 
-  /** The state of a node at a position: its last step up to there. */
-  stepAt(node: string, place: number): StepLine | null {
+  /** Returns a node's last step at or before a line, which has the node's state at that line. */
+  stepAt(node: string, lineIndex: number): StepLine | null {
     const steps = this.#nodes.get(node)?.steps ?? [];
-    const at = lastUpTo(steps, place, (step) => step);
+    const at = findLastAtMost(steps, lineIndex, (step) => step);
     const step = at < 0 ? undefined : this.line(steps[at] ?? -1);
     return step?.what === 'step' ? step : null;
   }
@@ -176,54 +181,54 @@ export class TraceBook {
     return this.#nodes.get(node)?.spans ?? [];
   }
 
-  /**
-   * The position, within `committed`, of the last entry that was committed up to a place in
-   * the trace. -1 if there is none.
-   */
-  committedAt(place: number): number {
-    return lastUpTo(this.#committed, place, (entry) => entry.place);
+  /** Returns the position in `committed` of the last entry committed at or before a line, or -1 if there is none. */
+  committedAt(lineIndex: number): number {
+    return findLastAtMost(this.#committed, lineIndex, (entry) => entry.lineIndex);
   }
 
-  refusedOf(index: number, pair: number): Precondition | null {
+  failedPreconditionOf(index: number, pair: number): Precondition | null {
     return this.#refused.get(`${index}/${pair}`) ?? null;
   }
 
-  /** The position for a time: the last line that is not later. */
-  placeOf(atMs: number): number {
+  /** Returns the index of the last line at or before a time. */
+  lineIndexAt(atMs: number): number {
     return (
       this.#first +
       Math.max(
         0,
-        lastUpTo(this.#lines, atMs, (line) => line.atMs),
+        findLastAtMost(this.#lines, atMs, (line) => line.atMs),
       )
     );
   }
 
-  /** Drops a quarter of the lines at once, because each time all remaining lines are moved. */
+  /** Drops a quarter of the lines at once, to amortize the cost of copying the rest. */
   #drop(): void {
-    const count = this.#lines.length - Math.floor(this.#bounds.linesMax * 0.75);
+    const count = this.#lines.length - Math.floor(this.#limits.linesMax * 0.75);
     this.#lines = this.#lines.slice(count);
     this.#first += count;
     this.dropped += count;
-    this.notes = this.notes.filter((place) => place >= this.#first);
+    this.notes = this.notes.filter((lineIndex) => lineIndex >= this.#first);
     for (const node of this.#nodes.values()) {
-      node.steps = node.steps.slice(Math.max(0, lastUpTo(node.steps, this.#first - 1, (step) => step) + 1));
-      const kept = lastUpTo(node.spans, this.#first, ({ from }) => from);
+      node.steps = node.steps.slice(Math.max(0, findLastAtMost(node.steps, this.#first - 1, (step) => step) + 1));
+      const kept = findLastAtMost(node.spans, this.#first, ({ from }) => from);
       node.spans = node.spans.slice(Math.max(0, kept));
     }
-    if (this.#committed.length > this.#bounds.entriesMax) {
-      this.#committed = this.#committed.slice(-Math.floor(this.#bounds.entriesMax * 0.75));
+    if (this.#committed.length > this.#limits.entriesMax) {
+      this.#committed = this.#committed.slice(-Math.floor(this.#limits.entriesMax * 0.75));
     }
   }
 }
 
-/** The index of the last item whose value is at most `most`, in a list with ascending values. -1 if there is none. */
-function lastUpTo<T>(list: readonly T[], most: number, value: (one: T) => number): number {
+/**
+ * Binary search: returns the index of the last item whose value is at most `max` in an ascending list, or -1 if there
+ * is none.
+ */
+function findLastAtMost<T>(list: readonly T[], max: number, value: (one: T) => number): number {
   let low = 0;
   let high = list.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (value(list[middle] as T) <= most) low = middle + 1;
+    if (value(list[middle] as T) <= max) low = middle + 1;
     else high = middle;
   }
   return low - 1;

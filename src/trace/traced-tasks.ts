@@ -6,23 +6,25 @@ import type { TaskEvent } from '../tasks/event.ts';
 import { evolve } from '../tasks/evolve.ts';
 import type { Execution } from '../tasks/execution.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
-import type { EntrySeen } from './format.ts';
+import type { TracedEntry } from './format.ts';
 
 /**
- * The tasks as a trace shows them. They are computed with the same function that the nodes use. A trace may begin long
- * after a task was created. Of such a task, only the events within the trace are known.
+ * Projects the tasks of a trace with the same `evolve` function that the nodes use. A trace may begin long after a task
+ * was created; for such a task, only the events within the trace are known.
  */
+
+/** One event of a committed entry, and whether it took effect. */
 export interface FoldedEvent {
   readonly event: TaskEvent;
   readonly by: string;
-  /** The precondition that did not hold, so that the event had no effect (I5). Else null. */
+  /** The precondition that failed, so that the event had no effect (I5), or null. */
   readonly refused: Precondition | null;
-  /** The event belongs to a task that is older than the trace. */
+  /** Whether the event belongs to a task that is older than the trace. */
   readonly older: boolean;
 }
 
-/** A change by an entry: one task or execution, before and after. Null means that it did not exist. */
-export type Change =
+/** One task or execution before and after an entry. Null means that it did not exist. */
+export type EntityChange =
   | { readonly kind: 'task'; readonly id: TaskId; readonly before: Task | null; readonly after: Task | null }
   | {
       readonly kind: 'execution';
@@ -32,23 +34,23 @@ export type Change =
     };
 
 export interface FoldedEntry {
-  readonly changes: readonly Change[];
-  /** Log time. Null if the entry is not about tasks, or if its data is not in the trace. */
+  readonly changes: readonly EntityChange[];
+  /** The entry's log time, or null if the entry is not about tasks or its data is not in the trace. */
   readonly atMs: number | null;
   readonly events: readonly FoldedEvent[];
-  /** Why the entry could not be applied, or null. */
+  /** Why the entry could not be applied, or null on success. */
   readonly problem: string | null;
 }
 
-const NOTHING: FoldedEntry = { atMs: null, events: [], changes: [], problem: null };
+const EMPTY_RESULT: FoldedEntry = { atMs: null, events: [], changes: [], problem: null };
 
 export class TracedTasks implements Entities {
   readonly tasks: Map<TaskId, Task>;
   readonly runs: Map<string, Execution>;
   readonly older: Set<TaskId>;
   #meta: StateMeta;
-  /** The tasks and executions that the current entry changes, as they were before it. */
-  readonly #changed = new Map<string, Change>();
+  /** The tasks and executions that the current entry changes, with their previous values. */
+  readonly #changed = new Map<string, EntityChange>();
 
   constructor(from: TracedTasks | null = null) {
     this.tasks = new Map(from?.tasks);
@@ -57,37 +59,38 @@ export class TracedTasks implements Entities {
     this.#meta = from?.meta() ?? EMPTY_META;
   }
 
-  fold(entry: EntrySeen, refusedOf: (pair: number) => Precondition | null): FoldedEntry {
-    if (entry.kind !== 'events') return NOTHING;
-    if (entry.data === undefined) return { ...NOTHING, problem: 'the trace does not contain the data of this entry' };
+  fold(entry: TracedEntry, refusedOf: (pair: number) => Precondition | null): FoldedEntry {
+    if (entry.kind !== 'events') return EMPTY_RESULT;
+    if (entry.data === undefined)
+      return { ...EMPTY_RESULT, problem: 'the trace does not contain the data of this entry' };
     const content = readContent(entry.data);
-    if (typeof content === 'string') return { ...NOTHING, problem: content };
+    if (typeof content === 'string') return { ...EMPTY_RESULT, problem: content };
     this.#changed.clear();
     const events: FoldedEvent[] = [];
     const folded = (problem: string | null): FoldedEntry => ({
       atMs: content.atMs,
       events,
-      changes: [...this.#changed.values()].map((before) => this.#since(before)),
+      changes: [...this.#changed.values()].map((before) => this.#withCurrentValue(before)),
       problem,
     });
     try {
-      for (const [at, { events: said, by }] of content.pairs.entries()) {
+      for (const [at, { events: decisionEvents, by }] of content.pairs.entries()) {
         const refused = refusedOf(at);
-        for (const event of said) {
+        for (const event of decisionEvents) {
           const older = refused === null && !this.#evolve(event, by, content);
           events.push({ event, by, refused, older });
         }
       }
     } catch {
-      // No cluster commits such an entry, so somebody must have changed the file.
-      return folded(DAMAGED);
+      // No cluster commits such an entry, so the file must have been modified.
+      return folded(CORRUPT_ENTRY_MESSAGE);
     }
     return folded(null);
   }
 
-  /** Returns false if the trace does not contain what the event changes. */
+  /** Applies an event. Returns false if the trace does not contain the task or execution that it changes. */
   #evolve(event: TaskEvent, by: string, { atMs, v }: EntryContent): boolean {
-    if (event.type !== 'TaskCreated' && 'taskId' in event && isOfATask(event) && !this.tasks.has(event.taskId)) {
+    if (event.type !== 'TaskCreated' && 'taskId' in event && requiresTask(event) && !this.tasks.has(event.taskId)) {
       this.older.add(event.taskId);
       return false;
     }
@@ -100,17 +103,17 @@ export class TracedTasks implements Entities {
     }
   }
 
-  #changesTask(id: TaskId): void {
+  #recordTaskChange(id: TaskId): void {
     const before = this.tasks.get(id) ?? null;
     if (!this.#changed.has(id)) this.#changed.set(id, { kind: 'task', id, before, after: null });
   }
 
-  #changesRun(id: string): void {
+  #recordRunChange(id: string): void {
     const before = this.runs.get(id) ?? null;
     if (!this.#changed.has(id)) this.#changed.set(id, { kind: 'execution', id, before, after: null });
   }
 
-  #since(change: Change): Change {
+  #withCurrentValue(change: EntityChange): EntityChange {
     if (change.kind === 'task') return { ...change, after: this.tasks.get(change.id) ?? null };
     return { ...change, after: this.runs.get(change.id) ?? null };
   }
@@ -118,20 +121,20 @@ export class TracedTasks implements Entities {
   task = (taskId: TaskId): Task | undefined => this.tasks.get(taskId);
   addTask = (task: Task): void => this.putTask(task);
   putTask(task: Task): void {
-    this.#changesTask(task.taskId);
+    this.#recordTaskChange(task.taskId);
     this.tasks.set(task.taskId, task);
   }
   removeTask(taskId: TaskId): void {
-    this.#changesTask(taskId);
+    this.#recordTaskChange(taskId);
     this.tasks.delete(taskId);
   }
   execution = (taskId: TaskId, run: number): Execution | undefined => this.runs.get(`${taskId}/${run}`);
   putExecution(execution: Execution): void {
-    this.#changesRun(`${execution.taskId}/${execution.run}`);
+    this.#recordRunChange(`${execution.taskId}/${execution.run}`);
     this.runs.set(`${execution.taskId}/${execution.run}`, execution);
   }
   removeExecution(taskId: TaskId, run: number): void {
-    this.#changesRun(`${taskId}/${run}`);
+    this.#recordRunChange(`${taskId}/${run}`);
     this.runs.delete(`${taskId}/${run}`);
   }
   // Idempotency keys are not shown, so they are ignored.
@@ -144,19 +147,19 @@ export class TracedTasks implements Entities {
   }
 }
 
-/** `CommandDone` only records a result, and its task may not exist any more. */
-const isOfATask = ({ type }: TaskEvent): boolean => type !== 'CommandDone';
+/** `CommandDone` only records a result, and its task may no longer exist. */
+const requiresTask = ({ type }: TaskEvent): boolean => type !== 'CommandDone';
 
 function readContent(data: string): Extract<ReturnType<typeof decodeEntry>, { ok: true }>['value'] | string {
   try {
     const decoded = decodeEntry(data);
     if (!decoded.ok) return decoded.error;
-    return Array.isArray(decoded.value.pairs) ? decoded.value : NO_TASKS;
+    return Array.isArray(decoded.value.pairs) ? decoded.value : NO_TASKS_MESSAGE;
   } catch {
-    return NO_TASKS;
+    return NO_TASKS_MESSAGE;
   }
 }
 
-const DAMAGED = 'the rest of the entry is not what a node writes: the file is damaged';
+const CORRUPT_ENTRY_MESSAGE = 'the rest of the entry is not what a node writes: the file is damaged';
 /** When the simulator runs only the consensus core, the entries contain test data instead of events. */
-const NO_TASKS = 'the entry is not about tasks: this is a run of the consensus core alone';
+const NO_TASKS_MESSAGE = 'the entry is not about tasks: this is a run of the consensus core alone';

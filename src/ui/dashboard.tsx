@@ -1,24 +1,24 @@
 import { render } from 'preact';
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
 import { ClusterPage } from './cluster/cluster-page.tsx';
-import { OutlookProvider } from './cluster/outlook-provider.tsx';
+import { ClusterStatusProvider } from './cluster/outlook-provider.tsx';
 import { FailureCauses } from './failed/failure-causes.tsx';
 import { MissedList } from './failed/missed-list.tsx';
 import { NowPage } from './now/now-page.tsx';
-import { openPage, type Page } from './page.ts';
-import { ForEditors, RoleProvider } from './parts/permission.tsx';
-import { addressChanged, rememberScrollPositions, restoreScrollPosition } from './parts/scroll-position.ts';
-import { type Section, Shell } from './parts/shell.tsx';
-import { restoreZone, useShownZone } from './parts/time-zone.ts';
+import { createPageContext, type PageContext } from './page.ts';
+import { RequireEditor, RoleProvider } from './parts/permission.tsx';
+import { handleUrlChange, restoreScrollPosition, trackScrollPositions } from './parts/scroll-position.ts';
+import { type NavSection, PageLayout } from './parts/shell.tsx';
+import { restoreDisplayZone, useDisplayZone } from './parts/time-zone.ts';
 import { useTitle } from './parts/title.ts';
-import { type Route, readRoute } from './route.ts';
-import { Search } from './search/search.tsx';
+import { parseRoute, type Route } from './route.ts';
+import { GlobalSearch } from './search/search.tsx';
 import { RunPage } from './tasks/run-page.tsx';
 import { EditTask, NewTask } from './tasks/task-editor.tsx';
 import { TaskList } from './tasks/task-list.tsx';
 import { TaskPage } from './tasks/task-page.tsx';
 
-const SECTION: Readonly<Record<Route['page'], Section | null>> = {
+const SECTION_BY_PAGE: Readonly<Record<Route['page'], NavSection | null>> = {
   now: 'now',
   tasks: 'tasks',
   task: 'tasks',
@@ -31,8 +31,8 @@ const SECTION: Readonly<Record<Route['page'], Section | null>> = {
   nowhere: null,
 };
 
-/** Null for the pages of a single task, which set the title to its name. */
-const TITLE: Readonly<Record<Route['page'], string | null>> = {
+/** The document title of each page. Null for the pages of a single task, which use the task's name as the title. */
+const TITLE_BY_PAGE: Readonly<Record<Route['page'], string | null>> = {
   now: 'Now',
   tasks: 'Tasks',
   task: null,
@@ -45,33 +45,33 @@ const TITLE: Readonly<Record<Route['page'], string | null>> = {
   nowhere: 'Page not found',
 };
 
-function Dashboard({ page }: { readonly page: Page }) {
-  const [route, setRoute] = useState(() => readRoute(location.hash));
+function Dashboard({ page }: { readonly page: PageContext }) {
+  const [route, setRoute] = useState(() => parseRoute(location.hash));
   useEffect(() => {
-    const look = (): void => {
-      addressChanged();
-      setRoute(readRoute(location.hash));
+    const onHashChange = (): void => {
+      handleUrlChange();
+      setRoute(parseRoute(location.hash));
     };
-    addEventListener('hashchange', look);
-    return () => removeEventListener('hashchange', look);
+    addEventListener('hashchange', onHashChange);
+    return () => removeEventListener('hashchange', onHashChange);
   }, []);
   useLayoutEffect(restoreScrollPosition, [route]);
-  useTitle(TITLE[route.page]);
-  // All times are drawn again when the user chooses another zone.
-  useShownZone();
+  useTitle(TITLE_BY_PAGE[route.page]);
+  // Re-renders all timestamps when the user selects another time zone.
+  useDisplayZone();
   return (
-    <Shell session={page.session} section={SECTION[route.page]}>
-      <OutlookProvider page={page}>
+    <PageLayout session={page.session} section={SECTION_BY_PAGE[route.page]}>
+      <ClusterStatusProvider page={page}>
         <RoleProvider client={page.client}>
           <Content page={page} route={route} />
-          <Search page={page} />
+          <GlobalSearch page={page} />
         </RoleProvider>
-      </OutlookProvider>
-    </Shell>
+      </ClusterStatusProvider>
+    </PageLayout>
   );
 }
 
-function Content({ page, route }: { readonly page: Page; readonly route: Route }) {
+function Content({ page, route }: { readonly page: PageContext; readonly route: Route }) {
   switch (route.page) {
     case 'now':
       return <NowPage page={page} />;
@@ -83,15 +83,15 @@ function Content({ page, route }: { readonly page: Page; readonly route: Route }
       return <RunPage key={`${route.taskId}/${route.run}`} page={page} taskId={route.taskId} run={route.run} />;
     case 'edit':
       return (
-        <ForEditors>
+        <RequireEditor>
           <EditTask key={route.taskId} page={page} taskId={route.taskId} />
-        </ForEditors>
+        </RequireEditor>
       );
     case 'new':
       return (
-        <ForEditors>
+        <RequireEditor>
           <NewTask key={route.like ?? ''} page={page} like={route.like} />
-        </ForEditors>
+        </RequireEditor>
       );
     case 'cluster':
       return <ClusterPage page={page} />;
@@ -111,7 +111,7 @@ function Content({ page, route }: { readonly page: Page; readonly route: Route }
   }
 }
 
-restoreZone();
-rememberScrollPositions();
+restoreDisplayZone();
+trackScrollPositions();
 const root = document.getElementById('page');
-if (root !== null) render(<Dashboard page={openPage(location.href)} />, root);
+if (root !== null) render(<Dashboard page={createPageContext(location.href)} />, root);

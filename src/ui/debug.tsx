@@ -1,20 +1,20 @@
 import { render } from 'preact';
 import { DebuggerPage } from './debug/debugger-page.tsx';
-import { isSingleFile, openPage } from './page.ts';
+import { createPageContext, isSingleFile } from './page.ts';
 import { RoleProvider } from './parts/permission.tsx';
-import { restoreZone } from './parts/time-zone.ts';
-import { Search } from './search/search.tsx';
+import { restoreDisplayZone } from './parts/time-zone.ts';
+import { GlobalSearch } from './search/search.tsx';
 
-restoreZone();
+restoreDisplayZone();
 const root = document.getElementById('page');
-const page = openPage(location.href);
+const page = createPageContext(location.href);
 if (root !== null)
   render(
     <>
       <DebuggerPage page={page} />
       {isSingleFile ? null : (
         <RoleProvider client={page.client}>
-          <Search page={page} />
+          <GlobalSearch page={page} />
         </RoleProvider>
       )}
     </>,

@@ -1,46 +1,49 @@
-import { type Client, createClient } from './api/client.ts';
-import { createSession, type OtherTabs, type Session, type TabMessage, type TokenStorage } from './api/session.ts';
-import { forgetAnswers } from './api/use-answer.ts';
+import { type ApiClient, createApiClient } from './api/client.ts';
+import { createSession, type Session, type TabChannel, type TabMessage, type TokenStorage } from './api/session.ts';
+import { clearResponseCache } from './api/use-answer.ts';
 import { createLiveEvents, type LiveEvents } from './live/live-events.ts';
-import { forgetDrafts } from './tasks/draft.ts';
+import { clearDrafts } from './tasks/draft.ts';
 
-/** The tools of every page: the connection to the node, and the session of the user. */
-export interface Page {
-  readonly client: Client;
+/** The services that every dashboard page uses: the API client, the user's session and the live event stream. */
+export interface PageContext {
+  readonly client: ApiClient;
   readonly session: Session;
-  /** The address that the node's paths are relative to. */
+  /** The base URL that API paths are relative to. */
   readonly base: string;
-  /** The live events, shared by all parts of the page. */
+  /** The live event stream, shared by all components of the page. */
   readonly events: LiveEvents;
 }
 
-export function openPage(address: string): Page {
-  // Removes the part after `#` and the name of the page. The result ends with a slash.
-  const base = new URL('./', address).href;
-  const session = createSession(tabStorage(), otherTabs(base));
-  session.watch(forgetAnswers);
-  // A token that has expired is replaced by the same user.
-  session.watch(() => {
-    if (session.token() === null) forgetDrafts();
+export function createPageContext(url: string): PageContext {
+  // Strips the fragment and the page name. The result ends with a slash.
+  const base = new URL('./', url).href;
+  const session = createSession(tabStorage(), openTabChannel(base));
+  session.subscribe(clearResponseCache);
+  // Drafts are cleared only when no token is left. They survive an expired token, because the same user will replace
+  // it.
+  session.subscribe(() => {
+    if (session.token() === null) clearDrafts();
   });
-  const client = createClient({
+  const client = createApiClient({
     base,
     token: session.token,
-    signedOut: session.refused,
+    onUnauthorized: session.onUnauthorized,
   });
   const events = createLiveEvents({
     client,
-    later(delayMs, run) {
+    setTimer(delayMs, run) {
       const timer = setTimeout(run, delayMs);
       return () => clearTimeout(timer);
     },
-    isSeen: () => !document.hidden,
+    isVisible: () => !document.hidden,
   });
-  document.addEventListener('visibilitychange', events.look);
+  document.addEventListener('visibilitychange', events.updateConnection);
   return { client, session, base, events };
 }
 
-/** If the browser forbids storage, even reading `sessionStorage` throws. */
+/**
+ * Returns `sessionStorage`, or a no-op storage if the browser blocks storage (even reading the property throws then).
+ */
 function tabStorage(): TokenStorage {
   try {
     return sessionStorage;
@@ -49,18 +52,21 @@ function tabStorage(): TokenStorage {
   }
 }
 
-/** Several nodes may stand behind one host, each below a path of its own. */
-function otherTabs(base: string): OtherTabs | undefined {
+/**
+ * Opens a channel to the other tabs. Its name includes the base URL, because one host may proxy several nodes under
+ * different paths.
+ */
+function openTabChannel(base: string): TabChannel | undefined {
   if (isSingleFile) return undefined;
   const channel = new BroadcastChannel(`xcron ${base}`);
   return {
-    tell: (message) => channel.postMessage(message),
-    listen: (heard) => channel.addEventListener('message', ({ data }: MessageEvent<TabMessage>) => heard(data)),
+    broadcast: (message) => channel.postMessage(message),
+    listen: (listener) => channel.addEventListener('message', ({ data }: MessageEvent<TabMessage>) => listener(data)),
   };
 }
 
 /**
- * True if the page was opened as a single file from the disk (`xcron debug page`). Then there is no node, and there are
+ * True if the page was opened as a standalone file from disk (`xcron debug page`). Such a page has no node to call and
  * no other pages to link to.
  */
 export const isSingleFile = typeof location === 'object' && location.protocol === 'file:';

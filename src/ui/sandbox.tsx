@@ -1,8 +1,8 @@
 import { render } from 'preact';
-import { openPage } from './page.ts';
-import { restoreZone } from './parts/time-zone.ts';
+import { createPageContext } from './page.ts';
+import { restoreDisplayZone } from './parts/time-zone.ts';
 import { SandboxPage } from './sandbox/sandbox-page.tsx';
 
-restoreZone();
+restoreDisplayZone();
 const root = document.getElementById('page');
-if (root !== null) render(<SandboxPage page={openPage(location.href)} />, root);
+if (root !== null) render(<SandboxPage page={createPageContext(location.href)} />, root);

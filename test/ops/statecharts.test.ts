@@ -4,10 +4,10 @@ import { machines } from '../../machines/all.ts';
 import { chartOf, formatTransition } from '../../machines/chart.ts';
 import { drawAll } from '../../ops/statecharts/all.ts';
 import { CHAR_WIDTH, LINE_HEIGHT } from '../../ops/statecharts/layout.ts';
-import type { DrawnChart } from '../../src/ui/debug/drawn-chart.ts';
+import type { ChartLayout } from '../../src/ui/debug/drawn-chart.ts';
 
 const drawn = await drawAll();
-const chart = (name: string): DrawnChart =>
+const chart = (name: string): ChartLayout =>
   drawn.find((one) => one.name === name) ?? assert.fail(`${name} is not drawn`);
 
 for (const [name, machine] of Object.entries(machines)) {

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { SHAPES } from '../../src/trace/line-shape.ts';
+import { TRACE_LINE_SCHEMAS } from '../../src/trace/line-shape.ts';
 
-test('docs/trace.md names every kind of line, and every field that is read', () => {
+test('docs/trace.md documents every line type and every validated field', () => {
   const page = readFileSync(new URL('../../docs/trace.md', import.meta.url), 'utf8');
-  for (const [what, fields] of Object.entries(SHAPES)) {
+  for (const [what, fields] of Object.entries(TRACE_LINE_SCHEMAS)) {
     assert.ok(page.includes(`| \`${what}\` |`), what);
     for (const field of Object.keys(fields)) assert.ok(page.includes(`\`${field}\``), `${what}.${field}`);
   }

@@ -1,8 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { askToRetry, byBeginning, type CauseAnswer, causeInWords } from '../../src/ui/failed/causes.ts';
+import {
+  buildRetryConfirmation,
+  describeFailureCause,
+  type FailureCauseResponse,
+  sortByFirstFailure,
+} from '../../src/ui/failed/causes.ts';
 
-const CAUSE: CauseAnswer = {
+const CAUSE: FailureCauseResponse = {
   target: 'https://api.example',
   reason: '500',
   runs: 82,
@@ -11,31 +16,37 @@ const CAUSE: CauseAnswer = {
   last_at: '2027-01-01T03:00:00.000Z',
 };
 
-test('a cause is said in words', () => {
-  assert.equal(causeInWords(CAUSE), 'api.example answers 500');
-  assert.equal(causeInWords({ ...CAUSE, reason: 'connect_refused' }), 'api.example: the connection was refused');
+test('describeFailureCause names the target and the status or error', () => {
+  assert.equal(describeFailureCause(CAUSE), 'api.example answers 500');
+  assert.equal(
+    describeFailureCause({ ...CAUSE, reason: 'connect_refused' }),
+    'api.example: the connection was refused',
+  );
 });
 
-test('a cause that goes on keeps its place', () => {
+test('failure causes are sorted by first failure, so an ongoing cause keeps its position', () => {
   const earlier = {
     ...CAUSE,
     reason: '404',
     first_at: '2026-12-31T00:00:00.000Z',
     last_at: '2027-01-01T04:00:00.000Z',
   };
-  assert.deepEqual(byBeginning([earlier, CAUSE]), [CAUSE, earlier]);
+  assert.deepEqual(sortByFirstFailure([earlier, CAUSE]), [CAUSE, earlier]);
 });
 
-test('the question counts, and leaves out what must not be sent twice unless that is wanted', () => {
+test('the retry confirmation counts runs and excludes at-most-once runs unless they are requested', () => {
   const retriable = { at_least_once: { runs: 70, tasks: 12 }, at_most_once: { runs: 2, tasks: 1 } };
   const causes = { items: [CAUSE], retriable, next_cursor: null };
-  const { title, runs, once, left } = askToRetry(causes, false);
+  const { title, runs, atMostOnceLabel, skippedLabel } = buildRetryConfirmation(causes, false);
   assert.deepEqual([title, runs], ['Retry 70 runs of 12 tasks?', 70]);
-  assert.match(once ?? '', /^Also 2 runs of 1 task that must not be sent twice/);
-  assert.equal(left, '10 runs stay as they are, because their tasks are paused or cancelled.');
-  assert.equal(askToRetry(causes, true).title, 'Retry 72 runs of 13 tasks?');
-  assert.equal(askToRetry({ ...causes, next_cursor: 'x' }, true).title, 'Retry at least 72 runs of 13 tasks?');
+  assert.match(atMostOnceLabel ?? '', /^Also 2 runs of 1 task that must not be sent twice/);
+  assert.equal(skippedLabel, '10 runs stay as they are, because their tasks are paused or cancelled.');
+  assert.equal(buildRetryConfirmation(causes, true).title, 'Retry 72 runs of 13 tasks?');
+  assert.equal(
+    buildRetryConfirmation({ ...causes, next_cursor: 'x' }, true).title,
+    'Retry at least 72 runs of 13 tasks?',
+  );
   const none = { runs: 0, tasks: 0 };
   const onlyOnce = { ...causes, retriable: { ...retriable, at_least_once: none } };
-  assert.deepEqual([askToRetry(onlyOnce, false).runs, askToRetry(onlyOnce, true).runs], [0, 2]);
+  assert.deepEqual([buildRetryConfirmation(onlyOnce, false).runs, buildRetryConfirmation(onlyOnce, true).runs], [0, 2]);
 });

@@ -1,110 +1,110 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { createClient, printQuery } from '../../src/ui/api/client.ts';
+import { createApiClient, toQueryString } from '../../src/ui/api/client.ts';
 import type { Problem } from '../../src/ui/api/problem.ts';
 
-interface Asked {
+interface RecordedRequest {
   readonly url: string;
   readonly init: RequestInit;
 }
 
-function clientOf(answer: () => Response | Promise<Response>, tokens: (string | null)[] = [null]) {
-  const asked: Asked[] = [];
-  const signedOut: Problem[] = [];
-  const client = createClient({
+function clientOf(respond: () => Response | Promise<Response>, tokens: (string | null)[] = [null]) {
+  const requests: RecordedRequest[] = [];
+  const onUnauthorized: Problem[] = [];
+  const client = createApiClient({
     base: 'http://node.example/scheduler/',
     token: () => (tokens.length > 1 ? (tokens.shift() ?? null) : (tokens[0] ?? null)),
-    signedOut: (problem) => signedOut.push(problem),
+    onUnauthorized: (problem) => onUnauthorized.push(problem),
     fetch: async (url, init) => {
-      asked.push({ url: String(url), init: init ?? {} });
-      return answer();
+      requests.push({ url: String(url), init: init ?? {} });
+      return respond();
     },
   });
-  return { client, asked, signedOut };
+  return { client, requests, onUnauthorized };
 }
 
 const json = (status: number, value: unknown) => new Response(JSON.stringify(value), { status });
 
-describe('the way from a page to its node', () => {
-  test('stays below the base path, and takes the token along', async () => {
-    const { client, asked } = clientOf(() => json(200, { items: [] }), ['secret']);
+describe('the dashboard API client', () => {
+  test('the API client resolves paths against the base path and sends the bearer token', async () => {
+    const { client, requests } = clientOf(() => json(200, { items: [] }), ['secret']);
     assert.deepEqual(await client.get('v1/tasks', { limit: 5 }), { ok: true, value: { items: [] } });
-    assert.equal(asked[0]?.url, 'http://node.example/scheduler/v1/tasks?limit=5');
-    assert.equal(new Headers(asked[0]?.init.headers).get('authorization'), 'Bearer secret');
+    assert.equal(requests[0]?.url, 'http://node.example/scheduler/v1/tasks?limit=5');
+    assert.equal(new Headers(requests[0]?.init.headers).get('authorization'), 'Bearer secret');
   });
 
-  test('sends a body as it is', async () => {
-    const { client, asked } = clientOf(() => json(201, {}));
+  test('the API client sends a request body unchanged', async () => {
+    const { client, requests } = clientOf(() => json(201, {}));
     await client.send('POST', 'v1/tasks', { body: '{"callback":{"body":1.0}}' });
-    assert.equal(asked[0]?.init.body, '{"callback":{"body":1.0}}');
-    assert.equal(new Headers(asked[0]?.init.headers).get('content-type'), 'application/json');
+    assert.equal(requests[0]?.init.body, '{"callback":{"body":1.0}}');
+    assert.equal(new Headers(requests[0]?.init.headers).get('content-type'), 'application/json');
   });
 
-  test('a refusal carries what the node said, field by field', async () => {
+  test('a rejected request yields the node’s error code and field errors', async () => {
     const errors = [{ path: '/schedule', message: 'never fires' }];
     const { client } = clientOf(() =>
       json(400, { code: 'schedule_refused', title: 'The schedule is refused', detail: 'never fires', errors }),
     );
-    const told = await client.send('POST', 'v1/tasks', { body: '{}' });
-    assert.ok(!told.ok);
-    assert.equal(told.problem.kind, 'refused');
-    assert.equal(told.problem.code, 'schedule_refused');
-    assert.deepEqual(told.problem.fields, { '/schedule': 'never fires' });
+    const result = await client.send('POST', 'v1/tasks', { body: '{}' });
+    assert.ok(!result.ok);
+    assert.equal(result.problem.kind, 'refused');
+    assert.equal(result.problem.code, 'schedule_refused');
+    assert.deepEqual(result.problem.fields, { '/schedule': 'never fires' });
   });
 
-  test('no answer, and one that is not the node’s, are said as what they are', async () => {
+  test('the API client reports a network error, a proxy error and a non-JSON body as failures', async () => {
     const dead = clientOf(() => Promise.reject(new TypeError('failed to fetch')));
     const unreachable = await dead.client.get('v1/tasks');
     assert.equal(unreachable.ok ? '' : unreachable.problem.kind, 'unreachable');
     const proxy = clientOf(() => new Response('<html>Bad gateway', { status: 502 }));
-    const told = await proxy.client.get('v1/tasks');
-    assert.equal(told.ok ? '' : told.problem.title, 'The node answered 502');
+    const result = await proxy.client.get('v1/tasks');
+    assert.equal(result.ok ? '' : result.problem.title, 'The node answered 502');
     const empty = clientOf(() => new Response('<html>hello', { status: 200 }));
     assert.equal((await empty.client.get('v1/tasks')).ok, false);
   });
 
-  test('of what was to be done it is said that nobody knows, and nothing is promised; a refusal of the node is certain', async () => {
+  test('a write has an unknown outcome after a network or proxy error, but not after a node’s rejection', async () => {
     const lost = clientOf(() => Promise.reject(new TypeError('failed to fetch')));
     const proxy = clientOf(() => new Response('<html>Bad gateway', { status: 502 }));
     for (const { client } of [lost, proxy]) {
-      const told = await client.send('POST', 'v1/tasks/1/run');
-      assert.equal(told.ok ? '' : told.problem.title, 'This action may or may not have been carried out');
-      assert.doesNotMatch(told.ok ? '' : told.problem.detail, /automatically/);
+      const result = await client.send('POST', 'v1/tasks/1/run');
+      assert.equal(result.ok ? '' : result.problem.title, 'This action may or may not have been carried out');
+      assert.doesNotMatch(result.ok ? '' : result.problem.detail, /automatically/);
     }
     const refused = clientOf(() => json(503, { code: 'no_leader', title: 'Nobody leads' }));
-    const told = await refused.client.send('POST', 'v1/tasks/1/run');
-    assert.equal(told.ok ? '' : told.problem.title, 'Nobody leads');
+    const result = await refused.client.send('POST', 'v1/tasks/1/run');
+    assert.equal(result.ok ? '' : result.problem.title, 'Nobody leads');
   });
 
-  test('without a leader, the node is asked for what it knows itself', async () => {
+  test('the API client falls back to a stale read when there is no leader', async () => {
     const leaderless = () => json(503, { code: 'no_leader', title: 'Nobody leads' });
-    const { client, asked } = clientOf(() => (asked.at(-1)?.url.endsWith('stale') ? json(200, 7) : leaderless()));
+    const { client, requests } = clientOf(() => (requests.at(-1)?.url.endsWith('stale') ? json(200, 7) : leaderless()));
     assert.deepEqual(await client.get('v1/tasks', { limit: 5 }), { ok: true, value: 7, isStale: true });
-    assert.equal(asked[1]?.url, 'http://node.example/scheduler/v1/tasks?limit=5&consistency=stale');
+    assert.equal(requests[1]?.url, 'http://node.example/scheduler/v1/tasks?limit=5&consistency=stale');
     const only = clientOf(leaderless);
-    const told = await only.client.get('v1/targets');
-    assert.equal(told.ok ? '' : told.problem.title, 'Nobody leads');
-    assert.equal(only.asked.length, 1, 'only a leader knows the targets');
+    const result = await only.client.get('v1/targets');
+    assert.equal(result.ok ? '' : result.problem.title, 'Nobody leads');
+    assert.equal(only.requests.length, 1, 'only a leader knows the targets');
   });
 
-  test('a token that is missing and one that is wrong are told apart', async () => {
+  test('the API client distinguishes a missing token from a wrong token', async () => {
     const unauthorized = () => json(401, { code: 'unauthorized', title: 'Unauthorized' });
     const without = clientOf(unauthorized);
     await without.client.get('v1/tasks');
-    assert.match(without.signedOut[0]?.title ?? '', /asks for a token/);
+    assert.match(without.onUnauthorized[0]?.title ?? '', /asks for a token/);
     const wrong = clientOf(unauthorized, ['wrong']);
     await wrong.client.get('v1/tasks');
-    assert.match(wrong.signedOut[0]?.title ?? '', /was refused/);
+    assert.match(wrong.onUnauthorized[0]?.title ?? '', /was refused/);
   });
 
-  test('an answer to what was asked before signing in signs nobody out', async () => {
-    const { client, signedOut } = clientOf(() => json(401, {}), [null, 'right']);
+  test('a 401 for a request sent before sign-in does not sign the user out', async () => {
+    const { client, onUnauthorized } = clientOf(() => json(401, {}), [null, 'right']);
     await client.get('v1/tasks');
-    assert.deepEqual(signedOut, []);
+    assert.deepEqual(onUnauthorized, []);
   });
 
-  test('what is not given is left out of a query', () => {
-    assert.equal(printQuery({ name: 'a b&c', tag: '', state: null, cursor: undefined }), '?name=a+b%26c');
-    assert.equal(printQuery({}), '');
+  test('toQueryString omits empty, null and undefined parameters', () => {
+    assert.equal(toQueryString({ name: 'a b&c', tag: '', state: null, cursor: undefined }), '?name=a+b%26c');
+    assert.equal(toQueryString({}), '');
   });
 });

@@ -11,10 +11,13 @@ import { openSink } from '../whole/sink.ts';
 import { assertAccessible } from './accessible.ts';
 import { openBrowser, openPage } from './browser.ts';
 
-/** The pages in a real Chromium, with a real node. `npm run verify` has most of these tests. */
+/**
+ * Browser tests of the dashboard, with a real Chromium and a real node. Most such tests run only in `npm run verify`.
+ */
+
 const TOKEN = 'correct-horse-battery-staple';
 
-describe('the pages of a node', () => {
+describe('the dashboard in a browser', () => {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-ui-'));
   let browser: Browser;
   let open: Serving;
@@ -22,7 +25,7 @@ describe('the pages of a node', () => {
 
   before(async () => {
     const environment = { XCRON_API_TOKEN: TOKEN, XCRON_HTTP_BASE_PATH: '/scheduler' };
-    // The browser starts first. It needs both processors, and nodes that start at the same time would get too little.
+    // The browser starts first, because it uses both CPU cores and would starve nodes that start at the same time.
     browser = await openBrowser();
     [open, locked] = await Promise.all([serve(join(folder, 'open')), serve(join(folder, 'locked'), { environment })]);
   });
@@ -32,21 +35,21 @@ describe('the pages of a node', () => {
     removeOwn(folder);
   });
 
-  test('the first page says what is failing, and leads to the reason and to another try', async (t) => {
+  test('the overview page lists a failing task and links to its failure cause and a retry', async (t) => {
     const sink = await openSink(({ path }) => ({ status: path === '/bad' ? 503 : 200, delayMs: 0 }));
     t.after(() => sink.close());
     const callback = { url: `${sink.url}/bad` };
-    // Programs often give their tasks a key and no name.
+    // Programs often create tasks with a key and no name.
     const { taskId } = await createTask(open.url, { ...YEARLY, key: 'doomed', callback, retry: { attempts: 1 } });
     await fetch(`${open.url}/v1/tasks/${taskId}/run`, { method: 'POST' });
-    const { page, complaints } = await openPage(t, browser, `${open.url}/`, { timezoneId: 'Asia/Kolkata' });
+    const { page, pageErrors } = await openPage(t, browser, `${open.url}/`, { timezoneId: 'Asia/Kolkata' });
     await page.getByRole('heading', { name: '1 task is failing' }).waitFor();
     await page.getByText(/^failed .+: 503$/).waitFor();
     await page.getByText('The next 24 hours').waitFor();
     await assertAccessible(page, 'now');
     assert.equal(await page.title(), 'Now · xcron');
     await page.getByRole('link', { name: 'Failures since yesterday' }).click();
-    // The only cause is open.
+    // A single cause is expanded automatically.
     await page.getByRole('link', { name: 'doomed' }).waitFor();
     await page.getByText('1 task, 1 run').waitFor();
     await assertAccessible(page, 'failures');
@@ -61,8 +64,8 @@ describe('the pages of a node', () => {
     await end.fill('');
     await page.getByRole('button', { name: 'Retry …: doomed, 503' }).click();
     await page.getByRole('heading', { name: 'Retry 1 run of 1 task?' }).waitFor();
-    assert.equal(sink.received.length, 1, 'nothing is sent before the answer');
-    await assertAccessible(page, 'a question');
+    assert.equal(sink.received.length, 1, 'nothing is sent before the confirmation');
+    await assertAccessible(page, 'the retry dialog');
     await page.getByRole('button', { name: 'Retry 1 run' }).click();
     await page.getByText('1 run is retried.').waitFor();
     await page.getByRole('button', { name: 'Close' }).click();
@@ -73,20 +76,20 @@ describe('the pages of a node', () => {
     await page.getByRole('link', { name: 'Missed' }).click();
     await page.getByText('Nothing was missed').waitFor();
     await assertAccessible(page, 'missed');
-    assert.deepEqual(complaints, []);
+    assert.deepEqual(pageErrors, []);
   });
 
-  test('a target that does not answer is named with the runs that wait for it, and tried when somebody asks', async (t) => {
+  test('the dashboard shows a down target with its backlog, and Try now probes it', async (t) => {
     let status = 502;
     const sink = await openSink(() => ({ status, delayMs: 0 }));
     t.after(() => sink.close());
     const reminder = { schedule: new Date().toISOString(), callback: { url: `${sink.url}/reminders` } };
     const [first] = await Promise.all(Array.from({ length: 12 }, () => createTask(open.url, reminder)));
-    const { page, complaints } = await openPage(t, browser, `${open.url}/`);
+    const { page, pageErrors } = await openPage(t, browser, `${open.url}/`);
     await page.getByRole('heading', { name: '1 target does not answer' }).waitFor();
     await page.getByText(/has not answered since \d\d:\d\d \(502\)/).waitFor();
     await page.getByText(/^1[12] runs wait$/).waitFor();
-    await assertAccessible(page, 'a target that does not answer');
+    await assertAccessible(page, 'a target that is down');
     await page.getByText('waits for its target: 502').first().waitFor();
     await page.goto(`${open.url}/#/tasks`);
     await page.getByText('waits for its target: 502').first().waitFor();
@@ -96,22 +99,22 @@ describe('the pages of a node', () => {
       .getByText(/^Next attempt/)
       .first()
       .waitFor();
-    await assertAccessible(page, 'a task whose target does not answer');
+    await assertAccessible(page, 'a task whose target is down');
     status = 200;
     await page.getByRole('button', { name: /^Try now/ }).click();
     await page.getByText('succeeded with 200').waitFor();
     await page.getByText('Runs that wait for it').waitFor({ state: 'hidden' });
-    assert.deepEqual(complaints, []);
+    assert.deepEqual(pageErrors, []);
   });
 
-  test('the tasks are listed, and no other host is asked', async (t) => {
+  test('the task list updates live and makes no requests to other hosts', async (t) => {
     await createTask(open.url, { ...YEARLY, name: 'yearly report' });
     await createTask(open.url, { ...YEARLY, name: 'x'.repeat(200) });
-    const { page, complaints } = await openPage(t, browser, `${open.url}/#/tasks`);
+    const { page, pageErrors } = await openPage(t, browser, `${open.url}/#/tasks`);
     await page.getByRole('link', { name: 'yearly report' }).waitFor();
     await page.getByText('live', { exact: true }).waitFor();
     await createTask(open.url, { ...YEARLY, name: 'told live' });
-    // The list must change long before the page would ask for it again anyway.
+    // The live event must update the list long before the next poll would.
     await page.getByRole('link', { name: 'told live' }).waitFor({ timeout: 8_000 });
     await assertAccessible(page, 'tasks');
     assert.equal(await page.title(), 'Tasks · xcron');
@@ -126,13 +129,13 @@ describe('the pages of a node', () => {
     await page.getByRole('link', { name: 'Debugger' }).click();
     await page.getByRole('heading', { name: 'Debugger', level: 1 }).waitFor();
     await assertAccessible(page, 'debugger');
-    assert.deepEqual(complaints, []);
+    assert.deepEqual(pageErrors, []);
   });
 
-  test('a task made in the form calls its target; it is run by hand, paused, changed and cancelled', async (t) => {
+  test('a task created in the form can be run manually, paused, edited and cancelled', async (t) => {
     const sink = await openSink();
     t.after(() => sink.close());
-    const { page, complaints } = await openPage(t, browser, `${open.url}/#/new`);
+    const { page, pageErrors } = await openPage(t, browser, `${open.url}/#/new`);
     const press = (name: string) => page.getByRole('button', { name, exact: true }).click();
     await press('Create the task');
     await page.getByText('enter the URL to call').waitFor();
@@ -140,7 +143,7 @@ describe('the pages of a node', () => {
     await page.getByText('never fires').waitFor();
     await page.getByLabel('Schedule').fill('* '.repeat(3_000));
     await page.getByText('at most 512 characters').waitFor();
-    // Clocks go forward on one of the Sundays in March.
+    // Daylight saving time starts on a Sunday in March.
     await page.getByLabel('Schedule').fill('30 2 * 3 0');
     await page.getByLabel('Time zone').fill('Europe/Berlin');
     await page.locator('.time-note').waitFor();
@@ -179,15 +182,15 @@ describe('the pages of a node', () => {
     await page.getByRole('dialog').getByRole('button', { name: 'Cancel the task' }).click();
     await page.getByText('cancelled', { exact: true }).waitFor();
     assert.equal(sink.received.length, 1);
-    assert.deepEqual(complaints, []);
+    assert.deepEqual(pageErrors, []);
   });
 
-  test('the way back from a task leads to the page of the list that it stood on', async (t) => {
+  test('back navigation from a task restores the list’s page and scroll position', async (t) => {
     const many = Array.from({ length: 51 }, (_, at) => ({ ...YEARLY, name: `many ${at}`, tags: ['many'] }));
     const [oldest = YEARLY, ...others] = many;
     await createTask(open.url, oldest);
     await Promise.all(others.map((task) => createTask(open.url, task)));
-    const { page, complaints } = await openPage(t, browser, `${open.url}/#/tasks?tag=many`);
+    const { page, pageErrors } = await openPage(t, browser, `${open.url}/#/tasks?tag=many`);
     const scrolled = () => page.evaluate<number>('scrollY');
     await page.getByRole('link', { name: 'many 5', exact: true }).click();
     await page.getByRole('heading', { name: 'many 5', level: 1 }).waitFor();
@@ -202,14 +205,14 @@ describe('the pages of a node', () => {
     await page.getByRole('link', { name: 'many 0' }).waitFor();
     await page.getByRole('button', { name: '← Newer' }).click();
     await page.getByRole('link', { name: 'many 0' }).waitFor({ state: 'hidden' });
-    assert.deepEqual(complaints, []);
+    assert.deepEqual(pageErrors, []);
   });
 
-  test('ten tasks are paused in four clicks, times are in UTC when that is chosen, and keys lead to pages', async (t) => {
+  test('bulk pause, the UTC toggle and keyboard shortcuts work on the task list', async (t) => {
     await Promise.all(
       Array.from({ length: 10 }, (_, at) => createTask(open.url, { ...YEARLY, name: `bulk ${at}`, tags: ['bulk'] })),
     );
-    const { page, complaints } = await openPage(t, browser, `${open.url}/#/tasks`);
+    const { page, pageErrors } = await openPage(t, browser, `${open.url}/#/tasks`);
     await page.getByRole('link', { name: 'bulk', exact: true }).first().click();
     await page.getByRole('link', { name: 'many 50' }).waitFor({ state: 'hidden' });
     await page.getByLabel('Select this page').click();
@@ -217,7 +220,8 @@ describe('the pages of a node', () => {
     await assertAccessible(page, 'selected tasks');
     await page.getByRole('button', { name: 'Pause', exact: true }).click();
     await page.getByText('10 tasks paused.').waitFor();
-    // One more is in the filter for states. The list is loaded again after the action, which takes a while on a busy machine.
+    // The state filter has one more "paused" option. The list reloads after the action, which can be slow on a busy
+    // machine.
     const paused = page.getByText('paused', { exact: true });
     await until(
       async () => (await paused.count()) === 10 + 1,
@@ -236,19 +240,19 @@ describe('the pages of a node', () => {
     await page.keyboard.press('g');
     await page.keyboard.press('f');
     await page.getByRole('heading', { name: 'Failures' }).waitFor();
-    assert.deepEqual(complaints, []);
+    assert.deepEqual(pageErrors, []);
   });
 
-  test('one search, opened by a key on every page, finds a task by its key and its URL, and actions', async (t) => {
+  test('the global search opens on every page and finds actions, and tasks by key, URL or ID', async (t) => {
     const callback = { url: 'http://127.0.0.1:9/paid-invoices' };
     const { taskId } = await createTask(open.url, { ...YEARLY, name: 'searched', key: 'job-3', callback });
-    const { page, complaints } = await openPage(t, browser, `${open.url}/#/cluster`);
+    const { page, pageErrors } = await openPage(t, browser, `${open.url}/#/cluster`);
     await page.getByRole('heading', { name: 'Members' }).waitFor();
     const field = page.getByRole('combobox', { name: 'Name, key, URL' });
     for (const text of ['job-3', 'PAID-inv', taskId]) {
       await page.keyboard.press('/');
       await field.fill(text);
-      // Enter waits for the answers.
+      // For the first text, Enter is pressed before the results arrive, and must wait for them.
       if (text !== 'job-3') {
         await page.getByRole('option', { name: /^searched/, selected: true }).waitFor();
         await assertAccessible(page, 'search');
@@ -270,11 +274,11 @@ describe('the pages of a node', () => {
     await field.fill('job-3');
     await page.getByRole('option', { name: /^searched/ }).click();
     await page.getByRole('heading', { name: 'searched', level: 1 }).waitFor();
-    assert.deepEqual(complaints, []);
+    assert.deepEqual(pageErrors, []);
   });
 
-  test('where a token is set, under a base path: it is asked for, a wrong one is said, the right one is kept', async (t) => {
-    const { page, complaints } = await openPage(t, browser, `${locked.url.replace(/\/scheduler$/, '')}/scheduler`);
+  test('under a base path, sign-in rejects a wrong token and shares the right one across tabs', async (t) => {
+    const { page, pageErrors } = await openPage(t, browser, `${locked.url.replace(/\/scheduler$/, '')}/scheduler`);
     await page.getByText('This node asks for a token').waitFor();
     await assertAccessible(page, 'sign in');
     await page.getByLabel('API token').fill('wrong');
@@ -295,18 +299,18 @@ describe('the pages of a node', () => {
     assert.doesNotMatch(await tab.evaluate<string>('JSON.stringify(localStorage)'), new RegExp(TOKEN));
     await page.getByRole('button', { name: 'Sign out' }).click();
     await tab.getByText('You are signed out').waitFor();
-    assert.deepEqual(complaints, []);
+    assert.deepEqual(pageErrors, []);
   });
 
-  test('what somebody may not do is not offered', async (t) => {
-    const asked = { method: 'POST', headers: { authorization: `Bearer ${TOKEN}`, 'content-type': 'application/json' } };
-    const ask = async (path: string, body: object) => {
-      const response = await fetch(`${locked.url}/v1/${path}`, { ...asked, body: JSON.stringify(body) });
+  test('the dashboard hides the actions that the user’s role does not allow', async (t) => {
+    const init = { method: 'POST', headers: { authorization: `Bearer ${TOKEN}`, 'content-type': 'application/json' } };
+    const post = async (path: string, body: object) => {
+      const response = await fetch(`${locked.url}/v1/${path}`, { ...init, body: JSON.stringify(body) });
       return (await response.json()) as { readonly id: string; readonly token: string };
     };
-    const { id } = await ask('tasks', { ...YEARLY, name: 'only to look at' });
+    const { id } = await post('tasks', { ...YEARLY, name: 'only to look at' });
     const offered = async (role: string, address: string, shown: string): Promise<readonly string[]> => {
-      const { token } = await ask('tokens', { name: `${role}-${address.length}`, role });
+      const { token } = await post('tokens', { name: `${role}-${address.length}`, role });
       const { page } = await openPage(t, browser, `${locked.url}/${address}`);
       await page.getByLabel('API token').fill(token);
       await page.getByRole('button', { name: 'Sign in' }).click();

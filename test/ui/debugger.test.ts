@@ -11,20 +11,20 @@ import { type Serving, serve } from '../whole/serving.ts';
 import { assertAccessible } from './accessible.ts';
 import { openBrowser, openPage } from './browser.ts';
 
-/** The debugger as an engineer uses it. */
+/** Browser tests of the trace debugger. */
 
 const rows: string[] = [];
 simulate({ seed: 16, steps: 1_000, traceLine: (line) => rows.push(JSON.stringify(line)) });
 
-/** A task without a definition. */
+/** A malformed decision that creates a task without a definition. */
 const CREATED = { requires: [], by: 'x', events: [{ type: 'TaskCreated', taskId: '1', nextAtMs: 1 }] };
-const UNHEARD_OF = {
+const MALFORMED_STEP = {
   ...{ what: 'step', line: 1, atMs: 1, node: 'n1', role: 'leader', term: 1, vote: null, leader: null },
   ...{ last: 1, commit: 1, applied: 1 },
   wrote: [{ index: 1, term: 1, kind: 'events', data: JSON.stringify({ v: 1, atMs: 1, pairs: [CREATED] }) }],
 };
 
-/** Drops a file on the header, which is not the place for it. */
+/** Drops a file on the page header, outside the debugger's own area. */
 const DROP_ON_HEADER = `(() => {
   const dataTransfer = new DataTransfer();
   dataTransfer.items.add(new File([], 'empty.jsonl'));
@@ -43,13 +43,13 @@ const slideTo = (page: Page, share: number): Promise<void> =>
     );
   }, share);
 
-describe('the debugger', () => {
+describe('the debugger in a browser', () => {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-debugger-'));
   let browser: Browser;
   let node: Serving;
 
   before(async () => {
-    // The browser comes first, because it builds the pages, and a node reads them when it starts.
+    // The browser starts first, because that builds the dashboard, whose files a node reads at startup.
     browser = await openBrowser();
     node = await serve(folder);
   });
@@ -59,24 +59,24 @@ describe('the debugger', () => {
     removeOwn(folder);
   });
 
-  test('a node is watched live, a trace of a pinned seed is opened once it is stopped', async (t) => {
-    const { page, complaints } = await openPage(t, browser, `${node.url}/debug`);
+  test('the debugger watches a node live, and then opens simulated, truncated and corrupt trace files', async (t) => {
+    const { page, pageErrors } = await openPage(t, browser, `${node.url}/debug`);
     await page.getByRole('button', { name: 'Watch the cluster' }).click();
-    // The trace begins here. Older events are not shown.
+    // The live trace starts here, so older events are not shown.
     await page.locator('[data-state="leader"][data-highlighted="true"]').waitFor();
     await createTask(node.url, { name: 'watched', schedule: '@every 1s', callback: { url: 'http://127.0.0.1:9/' } });
     await page.locator('.folded-task', { hasText: 'watched' }).waitFor();
     await assertAccessible(page, 'live');
 
-    // The trace is not saved anywhere, so every way out of the page must ask first.
+    // The trace is unsaved, so every way of leaving the page must ask for confirmation.
     const unsaved = page.getByRole('dialog', { name: 'The live trace is not saved' });
     await page.getByRole('link', { name: 'Tasks', exact: true }).click();
     await unsaved.getByRole('button', { name: 'Leave this page' }).waitFor();
     await unsaved.getByRole('button', { name: 'Back' }).click();
-    const asked = page.waitForEvent('dialog');
+    const dialog = page.waitForEvent('dialog');
     await page.evaluate('setTimeout(() => location.reload())');
-    assert.equal((await asked).type(), 'beforeunload');
-    await (await asked).dismiss();
+    assert.equal((await dialog).type(), 'beforeunload');
+    await (await dialog).dismiss();
 
     await node.kill('SIGTERM');
     await page.getByText('The node does not answer').waitFor();
@@ -101,19 +101,19 @@ describe('the debugger', () => {
     }
     await page.getByRole('heading', { name: 'Projection at 2', exact: true }).waitFor();
 
-    const cut = Buffer.from(`${rows.slice(0, 100).join('\n')}\n`);
-    await page.getByLabel('Trace file').setInputFiles({ name: 'cut.jsonl', mimeType: 'text/plain', buffer: cut });
+    const truncated = Buffer.from(`${rows.slice(0, 100).join('\n')}\n`);
+    await page.getByLabel('Trace file').setInputFiles({ name: 'cut.jsonl', mimeType: 'text/plain', buffer: truncated });
     await page.getByText('The file is cut: its last line is missing. 99 lines are shown.').waitFor();
     await assertAccessible(page, 'file');
 
-    // The file is complete, but has entries that no node writes.
-    const spoiled = Buffer.from(`${rows[0]}\n${JSON.stringify(UNHEARD_OF)}\n{"what":"end","lines":1}\n`);
-    await page.getByLabel('Trace file').setInputFiles({ name: 'spoiled', mimeType: 'text/plain', buffer: spoiled });
+    // The file is complete, but has an entry that no node would write.
+    const corrupt = Buffer.from(`${rows[0]}\n${JSON.stringify(MALFORMED_STEP)}\n{"what":"end","lines":1}\n`);
+    await page.getByLabel('Trace file').setInputFiles({ name: 'spoiled', mimeType: 'text/plain', buffer: corrupt });
     await page.getByText('This part of the trace cannot be shown').waitFor();
     await page.getByLabel('Trace file').setInputFiles({ name: 'seed-16.jsonl', mimeType: 'text/plain', buffer });
     await heading.waitFor();
     await page.evaluate(DROP_ON_HEADER);
     await page.getByText('The file is empty.').waitFor();
-    assert.deepEqual(complaints, []);
+    assert.deepEqual(pageErrors, []);
   });
 });

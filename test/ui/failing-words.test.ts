@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { RecentRunAnswer } from '../../src/ui/api/answers.ts';
-import { failingInWords, failingRun } from '../../src/ui/now/failing-words.ts';
+import type { RecentRunResponse } from '../../src/ui/api/answers.ts';
+import { describeFailingRun, findFailingRun } from '../../src/ui/now/failing-words.ts';
 
 const AT = '2027-01-01T00:00:00.000Z';
-const run = (number: number, about: Partial<RecentRunAnswer>): RecentRunAnswer => ({
+const run = (number: number, overrides: Partial<RecentRunResponse>): RecentRunResponse => ({
   run: number,
   id: `1-${number}`,
   state: 'succeeded',
@@ -13,35 +13,38 @@ const run = (number: number, about: Partial<RecentRunAnswer>): RecentRunAnswer =
   status: 200,
   error: null,
   attempts: 1,
-  ...about,
+  ...overrides,
 });
 const OPEN = { ended_at: null, status: null } as const;
-const WELL = run(1, {});
+const SUCCEEDED = run(1, {});
 
-/** What the first page says beside a failing task with these runs, newest first. Null if it does not list the task. */
-function said(...runs: readonly RecentRunAnswer[]): string | null {
-  const found = failingRun(runs);
-  return found === null ? null : failingInWords(found, '2 min ago', { isPaused: false, isTargetAway: false });
+/**
+ * Returns the overview page's label for a task with these runs (newest first), or null if the task is not listed as
+ * failing.
+ */
+function labelOf(...runs: readonly RecentRunResponse[]): string | null {
+  const found = findFailingRun(runs);
+  return found === null ? null : describeFailingRun(found, '2 min ago', { isPaused: false, isTargetDown: false });
 }
 
-test('the run that fails is described, and not the one before it that went well', () => {
+test('a failing task’s label describes the failing run, not the earlier successful one', () => {
   const second = { ...OPEN, state: 'attempting', attempts: 2 } as const;
   assert.equal(
-    said(run(2, { ...second, error: 'headers_timeout' }), WELL),
+    labelOf(run(2, { ...second, error: 'headers_timeout' }), SUCCEEDED),
     'attempt 2 is under way; attempt 1: there was no answer in time',
   );
-  assert.equal(said(run(2, { ...second, status: 503 }), WELL), 'attempt 2 is under way; attempt 1: 503');
-  assert.equal(said(run(2, second), WELL), 'attempt 2 is under way; attempt 1: no answer was seen');
-  assert.equal(said(run(2, { ...OPEN, state: 'waiting', status: 500 }), WELL), 'retrying: 500');
+  assert.equal(labelOf(run(2, { ...second, status: 503 }), SUCCEEDED), 'attempt 2 is under way; attempt 1: 503');
+  assert.equal(labelOf(run(2, second), SUCCEEDED), 'attempt 2 is under way; attempt 1: no answer was seen');
+  assert.equal(labelOf(run(2, { ...OPEN, state: 'waiting', status: 500 }), SUCCEEDED), 'retrying: 500');
 });
 
-test('a run that has only begun, or was left out, does not hide the one that failed', () => {
+test('a run that has just started or was skipped does not hide an earlier failed run', () => {
   const failed = run(2, { state: 'failed', status: 500 });
-  assert.equal(said(run(3, { ...OPEN, state: 'attempting' }), failed, WELL), 'failed 2 min ago: 500');
-  assert.equal(said(run(3, { state: 'skipped', status: null }), failed, WELL), 'failed 2 min ago: 500');
+  assert.equal(labelOf(run(3, { ...OPEN, state: 'attempting' }), failed, SUCCEEDED), 'failed 2 min ago: 500');
+  assert.equal(labelOf(run(3, { state: 'skipped', status: null }), failed, SUCCEEDED), 'failed 2 min ago: 500');
 });
 
-test('a task that has recovered since the list was made is not called failing', () => {
-  assert.equal(said(run(3, {}), run(2, { state: 'failed', status: 500 })), null);
-  assert.equal(said(run(3, { ...OPEN, state: 'attempting' }), WELL), null);
+test('a task that has recovered since the list was fetched is not shown as failing', () => {
+  assert.equal(labelOf(run(3, {}), run(2, { state: 'failed', status: 500 })), null);
+  assert.equal(labelOf(run(3, { ...OPEN, state: 'attempting' }), SUCCEEDED), null);
 });

@@ -10,7 +10,7 @@ const FIRST_LOAD_BYTES_MAX = 150 * 1_024;
 
 before(async () => assert.ok(await ensureBuilt(ROOT, console.error, [PAGES])));
 
-/** The compressed size of a page and of everything that it loads at first. */
+/** Returns the gzipped size of a page plus all assets that it loads initially. */
 function firstLoadBytes(page: string): number {
   const html = readFileSync(join(join(ROOT, PAGES.directory), page), 'utf8');
   const named = [...html.matchAll(/(?:src|href)="\.\/([^"]+)"/g)].map(([, path = '']) => path);
@@ -21,7 +21,7 @@ function firstLoadBytes(page: string): number {
 }
 
 for (const page of ['index.html', 'debug.html', 'sandbox.html']) {
-  test(`${page} stays small on its first load`, (t) => {
+  test(`the initial load of ${page} is under 150 KiB gzipped`, (t) => {
     const bytes = firstLoadBytes(page);
     t.diagnostic(`${page}: ${(bytes / 1_024).toFixed(1)} KiB gzipped`);
     assert.ok(bytes < FIRST_LOAD_BYTES_MAX, `${bytes} bytes`);

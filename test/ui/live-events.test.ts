@@ -1,84 +1,89 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Query, Told } from '../../src/ui/api/client.ts';
-import { problemOf, unreachable } from '../../src/ui/api/problem.ts';
-import { createLiveEvents, RETRY_MS_MAX, RETRY_MS_MIN, SILENT_MS_MAX } from '../../src/ui/live/live-events.ts';
+import type { ApiResult, QueryParams } from '../../src/ui/api/client.ts';
+import { problemFromResponse, unreachableProblem } from '../../src/ui/api/problem.ts';
+import {
+  createLiveEvents,
+  RECONNECT_DELAY_MS_MAX,
+  RECONNECT_DELAY_MS_MIN,
+  STREAM_IDLE_TIMEOUT_MS,
+} from '../../src/ui/live/live-events.ts';
 import { createSteppedClock } from '../node/stepped-clock.ts';
 
-type Stream = Told<ReadableStream<Uint8Array>>;
+type Stream = ApiResult<ReadableStream<Uint8Array>>;
 
-function following() {
+function setup() {
   const clock = createSteppedClock(0);
-  const asked: Query[] = [];
-  const heard: string[] = [];
+  const requests: QueryParams[] = [];
+  const received: string[] = [];
   const states: string[] = [];
-  const answers: ((told: Stream) => void)[] = [];
-  let seen = true;
+  const resolvers: ((result: Stream) => void)[] = [];
+  let isVisible = true;
   const events = createLiveEvents({
     client: {
       stream: (_path, query) => {
-        asked.push(query);
-        return new Promise((resolve) => answers.push(resolve));
+        requests.push(query);
+        return new Promise((resolve) => resolvers.push(resolve));
       },
     },
-    later: (delayMs, run) => clock.setTimer(delayMs, run).cancel,
-    isSeen: () => seen,
+    setTimer: (delayMs, run) => clock.setTimer(delayMs, run).cancel,
+    isVisible: () => isVisible,
   });
   return {
     clock,
-    asked,
-    heard,
+    requests,
+    received,
     states,
     events,
-    see(next: boolean) {
-      seen = next;
-      events.look();
+    setVisible(next: boolean) {
+      isVisible = next;
+      events.updateConnection();
     },
     listen: () =>
       events.listen({
-        event: ({ kind }) => void heard.push(kind),
+        event: ({ kind }) => void received.push(kind),
         state: (state) => void states.push(state),
       }),
-    /** Answers the waiting request. Returns a function that sends data to it. */
-    opened() {
+    /** Responds to the pending request with a stream, and returns functions that send an event on it or break it. */
+    openStream() {
       let feed: ReadableStreamDefaultController<Uint8Array> | null = null;
       const body = new ReadableStream<Uint8Array>({
         start(controller) {
           feed = controller;
         },
       });
-      answers.shift()?.({ ok: true, value: body });
+      resolvers.shift()?.({ ok: true, value: body });
       return {
-        tell: (id: string, kind: string) =>
+        send: (id: string, kind: string) =>
           feed?.enqueue(
             new TextEncoder().encode(`id: ${id}\nevent: ${kind}\ndata: {"id":"${id}","kind":"${kind}"}\n\n`),
           ),
-        breaks: () => feed?.error(new Error('gone')),
+        fail: () => feed?.error(new Error('gone')),
       };
     },
-    fails: (told: Stream) => answers.shift()?.(told),
+    failRequest: (result: Stream) => resolvers.shift()?.(result),
   };
 }
 
-const settled = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 0));
+const flush = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 0));
 
-test('one stream for all who listen, gone on with behind what came when it breaks, ended with the last of them', async () => {
-  const { events, listen, opened, heard, states, asked, clock } = following();
+test('listeners share one event stream, which resumes after the last ID and closes with the last listener', async () => {
+  const { events, listen, openStream, received, states, requests, clock } = setup();
   const [first, second] = [listen(), listen()];
-  const stream = opened();
-  await settled();
-  stream.tell('a', 'TaskCreated');
-  stream.tell('b', 'TaskPaused');
-  await settled();
-  assert.deepEqual(heard, ['TaskCreated', 'TaskCreated', 'TaskPaused', 'TaskPaused']);
-  stream.breaks();
-  await settled();
-  assert.equal(asked.length, 1, 'not at once');
-  clock.pass(RETRY_MS_MIN);
-  await settled();
-  assert.deepEqual(asked, [{ after: null }, { after: 'b' }]);
-  opened().tell('c', 'TaskResumed');
-  await settled();
+  const stream = openStream();
+  await flush();
+  stream.send('a', 'TaskCreated');
+  stream.send('b', 'TaskPaused');
+  await flush();
+  assert.deepEqual(received, ['TaskCreated', 'TaskCreated', 'TaskPaused', 'TaskPaused']);
+  stream.fail();
+  await flush();
+  assert.equal(requests.length, 1, 'not at once');
+  clock.pass(RECONNECT_DELAY_MS_MIN);
+  await flush();
+  assert.deepEqual(requests, [{ after: null }, { after: 'b' }]);
+  openStream().send('c', 'TaskResumed');
+  await flush();
   assert.equal(events.state, 'live');
   first();
   assert.equal(events.state, 'live');
@@ -90,67 +95,67 @@ test('one stream for all who listen, gone on with behind what came when it break
   );
 });
 
-test('what does not answer is asked again more and more seldom', async () => {
-  const { listen, fails, asked, clock, events } = following();
+test('the event stream reconnects with exponential backoff', async () => {
+  const { listen, failRequest, requests, clock, events } = setup();
   const stop = listen();
   let waitedMs = 0;
   for (const count of [1, 2, 3, 4, 5, 6, 7, 8]) {
-    assert.equal(asked.length, count);
-    fails({ ok: false, problem: unreachable() });
-    await settled();
+    assert.equal(requests.length, count);
+    failRequest({ ok: false, problem: unreachableProblem() });
+    await flush();
     assert.equal(events.state, 'broken');
-    const delayMs = Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** (count - 1));
+    const delayMs = Math.min(RECONNECT_DELAY_MS_MAX, RECONNECT_DELAY_MS_MIN * 2 ** (count - 1));
     clock.pass(delayMs - 1);
-    await settled();
-    assert.equal(asked.length, count);
+    await flush();
+    assert.equal(requests.length, count);
     clock.pass(1);
-    await settled();
+    await flush();
     waitedMs += delayMs;
   }
-  assert.ok(waitedMs > 2 * RETRY_MS_MAX);
+  assert.ok(waitedMs > 2 * RECONNECT_DELAY_MS_MAX);
   stop();
 });
 
-test('a stream that is silent for too long is taken for broken', async () => {
-  const { listen, opened, asked, clock } = following();
+test('the event stream reconnects after the idle timeout', async () => {
+  const { listen, openStream, requests, clock } = setup();
   const stop = listen();
-  opened().tell('a', 'TaskCreated');
-  await settled();
-  clock.pass(SILENT_MS_MAX);
-  await settled();
-  clock.pass(RETRY_MS_MIN);
-  await settled();
-  assert.deepEqual(asked.at(-1), { after: 'a' });
+  openStream().send('a', 'TaskCreated');
+  await flush();
+  clock.pass(STREAM_IDLE_TIMEOUT_MS);
+  await flush();
+  clock.pass(RECONNECT_DELAY_MS_MIN);
+  await flush();
+  assert.deepEqual(requests.at(-1), { after: 'a' });
   stop();
 });
 
-test('an id that the node does not know is a gap, and what comes is told from then on', async () => {
-  const { listen, opened, fails, asked, clock, heard } = following();
+test('a rejected event ID emits a gap and restarts the stream with new events', async () => {
+  const { listen, openStream, failRequest, requests, clock, received } = setup();
   const stop = listen();
-  const stream = opened();
-  stream.tell('a', 'TaskCreated');
-  await settled();
-  stream.breaks();
-  await settled();
-  clock.pass(RETRY_MS_MIN);
-  await settled();
-  fails({ ok: false, problem: problemOf(400, { code: 'event_id_refused' }, false) });
-  await settled();
-  clock.pass(2 * RETRY_MS_MIN);
-  await settled();
-  assert.deepEqual(heard, ['TaskCreated', 'gap']);
-  assert.deepEqual(asked.at(-1), { after: null });
+  const stream = openStream();
+  stream.send('a', 'TaskCreated');
+  await flush();
+  stream.fail();
+  await flush();
+  clock.pass(RECONNECT_DELAY_MS_MIN);
+  await flush();
+  failRequest({ ok: false, problem: problemFromResponse(400, { code: 'event_id_refused' }, false) });
+  await flush();
+  clock.pass(2 * RECONNECT_DELAY_MS_MIN);
+  await flush();
+  assert.deepEqual(received, ['TaskCreated', 'gap']);
+  assert.deepEqual(requests.at(-1), { after: null });
   stop();
 });
 
-test('while nobody sees the page nothing is asked; then it goes on where it was', async () => {
-  const { listen, opened, asked, see, events } = following();
+test('the event stream closes while the page is hidden and resumes after the last ID', async () => {
+  const { listen, openStream, requests, setVisible, events } = setup();
   const stop = listen();
-  opened().tell('a', 'TaskCreated');
-  await settled();
-  see(false);
+  openStream().send('a', 'TaskCreated');
+  await flush();
+  setVisible(false);
   assert.equal(events.state, 'off');
-  see(true);
-  assert.deepEqual(asked, [{ after: null }, { after: 'a' }]);
+  setVisible(true);
+  assert.deepEqual(requests, [{ after: null }, { after: 'a' }]);
   stop();
 });

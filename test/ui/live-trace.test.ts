@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import type { TraceHeader, TraceLine } from '../../src/trace/format.ts';
-import { isAwayAt, outagesOf } from '../../src/trace/outages.ts';
+import { downtimesOf, isDownAt } from '../../src/trace/outages.ts';
 import { readTrace, writeTrace } from '../../src/trace/read-trace.ts';
-import { TraceBook } from '../../src/trace/trace-book.ts';
-import type { Client, Told } from '../../src/ui/api/client.ts';
-import { unreachable } from '../../src/ui/api/problem.ts';
-import { type TracePart, watchTraces } from '../../src/ui/debug/live-trace.ts';
+import { TraceIndex } from '../../src/trace/trace-book.ts';
+import type { ApiClient, ApiResult } from '../../src/ui/api/client.ts';
+import { unreachableProblem } from '../../src/ui/api/problem.ts';
+import { type TraceBatch, watchTraces } from '../../src/ui/debug/live-trace.ts';
 
 const header: TraceHeader = {
   format: 'xcron-trace',
@@ -24,7 +24,7 @@ interface Node {
   readonly restarted?: boolean;
 }
 
-const answer = (atMs: number, n1: Node = {}, n2: Node = {}): Told<unknown> => {
+const response = (atMs: number, n1: Node = {}, n2: Node = {}): ApiResult<unknown> => {
   const nodes = Object.entries({ n1, n2 }).map(([node_id, { answered = true, skipped = 0, restarted = false }]) => ({
     node_id,
     answered,
@@ -33,81 +33,88 @@ const answer = (atMs: number, n1: Node = {}, n2: Node = {}): Told<unknown> => {
   }));
   return { ok: true, value: { header, cursor: '', nodes, items: [note('n1', atMs)] } };
 };
-const NO_ANSWER: Told<unknown> = { ok: false, problem: unreachable() };
+const UNREACHABLE: ApiResult<unknown> = { ok: false, problem: unreachableProblem() };
 
-/** What the page shows after each of these answers. */
-async function watched({ mock }: TestContext, answers: readonly Told<unknown>[]): Promise<readonly TracePart[]> {
-  const looks: TracePart[] = [];
-  const left = [...answers];
+/** Returns the trace batches that the watcher emits for these responses. */
+async function collectBatches(
+  { mock }: TestContext,
+  responses: readonly ApiResult<unknown>[],
+): Promise<readonly TraceBatch[]> {
+  const batches: TraceBatch[] = [];
+  const remaining = [...responses];
   mock.timers.enable({ apis: ['setTimeout'] });
   await new Promise<void>((resolve) => {
     const get = async (): Promise<unknown> => {
-      const next = left.shift();
+      const next = remaining.shift();
       if (next !== undefined) {
         setImmediate(() => mock.timers.runAll());
         return next;
       }
       watch.stop();
       resolve();
-      return NO_ANSWER;
+      return UNREACHABLE;
     };
     const watch = watchTraces(
-      { get } as Pick<Client, 'get'> as Client,
-      { received: (received) => void looks.push(received), trouble() {} },
+      { get } as Pick<ApiClient, 'get'> as ApiClient,
+      { received: (received) => void batches.push(received), onError() {} },
       () => false,
     );
   });
-  return looks;
+  return batches;
 }
 
-const bookOf = (looks: readonly TracePart[]): TraceBook => {
-  const book = new TraceBook(header, { linesMax: 100, entriesMax: 100 });
-  for (const { lines } of looks) book.append(lines);
-  return book;
+const buildIndex = (batches: readonly TraceBatch[]): TraceIndex => {
+  const trace = new TraceIndex(header, { linesMax: 100, entriesMax: 100 });
+  for (const { lines } of batches) trace.append(lines);
+  return trace;
 };
-const outages = (book: TraceBook, node: string) =>
-  outagesOf(book, node).map(({ kind, fromMs, toMs }) => [kind, fromMs, toMs]);
+const downtimes = (trace: TraceIndex, node: string) =>
+  downtimesOf(trace, node).map(({ kind, fromMs, toMs }) => [kind, fromMs, toMs]);
 
-test('of a node that was down while its page watched, it is said that nobody knows what happened', async (t) => {
-  const looks = await watched(t, [
-    answer(1),
-    NO_ANSWER,
-    NO_ANSWER,
-    answer(9, { restarted: true, skipped: 3 }, { skipped: 40 }),
+test('the live trace marks all nodes as unseen while the connected node is down', async (t) => {
+  const batches = await collectBatches(t, [
+    response(1),
+    UNREACHABLE,
+    UNREACHABLE,
+    response(9, { restarted: true, skipped: 3 }, { skipped: 40 }),
   ]);
-  const book = bookOf(looks);
-  assert.deepEqual([[...book.unseen.nodes], book.unseen.lines, book.skipped], [['n1', 'n2'], 43, 0]);
-  assert.deepEqual(outages(book, 'n1'), [['does not answer', 1, 9]]);
-  assert.deepEqual(outages(book, 'n2'), [['is not seen', 1, 9]], 'it is asked through the other');
-  const [outage] = outagesOf(book, 'n1');
-  assert.ok(outage !== undefined && isAwayAt(outage, outage.from) && !isAwayAt(outage, outage.to ?? 0));
-  assert.ok(book.line((outage.to ?? 0) + 1)?.what !== 'step', 'it is said before the first line that was heard again');
+  const trace = buildIndex(batches);
+  assert.deepEqual([[...trace.unseen.nodes], trace.unseen.lines, trace.skipped], [['n1', 'n2'], 43, 0]);
+  assert.deepEqual(downtimes(trace, 'n1'), [['does not answer', 1, 9]]);
+  assert.deepEqual(downtimes(trace, 'n2'), [['is not seen', 1, 9]], 'n2 is read through n1');
+  const [downtime] = downtimesOf(trace, 'n1');
+  assert.ok(downtime !== undefined && isDownAt(downtime, downtime.from) && !isDownAt(downtime, downtime.to ?? 0));
+  assert.ok(trace.line((downtime.to ?? 0) + 1)?.what !== 'step', 'the gap precedes the first line after the recovery');
 });
 
-test('a saved trace tells the same: what nobody saw is no sample', async (t) => {
-  const looks = await watched(t, [answer(1), NO_ANSWER, answer(9, { skipped: 3 }, { skipped: 40 })]);
+test('a saved trace still counts unseen lines separately from lines dropped by sampling', async (t) => {
+  const batches = await collectBatches(t, [response(1), UNREACHABLE, response(9, { skipped: 3 }, { skipped: 40 })]);
   const read = readTrace(
     writeTrace(
       header,
-      looks.flatMap((received) => received.lines),
+      batches.flatMap((received) => received.lines),
     ),
   );
   assert.ok(read.header !== null && read.problem === null);
-  const book = bookOf([read]);
-  assert.deepEqual([[...book.unseen.nodes], book.unseen.lines, book.skipped], [['n1', 'n2'], 43, 0]);
+  const trace = buildIndex([read]);
+  assert.deepEqual([[...trace.unseen.nodes], trace.unseen.lines, trace.skipped], [['n1', 'n2'], 43, 0]);
 });
 
-test('of a member that is asked through the page’s node, nothing is lost where its lines came later', async (t) => {
-  const looks = await watched(t, [answer(1), NO_ANSWER, answer(9)]);
-  const book = bookOf(looks);
-  assert.deepEqual([[...book.unseen.nodes], book.unseen.lines], [['n1'], 0]);
-  assert.deepEqual(outages(book, 'n2'), [['is not seen', 1, 9]]);
+test('a peer has no trace gap if its lines arrive after the connected node recovers', async (t) => {
+  const batches = await collectBatches(t, [response(1), UNREACHABLE, response(9)]);
+  const trace = buildIndex(batches);
+  assert.deepEqual([[...trace.unseen.nodes], trace.unseen.lines], [['n1'], 0]);
+  assert.deepEqual(downtimes(trace, 'n2'), [['is not seen', 1, 9]]);
 });
 
-test('a member that is away is so until it answers again; what is passed over otherwise is a sample', async (t) => {
-  const looks = await watched(t, [answer(1), answer(2, {}, { answered: false }), answer(3, { skipped: 5 })]);
-  assert.deepEqual(outages(bookOf(looks.slice(0, 2)), 'n2'), [['does not answer', 2, null]]);
-  const book = bookOf(looks);
-  assert.deepEqual(outages(book, 'n2'), [['does not answer', 2, 3]]);
-  assert.deepEqual([book.unseen.lines, book.skipped], [0, 5]);
+test('a member is marked down until it responds again, and other skipped lines count as sampling', async (t) => {
+  const batches = await collectBatches(t, [
+    response(1),
+    response(2, {}, { answered: false }),
+    response(3, { skipped: 5 }),
+  ]);
+  assert.deepEqual(downtimes(buildIndex(batches.slice(0, 2)), 'n2'), [['does not answer', 2, null]]);
+  const trace = buildIndex(batches);
+  assert.deepEqual(downtimes(trace, 'n2'), [['does not answer', 2, 3]]);
+  assert.deepEqual([trace.unseen.lines, trace.skipped], [0, 5]);
 });

@@ -11,7 +11,7 @@ simulate({ seed: 16, steps: 1_000, traceLine: (line) => rows.push(JSON.stringify
 const { header, lines } = readTrace(`${rows.join('\n')}\n`);
 assert.ok(header !== null);
 
-function opened(shown: readonly TraceLine[]): Debugger {
+function openDebugger(shown: readonly TraceLine[]): Debugger {
   const debug = new Debugger(() => {});
   assert.ok(header !== null);
   debug.openFiles([{ name: 'trace.jsonl', text: writeTrace(header, shown) }]);
@@ -19,31 +19,31 @@ function opened(shown: readonly TraceLine[]): Debugger {
   return debug;
 }
 
-test('Play shows each role of an election, and each committed entry once, in order', () => {
-  const debug = opened(lines);
+test('playback shows each role of an election and each committed entry once, in order', () => {
+  const debug = openDebugger(lines);
   const roles: string[] = [];
   const entries: number[] = [];
   debug.play();
   for (let at = 0; debug.isPlaying; at += 1) {
-    assert.equal(debug.stepAt, at);
+    assert.equal(debug.stepIndex, at);
     const step = debug.steps[at];
     if (step?.role) roles.push(`${step.node} ${highlightOf('raft-role', debug).state}`);
     if (step?.entry != null) {
       entries.push(step.entry);
-      assert.equal(debug.book?.committed[debug.position]?.index, step.entry);
+      assert.equal(debug.trace?.committed[debug.entryPosition]?.index, step.entry);
     }
     debug.tick();
   }
   const leader = roles.find((role) => role.endsWith('leader'))?.split(' ')[0];
-  const way = roles.filter((role) => role.startsWith(`${leader} `)).slice(0, 3);
-  assert.deepEqual(way, [`${leader} preCandidate`, `${leader} candidate`, `${leader} leader`]);
+  const transitions = roles.filter((role) => role.startsWith(`${leader} `)).slice(0, 3);
+  assert.deepEqual(transitions, [`${leader} preCandidate`, `${leader} candidate`, `${leader} leader`]);
   assert.deepEqual(
     entries,
-    debug.book?.committed.map(({ index }) => index),
+    debug.trace?.committed.map(({ index }) => index),
   );
 });
 
-test('a node that is alone is elected in one line of the trace, and yet in three steps', () => {
+test('a single-node election in one trace line is played as three steps', () => {
   const self = 'n1/i1';
   const follower = { role: 'follower', term: 0, vote: null, leader: null } as const;
   const line: StepLine = {
@@ -52,10 +52,10 @@ test('a node that is alone is elected in one line of the trace, and yet in three
     moves: [{ type: 'ELECTION_DUE' }, { type: 'PRE_VOTES_WON' }, { type: 'VOTES_WON' }],
     wrote: [{ index: 1, term: 1, kind: 'noop' }],
   };
-  const debug = opened([line]);
+  const debug = openDebugger([line]);
   const seen = debug.steps.map((_, at) => {
     debug.goToStep(at);
-    return `${highlightOf('raft-role', debug).state} ${debug.position}`;
+    return `${highlightOf('raft-role', debug).state} ${debug.entryPosition}`;
   });
   assert.deepEqual(seen, ['preCandidate -1', 'candidate -1', 'leader -1', 'leader 0']);
 });

@@ -1,11 +1,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { startOfRange } from '../../src/ui/failed/time-ranges.ts';
-import { durationInWords, nextWords, relativeTime, startInWords } from '../../src/ui/parts/relative-time.ts';
-import { chooseZone } from '../../src/ui/parts/time-zone.ts';
+import {
+  formatDuration,
+  formatRelativeTime,
+  formatStartTime,
+  nextRunFormatter,
+} from '../../src/ui/parts/relative-time.ts';
+import { setDisplayZone } from '../../src/ui/parts/time-zone.ts';
 
 const NOW_MS = Date.UTC(2027, 0, 1);
-for (const [awayMs, said] of [
+for (const [offsetMs, expected] of [
   [0, 'now'],
   [999, 'now'],
   [59_000, 'in 59 s'],
@@ -16,20 +21,23 @@ for (const [awayMs, said] of [
   [23.7 * 3_600_000, 'in 1 day'],
   [-90 * 86_400_000, '90 days ago'],
 ] as const) {
-  test(`${awayMs} ms away is said as "${said}"`, () => assert.equal(relativeTime(NOW_MS + awayMs, NOW_MS), said));
+  test(`a time ${offsetMs} ms from now is formatted as "${expected}"`, () =>
+    assert.equal(formatRelativeTime(NOW_MS + offsetMs, NOW_MS), expected));
 }
 
-test('what is due and held up is said to wait, and not to be now', () => {
-  const say = (isHeld: boolean, isTargetAway: boolean) =>
-    [60_000, 999, 0, -61_000].map((awayMs) => nextWords(isHeld, isTargetAway)(NOW_MS + awayMs, NOW_MS));
-  const held = 'waiting: all scheduling is paused';
-  assert.deepEqual(say(true, true), ['in 1 min', held, held, held]);
-  const away = 'waiting: its target does not answer';
-  assert.deepEqual(say(false, true), ['in 1 min', away, away, away]);
-  assert.deepEqual(say(false, false), ['in 1 min', 'now', 'now', '1 min ago']);
+test('a blocked due time is shown as waiting instead of now', () => {
+  const formatAll = (isSchedulingPaused: boolean, isTargetDown: boolean) =>
+    [60_000, 999, 0, -61_000].map((offsetMs) =>
+      nextRunFormatter(isSchedulingPaused, isTargetDown)(NOW_MS + offsetMs, NOW_MS),
+    );
+  const paused = 'waiting: all scheduling is paused';
+  assert.deepEqual(formatAll(true, true), ['in 1 min', paused, paused, paused]);
+  const targetDown = 'waiting: its target does not answer';
+  assert.deepEqual(formatAll(false, true), ['in 1 min', targetDown, targetDown, targetDown]);
+  assert.deepEqual(formatAll(false, false), ['in 1 min', 'now', 'now', '1 min ago']);
 });
 
-for (const [ms, said] of [
+for (const [ms, expected] of [
   [0, '0 s'],
   [999, '0 s'],
   [59_999, '59 s'],
@@ -38,27 +46,27 @@ for (const [ms, said] of [
   [3_725_000, '1 h 2 min'],
   [86_400_000 + 59_000, '1 d'],
 ] as const) {
-  test(`a span of ${ms} ms is said as "${said}"`, () => assert.equal(durationInWords(ms), said));
+  test(`a duration of ${ms} ms is formatted as "${expected}"`, () => assert.equal(formatDuration(ms), expected));
 }
 
-test('since when something has been so is told with the day, unless that is today', () => {
+test('a start time includes the day unless it is today', () => {
   const nowMs = Date.UTC(2027, 0, 3, 12, 0, 5);
-  chooseZone('utc');
-  const said = [3, 14, 62].map((hours) => startInWords(nowMs - hours * 3_600_000, nowMs));
-  chooseZone('local');
-  assert.deepEqual(said, ['09:00', 'yesterday 22:00', '2026-12-31 22:00']);
+  setDisplayZone('utc');
+  const labels = [3, 14, 62].map((hours) => formatStartTime(nowMs - hours * 3_600_000, nowMs));
+  setDisplayZone('local');
+  assert.deepEqual(labels, ['09:00', 'yesterday 22:00', '2026-12-31 22:00']);
 });
 
 const NOON_MS = Date.UTC(2027, 0, 1, 12);
 
-test('ranges begin where their words say', () => {
+test('preset time ranges start at the expected time in the display time zone', () => {
   const none = { from: '' };
   assert.equal(startOfRange({ ...none, since: 'hour' }, NOON_MS + 999), '2027-01-01T11:00:00.000Z');
   assert.equal(startOfRange({ ...none, since: '' }, NOON_MS), '');
   assert.equal(startOfRange({ since: '', from: 'x' }, NOON_MS), 'x');
   const yesterday = new Date(startOfRange({ ...none, since: 'yesterday' }, NOON_MS));
   assert.deepEqual([yesterday.getHours(), yesterday.getMinutes()], [0, 0]);
-  chooseZone('utc');
+  setDisplayZone('utc');
   assert.equal(startOfRange({ ...none, since: 'yesterday' }, NOON_MS), '2026-12-31T00:00:00.000Z');
-  chooseZone('local');
+  setDisplayZone('local');
 });

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import type { AttemptAnswer, ExecutionAnswer } from '../../src/ui/api/answers.ts';
-import { chooseZone } from '../../src/ui/parts/time-zone.ts';
-import { sentWords, startWords } from '../../src/ui/tasks/run-delays.ts';
+import type { AttemptResponse, ExecutionResponse } from '../../src/ui/api/answers.ts';
+import { setDisplayZone } from '../../src/ui/parts/time-zone.ts';
+import { describeRunStart, describeSendTime } from '../../src/ui/tasks/run-delays.ts';
 
-before(() => chooseZone('utc'));
-after(() => chooseZone('local'));
+before(() => setDisplayZone('utc'));
+after(() => setDisplayZone('local'));
 
 const at = (seconds: string): string => `2027-01-01T03:00:${seconds}Z`;
 const attempt = (claimed: string, started: string | null, ended: string | null, number = 1) =>
@@ -15,8 +15,8 @@ const attempt = (claimed: string, started: string | null, ended: string | null, 
     claimed_at: at(claimed),
     started_at: started && at(started),
     ended_at: ended && at(ended),
-  }) as AttemptAnswer;
-const run = (attempts: readonly AttemptAnswer[], changes: Partial<ExecutionAnswer> = {}) =>
+  }) as AttemptResponse;
+const run = (attempts: readonly AttemptResponse[], changes: Partial<ExecutionResponse> = {}) =>
   ({
     run: 4,
     trigger: 'schedule',
@@ -24,33 +24,36 @@ const run = (attempts: readonly AttemptAnswer[], changes: Partial<ExecutionAnswe
     created_at: at('00.001'),
     attempts,
     ...changes,
-  }) as ExecutionAnswer;
+  }) as ExecutionResponse;
 
-test('a run says when it was due, and what held it up as far as that is known', () => {
+test('a run’s description gives its due time, its delay and any known cause of the delay', () => {
   const due = 'Due at 2027-01-01 03:00:00 UTC';
   const late = [attempt('12.000', '12.040', null)];
-  assert.equal(startWords(run([]), null), `${due}.`);
-  assert.equal(startWords(run([attempt('00.001', '00.014', null)]), null), `${due}, sent 14 ms later.`);
-  assert.equal(startWords(run(late), null), `${due}, sent 12.0 s late.`);
+  assert.equal(describeRunStart(run([]), null), `${due}.`);
+  assert.equal(describeRunStart(run([attempt('00.001', '00.014', null)]), null), `${due}, sent 14 ms later.`);
+  assert.equal(describeRunStart(run(late), null), `${due}, sent 12.0 s late.`);
   const earlier = run([], { run: 3, ended_at: at('11.900') });
-  assert.equal(startWords(run(late), earlier), `${due}, sent 12.0 s late: run 3 was still going until 03:00:11.`);
-  // This one had ended before.
-  assert.equal(startWords(run(late), { ...earlier, ended_at: '2027-01-01T02:59:59Z' }), `${due}, sent 12.0 s late.`);
+  assert.equal(describeRunStart(run(late), earlier), `${due}, sent 12.0 s late: run 3 was still going until 03:00:11.`);
+  // This previous run ended before the due time, so it is not the cause.
   assert.equal(
-    startWords(run([attempt('00.001', '05.001', null)]), null),
+    describeRunStart(run(late), { ...earlier, ended_at: '2027-01-01T02:59:59Z' }),
+    `${due}, sent 12.0 s late.`,
+  );
+  assert.equal(
+    describeRunStart(run([attempt('00.001', '05.001', null)]), null),
     `${due}, sent 5.0 s late: n2 had it for 5.0 s before it could send it.`,
   );
   assert.match(
-    startWords(run(late, { trigger: 'manual', created_at: at('11.990') }), null),
+    describeRunStart(run(late, { trigger: 'manual', created_at: at('11.990') }), null),
     /^Started by hand .+ 50 ms later/,
   );
 });
 
-test('an attempt says how long it came after the one before', () => {
+test('an attempt’s description gives the time since the previous attempt', () => {
   const first = attempt('00.000', '00.010', '01.000');
-  assert.equal(sentWords(first, undefined), 'sent at 03:00:00');
+  assert.equal(describeSendTime(first, undefined), 'sent at 03:00:00');
   assert.equal(
-    sentWords(attempt('03.000', '03.500', null, 2), first),
+    describeSendTime(attempt('03.000', '03.500', null, 2), first),
     'sent at 03:00:03, 2.5 s after the attempt before',
   );
 });

@@ -1,103 +1,106 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { createRandom } from '../../src/sim/random.ts';
-import { hintFor } from '../../src/ui/sandbox/hints.ts';
-import { doesWhat } from '../../src/ui/sandbox/node-words.ts';
-import { Playing } from '../../src/ui/sandbox/playing.ts';
-import { READY_STORIES } from '../../src/ui/sandbox/ready-stories.ts';
+import { nextSandboxHint } from '../../src/ui/sandbox/hints.ts';
+import { describeNodeRole } from '../../src/ui/sandbox/node-words.ts';
+import { ScenarioPlayer } from '../../src/ui/sandbox/playing.ts';
+import { PRESET_SCENARIOS } from '../../src/ui/sandbox/ready-stories.ts';
 import type { Sandbox } from '../../src/ui/sandbox/sandbox.ts';
-import { type Deed, linkOf, readLink } from '../../src/ui/sandbox/story.ts';
+import { encodeScenarioLink, parseScenarioLink, type SandboxActionKind } from '../../src/ui/sandbox/story.ts';
 import { isThorough } from '../thorough.ts';
 
-/** The sandbox without its page: stories, links and sentences. */
+/** Tests the sandbox without a browser: scenarios, links and narration. */
 
 const VERSION = '1.2.3';
-const DEEDS: readonly Deed[] = ['stop', 'start', 'cut', 'mend', 'slow', 'quicken', 'task', 'task'];
+const ACTION_KINDS: readonly SandboxActionKind[] = ['stop', 'start', 'cut', 'mend', 'slow', 'quicken', 'task', 'task'];
 const SEEDS = isThorough ? 200 : 12;
-const CLICKS_AND_STEPS = 70;
+const MOVES = 70;
 
-function randomStory(seed: number): Playing {
+function playRandomScenario(seed: number): ScenarioPlayer {
   const random = createRandom(seed, 'visitor');
-  const playing = new Playing(`#v=${VERSION}&seed=${seed}`, VERSION);
-  for (let at = 0; at < CLICKS_AND_STEPS; at += 1) {
-    if (random.chance(0.75)) playing.next();
-    else playing.click(random.pick(DEEDS), random.below(3));
+  const player = new ScenarioPlayer(`#v=${VERSION}&seed=${seed}`, VERSION);
+  for (let at = 0; at < MOVES; at += 1) {
+    if (random.chance(0.75)) player.next();
+    else player.act(random.pick(ACTION_KINDS), random.below(3));
   }
-  return playing;
+  return player;
 }
 
-function playedToTheEnd(hash: string): Sandbox {
-  const playing = new Playing(hash, VERSION);
-  while (!playing.sandbox.isAtEnd) playing.next();
-  return playing.sandbox;
+function playToEnd(hash: string): Sandbox {
+  const player = new ScenarioPlayer(hash, VERSION);
+  while (!player.sandbox.isAtEnd) player.next();
+  return player.sandbox;
 }
 
-const told = ({ moments }: Sandbox): string => moments.map(({ says }) => says).join('\n');
+const narrationOf = ({ moments }: Sandbox): string => moments.map(({ sentence }) => sentence).join('\n');
 
-describe('stories of the sandbox', () => {
-  test('a link repeats a story exactly, however it was played', () => {
+describe('sandbox scenarios', () => {
+  test('a scenario link reproduces the exact trace, however the scenario was played', () => {
     for (let seed = 1; seed <= SEEDS; seed += 1) {
-      const { sandbox, link } = randomStory(seed);
-      const again = new Playing(link, VERSION);
-      assert.equal(again.problem, null);
-      while (again.sandbox.lines.length < sandbox.lines.length) again.next();
-      const repeated = again.sandbox.lines.slice(0, sandbox.lines.length);
+      const { sandbox, link } = playRandomScenario(seed);
+      const replayed = new ScenarioPlayer(link, VERSION);
+      assert.equal(replayed.problem, null);
+      while (replayed.sandbox.lines.length < sandbox.lines.length) replayed.next();
+      const repeated = replayed.sandbox.lines.slice(0, sandbox.lines.length);
       assert.deepEqual(repeated, sandbox.lines, `seed ${seed}: ${link}`);
     }
   });
 
-  test('another moment or another seed is another story', () => {
+  test('a different action time or seed produces a different trace', () => {
     const linesOf = (seed: number, atUs: number) =>
-      playedToTheEnd(linkOf({ seed, clicks: [{ atUs, what: 'stop', node: 0 }] }, VERSION)).lines;
+      playToEnd(encodeScenarioLink({ seed, actions: [{ atUs, what: 'stop', node: 0 }] }, VERSION)).lines;
     assert.deepEqual(linesOf(1, 200_000), linesOf(1, 200_000));
     assert.notDeepEqual(linesOf(1, 200_000), linesOf(1, 200_001));
     assert.notDeepEqual(linesOf(1, 200_000), linesOf(2, 200_000));
   });
 
-  test('every sentence is whole, whatever happens', () => {
+  test('random scenarios produce only well-formed sentences', () => {
     for (let seed = 1; seed <= SEEDS; seed += 1) {
-      const { sandbox } = randomStory(seed);
-      for (const { says, node, nodes } of sandbox.moments) {
-        assert.match(says, /^[A-Zn].*\.$/, `seed ${seed}`);
-        assert.doesNotMatch(says, /undefined|null|NaN|\[object|a task|i1/, `seed ${seed}`);
+      const { sandbox } = playRandomScenario(seed);
+      for (const { sentence, node, nodes } of sandbox.moments) {
+        assert.match(sentence, /^[A-Zn].*\.$/, `seed ${seed}`);
+        assert.doesNotMatch(sentence, /undefined|null|NaN|\[object|a task|i1/, `seed ${seed}`);
         assert.ok(node === null || nodes.some((seen) => seen.node === node));
         for (const seen of nodes)
-          assert.match(doesWhat(seen), /^(?:leads|is off|wants to lead|asks for votes|has no leader|follows n[123])$/);
+          assert.match(
+            describeNodeRole(seen),
+            /^(?:leads|is off|wants to lead|asks for votes|has no leader|follows n[123])$/,
+          );
       }
-      assert.doesNotMatch(hintFor(sandbox) ?? '', /undefined|null/);
+      assert.doesNotMatch(nextSandboxHint(sandbox) ?? '', /undefined|null/);
     }
   });
 
-  test('whatever is clicked is told', () => {
-    for (const what of new Set(DEEDS)) {
-      const playing = new Playing('', VERSION);
-      if (what === 'start') playing.click('stop', 1);
-      if (what === 'mend') playing.click('cut', 1);
-      const before = playing.sandbox.moments.length;
-      playing.click(what, 1);
-      assert.ok(playing.sandbox.moments.length > before, what);
+  test('every kind of user action is narrated', () => {
+    for (const what of new Set(ACTION_KINDS)) {
+      const player = new ScenarioPlayer('', VERSION);
+      if (what === 'start') player.act('stop', 1);
+      if (what === 'mend') player.act('cut', 1);
+      const before = player.sandbox.moments.length;
+      player.act(what, 1);
+      assert.ok(player.sandbox.moments.length > before, what);
     }
   });
 
-  test('a step back takes away what the last step brought, and no more', () => {
-    const playing = randomStory(3);
-    const before = told(playing.sandbox);
-    playing.next();
-    playing.back();
-    assert.equal(told(playing.sandbox), before);
+  test('stepping back undoes exactly the last step', () => {
+    const player = playRandomScenario(3);
+    const before = narrationOf(player.sandbox);
+    player.next();
+    player.back();
+    assert.equal(narrationOf(player.sandbox), before);
   });
 
-  test('messages get where they are going, unless a node is off or cut off', () => {
-    const { arrows } = playedToTheEnd('#slow-disk');
+  test('message arrows arrive unless a node is stopped or partitioned', () => {
+    const { arrows } = playToEnd('#slow-disk');
     assert.ok(arrows.all.length > 10);
     assert.ok(arrows.all.every(({ sentAt, arrivedAt, isLost }) => !isLost && arrivedAt !== null && arrivedAt > sentAt));
-    const cut = playedToTheEnd('#network-cut').arrows.all;
+    const cut = playToEnd('#network-cut').arrows.all;
     assert.ok(cut.some(({ isLost, from }) => isLost && from === 'n1'));
   });
 });
 
-describe('the stories that come with the page', () => {
-  const POINTS: Readonly<Record<string, readonly RegExp[]>> = {
+describe('built-in sandbox scenarios', () => {
+  const EXPECTED_NARRATION: Readonly<Record<string, readonly RegExp[]>> = {
     'leader-dies': [
       /n1 is off/,
       /n[23] finds that n1 is off/,
@@ -108,31 +111,31 @@ describe('the stories that come with the page', () => {
     'slow-disk': [/The disk of n\d is slow.*task 1 is created.*The disk of n\d is slow.*task 2 is created/s],
     'one-was-away': [/n\d is off.*task 2 is created.*n\d is on again.*n\d has task 1 and task 2 on its disk/s],
   };
-  for (const { name } of READY_STORIES) {
+  for (const { name } of PRESET_SCENARIOS) {
     test(name, () => {
-      const story = told(playedToTheEnd(`#${name}`));
-      const points = POINTS[name] ?? assert.fail('has no test');
-      for (const point of points) assert.match(story, point);
+      const narration = narrationOf(playToEnd(`#${name}`));
+      const patterns = EXPECTED_NARRATION[name] ?? assert.fail('has no test');
+      for (const pattern of patterns) assert.match(narration, pattern);
     });
   }
 });
 
-describe('links to stories', () => {
-  const clicks = [
+describe('scenario links', () => {
+  const actions = [
     { atUs: 1_234_567, what: 'stop', node: 2 },
     { atUs: 1_234_567, what: 'task', node: 0 },
     { atUs: 99_000_000, what: 'start', node: 2 },
   ] as const;
 
-  test('hold a story in few characters', () => {
-    const link = linkOf({ seed: 42, clicks }, VERSION);
+  test('a scenario link is compact and round-trips', () => {
+    const link = encodeScenarioLink({ seed: 42, actions }, VERSION);
     assert.equal(link, '#v=1.2.3&seed=42&do=QGLJx2.0t0.1M7GAHs2');
-    assert.deepEqual(readLink(link, VERSION), { story: { seed: 42, clicks }, problem: null });
+    assert.deepEqual(parseScenarioLink(link, VERSION), { scenario: { seed: 42, actions }, problem: null });
   });
 
-  test('of another version are played, with a word about it', () => {
-    const { story, problem } = readLink(linkOf({ seed: 42, clicks }, '2.0.0'), VERSION);
-    assert.deepEqual(story.clicks, clicks);
+  test('a scenario link from another version is parsed with a warning', () => {
+    const { scenario, problem } = parseScenarioLink(encodeScenarioLink({ seed: 42, actions }, '2.0.0'), VERSION);
+    assert.deepEqual(scenario.actions, actions);
     assert.match(`${problem?.title} ${problem?.detail}`, /another version.*xcron 2\.0\.0.*1\.2\.3/);
   });
 
@@ -147,9 +150,9 @@ describe('links to stories', () => {
     ['#%E0%A4%A', 0, /no story/],
     ['#seed=7', 0, /unknown version/],
   ] as const) {
-    test(`${hash.slice(0, 50)} is played as far as it can be read`, () => {
-      const { sandbox, problem } = new Playing(hash, VERSION);
-      assert.equal(sandbox.story.clicks.length, kept);
+    test(`the link ${hash.slice(0, 50)} is played as far as it parses, with a warning`, () => {
+      const { sandbox, problem } = new ScenarioPlayer(hash, VERSION);
+      assert.equal(sandbox.scenario.actions.length, kept);
       assert.match(`${problem?.title} ${problem?.detail}`, why);
     });
   }

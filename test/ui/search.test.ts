@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createClient } from '../../src/ui/api/client.ts';
-import { entriesFor, readRunId } from '../../src/ui/search/finds.ts';
-import { type Found, lookFor } from '../../src/ui/search/looking.ts';
+import { createApiClient } from '../../src/ui/api/client.ts';
+import { parseRunId, searchPagesAndActions } from '../../src/ui/search/finds.ts';
+import { type SearchResults, searchTasksAndRuns } from '../../src/ui/search/looking.ts';
 
 const task = (id: string, name: string | null, key: string | null) => ({
   id,
@@ -18,55 +18,60 @@ const RUN = {
   ended_at: null,
 };
 
-/** Looks for this text at a node that has these answers, by path and query. Others are empty pages. */
-async function lookedFor(text: string, answers: Readonly<Record<string, unknown>>) {
-  const asked: string[] = [];
+/**
+ * Searches against a fake node that serves these responses, keyed by path and query. Other task queries return an empty
+ * page.
+ */
+async function search(text: string, responses: Readonly<Record<string, unknown>>) {
+  const requests: string[] = [];
   const fetch: typeof globalThis.fetch = async (url) => {
     const { pathname, searchParams } = new URL(String(url));
     for (const name of ['order', 'limit', 'consistency']) searchParams.delete(name);
-    const question = searchParams.size === 0 ? pathname : `${pathname}?${searchParams}`;
-    asked.push(question);
-    const answer = answers[question] ?? (pathname === '/v1/tasks' ? { items: [], next_cursor: null } : undefined);
-    return answer === undefined ? Response.json({ code: 'task_not_found' }, { status: 404 }) : Response.json(answer);
+    const key = searchParams.size === 0 ? pathname : `${pathname}?${searchParams}`;
+    requests.push(key);
+    const response = responses[key] ?? (pathname === '/v1/tasks' ? { items: [], next_cursor: null } : undefined);
+    return response === undefined
+      ? Response.json({ code: 'task_not_found' }, { status: 404 })
+      : Response.json(response);
   };
-  const client = createClient({ base: 'http://node/', token: () => null, signedOut: () => {}, fetch });
-  let last: Found = { finds: [], isCut: false };
-  const found = (told: Found): void => {
-    last = told;
+  const client = createApiClient({ base: 'http://node/', token: () => null, onUnauthorized: () => {}, fetch });
+  let last: SearchResults = { results: [], isTruncated: false };
+  const onResults = (results: SearchResults): void => {
+    last = results;
   };
-  const problem = await lookFor({ client, text, signal: new AbortController().signal, found });
-  return { titles: last.finds.map(({ title }) => title), isCut: last.isCut, problem, asked };
+  const problem = await searchTasksAndRuns({ client, text, signal: new AbortController().signal, onResults });
+  return { titles: last.results.map(({ title }) => title), isTruncated: last.isTruncated, problem, requests };
 }
 
-test('a text is looked for in names, keys, tags and URLs, and each task is listed once', async () => {
+test('the search matches names, keys, tags and URLs, and lists each task once', async () => {
   const [billing, other] = [task('1', 'billing', 'job-3'), task('2', null, 'other')];
-  const told = await lookedFor('billing', {
+  const results = await search('billing', {
     '/v1/tasks?name=billing': { items: [billing], next_cursor: null },
     '/v1/tasks?search=billing': { items: [other, billing], next_cursor: 'more' },
   });
-  assert.deepEqual([told.titles, told.isCut, told.problem], [['billing', 'other'], true, null]);
+  assert.deepEqual([results.titles, results.isTruncated, results.problem], [['billing', 'other'], true, null]);
   assert.deepEqual(
-    told.asked.toSorted(),
+    results.requests.toSorted(),
     ['key', 'name', 'search', 'tag'].map((by) => `/v1/tasks?${by}=billing`),
   );
 });
 
-test('a run is found by the id that its target got, and a task by its own', async () => {
-  const answers = {
+test('the search finds a run by its webhook-id and a task by its ID', async () => {
+  const responses = {
     '/v1/tasks/7': task('7', 'report', null),
     '/v1/tasks/7/executions': { items: [{ ...RUN, attempts: [] }], next_cursor: null },
   };
-  assert.deepEqual((await lookedFor(RUN.id, answers)).titles, ['Run 3 of report', 'report']);
-  assert.deepEqual((await lookedFor('7', answers)).titles, ['report']);
-  const gone = await lookedFor('8', answers);
+  assert.deepEqual((await search(RUN.id, responses)).titles, ['Run 3 of report', 'report']);
+  assert.deepEqual((await search('7', responses)).titles, ['report']);
+  const gone = await search('8', responses);
   assert.deepEqual([gone.titles, gone.problem], [[], null]);
-  assert.deepEqual(readRunId('7-run-12'), { taskId: '7', id: '7-run-12', run: 12 });
-  assert.equal(readRunId('2027-01-01'), null);
+  assert.deepEqual(parseRunId('7-run-12'), { taskId: '7', id: '7-run-12', run: 12 });
+  assert.equal(parseRunId('2027-01-01'), null);
 });
 
-test('actions are found by the beginnings of words, and only by those who may do them', () => {
+test('the search matches actions by word prefix, and only for roles that may run them', () => {
   const titles = (text: string, role: 'viewer' | 'editor' | 'operator') =>
-    entriesFor(text, role).map((one) => one.title);
+    searchPagesAndActions(text, role).map((one) => one.title);
   assert.deepEqual(titles('pau sch', 'operator'), ['Pause all scheduling']);
   assert.deepEqual(titles('pause', 'editor'), []);
   assert.deepEqual(titles('new', 'editor'), ['New task']);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { problemOf } from '../../src/ui/api/problem.ts';
+import { problemFromResponse } from '../../src/ui/api/problem.ts';
 import { createSession, type TabMessage, type TokenStorage } from '../../src/ui/api/session.ts';
 
 function storage(): TokenStorage & { readonly kept: Map<string, string> } {
@@ -13,8 +13,8 @@ function storage(): TokenStorage & { readonly kept: Map<string, string> } {
   };
 }
 
-describe('who is signed in', () => {
-  test('the token outlives a page, and ends with signing out', () => {
+describe('the dashboard session', () => {
+  test('the session token survives a page reload and is removed on sign-out', () => {
     const tab = storage();
     createSession(tab).signIn(' secret\n');
     const session = createSession(tab);
@@ -25,25 +25,25 @@ describe('who is signed in', () => {
     assert.equal(tab.kept.size, 0);
   });
 
-  test('a refusal stands until somebody signs in, and whoever watches is told of both', () => {
+  test('a 401 persists until the next sign-in, and subscribers are notified of both', () => {
     const session = createSession(storage());
     const seen: (string | undefined)[] = [];
-    const stop = session.watch(() => seen.push(session.refusal()?.kind));
-    session.refused(problemOf(401, null, false));
+    const stop = session.subscribe(() => seen.push(session.refusal()?.kind));
+    session.onUnauthorized(problemFromResponse(401, null, false));
     session.signIn('secret');
     stop();
     session.signOut();
     assert.deepEqual(seen, ['signed_out', undefined]);
   });
 
-  test('a token that no header can hold is refused in words, given or kept', () => {
-    for (const unfit of ['☃', '“secret”', 'se\u200Bcret', 'se cret']) {
+  test('a token that is invalid in an HTTP header is rejected, whether typed or stored', () => {
+    for (const invalid of ['☃', '“secret”', 'se\u200Bcret', 'se cret']) {
       const tab = storage();
       const session = createSession(tab);
-      session.signIn(unfit);
-      assert.match(session.refusal()?.detail ?? '', /^A token only has visible ASCII characters/, unfit);
+      session.signIn(invalid);
+      assert.match(session.refusal()?.detail ?? '', /^A token only has visible ASCII characters/, invalid);
       assert.deepEqual([session.token(), tab.kept.size], [null, 0]);
-      tab.setItem('xcron-token', unfit);
+      tab.setItem('xcron-token', invalid);
       const later = createSession(tab);
       assert.deepEqual([later.token(), later.refusal()?.title, tab.kept.size], [null, 'This is not a valid token', 0]);
       later.signIn('secret');
@@ -51,7 +51,7 @@ describe('who is signed in', () => {
     }
   });
 
-  test('of no token it is said that none was given, and one that was kept is none', () => {
+  test('an empty token is rejected when typed, and ignored when stored', () => {
     const session = createSession(storage());
     session.signIn(' \n');
     assert.equal(session.refusal()?.title, 'No token was given');
@@ -60,16 +60,16 @@ describe('who is signed in', () => {
     assert.equal(createSession(tab).refusal(), null);
   });
 
-  test('who is refused is not signed in, and is not asked whether to sign out', () => {
+  test('a session whose token was rejected is not signed in', () => {
     const session = createSession(storage());
     assert.equal(session.isSignedIn(), false);
     session.signIn('wrong');
     assert.equal(session.isSignedIn(), true);
-    session.refused(problemOf(401, null, true));
+    session.onUnauthorized(problemFromResponse(401, null, true));
     assert.equal(session.isSignedIn(), false);
   });
 
-  test('where storage is forbidden the token is kept for as long as the page is open', () => {
+  test('the session keeps the token in memory if the browser blocks storage', () => {
     const forbidden = (): never => {
       throw new Error('forbidden');
     };
@@ -78,28 +78,28 @@ describe('who is signed in', () => {
     assert.equal(session.token(), 'secret');
   });
 
-  test('a new tab gets the token from an open one, and signing out signs out all', () => {
+  test('a new tab gets the token from an open tab, and signing out signs out all tabs', () => {
     const tabs: ((message: TabMessage) => void)[] = [];
     const open = (tab = storage()) => {
-      const own = (message: TabMessage): void => heard(message);
-      let heard: (message: TabMessage) => void = () => {};
+      const own = (message: TabMessage): void => onMessage(message);
+      let onMessage: (message: TabMessage) => void = () => {};
       tabs.push(own);
-      const tell = (message: TabMessage): void => {
+      const broadcast = (message: TabMessage): void => {
         for (const other of tabs) if (other !== own) other(message);
       };
-      const listen = (listener: typeof heard): void => {
-        heard = listener;
+      const listen = (listener: typeof onMessage): void => {
+        onMessage = listener;
       };
-      return createSession(tab, { tell, listen });
+      return createSession(tab, { broadcast, listen });
     };
     const first = open();
     first.signIn('secret');
     const kept = storage();
     const second = open(kept);
     assert.deepEqual([second.token(), kept.kept.size], ['secret', 1]);
-    // One that was refused is no help to others, and is helped by them.
-    first.refused(problemOf(401, null, true));
-    second.refused(problemOf(401, null, true));
+    // A tab with a rejected token does not share it, and accepts a new token from another tab.
+    first.onUnauthorized(problemFromResponse(401, null, true));
+    second.onUnauthorized(problemFromResponse(401, null, true));
     assert.equal(open().token(), null);
     second.signIn('renewed');
     assert.deepEqual([first.token(), first.isSignedIn()], ['renewed', true]);

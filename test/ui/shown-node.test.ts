@@ -13,7 +13,7 @@ const step = (line: number, node: string, role: 'leader' | 'follower', term: num
   ...{ last: 1, commit: 1, applied: 1 },
 });
 
-test('the debugger shows the node that leads, and never one that is away', () => {
+test('the debugger selects the current leader by default, and never a node that is down', () => {
   const debug = new Debugger(() => {});
   const lines: readonly TraceLine[] = [
     step(1, 'n1', 'leader', 1),
@@ -24,8 +24,8 @@ test('the debugger shows the node that leads, and never one that is away', () =>
     step(6, 'n1', 'follower', 2),
   ];
   debug.openFiles([{ name: 'trace.jsonl', text: writeTrace(header, lines) }]);
-  const shown = lines.map((_, place) => {
-    debug.goTo(place);
+  const shown = lines.map((_, lineIndex) => {
+    debug.goTo(lineIndex);
     return debug.node;
   });
   assert.deepEqual(shown, ['n1', 'n1', 'n2', 'n3', 'n3', 'n3']);

@@ -1,31 +1,31 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { TargetAnswer } from '../../src/ui/api/answers.ts';
-import { outageInWords, targetName, titleOfTargets } from '../../src/ui/cluster/target-words.ts';
-import { chooseZone } from '../../src/ui/parts/time-zone.ts';
+import type { TargetStatusResponse } from '../../src/ui/api/answers.ts';
+import { describeOutage, formatDownTargetsTitle, targetName } from '../../src/ui/cluster/target-words.ts';
+import { setDisplayZone } from '../../src/ui/parts/time-zone.ts';
 
-const DOWN: TargetAnswer = {
+const DOWN: TargetStatusResponse = {
   target: 'https://api.example/billing/*',
   state: 'down',
   since: '2027-01-01T00:48:10.000Z',
   reason: '502',
   waiting: 329,
 };
-const BACK: TargetAnswer = { ...DOWN, state: 'returning' };
+const RECOVERING: TargetStatusResponse = { ...DOWN, state: 'returning' };
 
-test('since when a target has not answered, and why, is one sentence with its name', (t) => {
-  t.after(() => chooseZone('local'));
-  chooseZone('utc');
+test('a down target’s label gives the start and the reason of the outage', (t) => {
+  t.after(() => setDisplayZone('local'));
+  setDisplayZone('utc');
   const nowMs = Date.UTC(2027, 0, 1, 1);
   assert.equal(targetName(DOWN), 'api.example/billing/*');
-  assert.equal(outageInWords(DOWN, nowMs), 'has not answered since 00:48 (502)');
+  assert.equal(describeOutage(DOWN, nowMs), 'has not answered since 00:48 (502)');
   const refused = { ...DOWN, reason: 'connect_refused' };
-  assert.equal(outageInWords(refused, nowMs), 'has not answered since 00:48 (the connection was refused)');
-  assert.equal(outageInWords(BACK, nowMs), 'answers again');
+  assert.equal(describeOutage(refused, nowMs), 'has not answered since 00:48 (the connection was refused)');
+  assert.equal(describeOutage(RECOVERING, nowMs), 'answers again');
 });
 
-test('the title counts the targets that are still away', () => {
-  assert.equal(titleOfTargets([DOWN, BACK], false), '1 target does not answer');
-  assert.equal(titleOfTargets([DOWN, DOWN], true), 'More than 2 targets do not answer');
-  assert.equal(titleOfTargets([BACK], false), '1 target answers again');
+test('the title of the down targets card counts only the targets that are still down', () => {
+  assert.equal(formatDownTargetsTitle([DOWN, RECOVERING], false), '1 target does not answer');
+  assert.equal(formatDownTargetsTitle([DOWN, DOWN], true), 'More than 2 targets do not answer');
+  assert.equal(formatDownTargetsTitle([RECOVERING], false), '1 target answers again');
 });

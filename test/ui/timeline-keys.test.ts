@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { timeByKey } from '../../src/ui/debug/timeline-keys.ts';
+import { timeAfterKeyPress } from '../../src/ui/debug/timeline-keys.ts';
 
 for (const [key, atMs, to] of [
   ['ArrowRight', 1_000, 2_000],
@@ -12,5 +12,6 @@ for (const [key, atMs, to] of [
   ['End', 30_000, 60_000],
   ['a', 30_000, null],
 ] as const) {
-  test(`${key} at ${atMs} ms of a minute leads to ${to}`, () => assert.equal(timeByKey(key, atMs, 0, 60_000), to));
+  test(`pressing ${key} at ${atMs} ms of a one-minute timeline moves to ${to}`, () =>
+    assert.equal(timeAfterKeyPress(key, atMs, 0, 60_000), to));
 }

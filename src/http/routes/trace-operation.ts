@@ -2,7 +2,7 @@ import { Type } from 'typebox';
 import { createTraceHeader } from '../../control/reading-verbs.ts';
 import type { TraceCursor, TraceSpan } from '../../node/log/tracing.ts';
 import { ok, type Result, refused } from '../../result.ts';
-import { merged } from '../../trace/merging.ts';
+import { mergeByTime } from '../../trace/merging.ts';
 import { isCrossSiteRequest } from '../admission.ts';
 import { type ApiError, apiError, fieldError } from '../answers/api-error.ts';
 import type { ApiRoute } from '../operation.ts';
@@ -83,7 +83,7 @@ export const clusterTraceRoute: ApiRoute = {
       const skipped = before === undefined ? 0 : (page?.skipped ?? 0);
       return { node_id: nodeId, answered: page !== null, skipped, restarted };
     });
-    const items = merged(pages.map((page) => page?.lines ?? []));
+    const items = mergeByTime(pages.map((page) => page?.lines ?? []));
     const header = createTraceHeader(node, nodeIds);
     return { status: 200, body: JSON.stringify({ header, cursor: formatCursor(positions), nodes, items }) };
   },

@@ -1,5 +1,5 @@
-import type { MoveLine, StepLine } from '../../trace/format.ts';
-import { weightOf } from '../../trace/step-line.ts';
+import type { StepLine, TransitionLine } from '../../trace/format.ts';
+import { estimateLineBytes } from '../../trace/step-line.ts';
 import {
   ELECTION_HISTORY_BYTES_MAX,
   ELECTION_HISTORY_RETENTION_MS,
@@ -9,7 +9,7 @@ import {
   TRACE_TRIM_RECORDS,
 } from '../limits.ts';
 
-export type TraceHistoryRecord = StepLine | MoveLine;
+export type TraceHistoryRecord = StepLine | TransitionLine;
 
 /**
  * An always-on history of recent Raft steps, so that an operator can replay a leader change hours later. Elections and
@@ -120,7 +120,7 @@ class RecordBuffer {
 
 export const TRANSITION_RECORD_BYTES = 240;
 const estimateBytes = (line: TraceHistoryRecord): number =>
-  line.what === 'step' ? weightOf(line) : TRANSITION_RECORD_BYTES;
+  line.what === 'step' ? estimateLineBytes(line) : TRANSITION_RECORD_BYTES;
 
 /**
  * Strips long entry data. Short data shows what an entry did; long data holds callback bodies and would evict

@@ -6,9 +6,9 @@ import type { Effect, Input } from '../../raft/ports.ts';
 import { step } from '../../raft/step.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import type { ApplyResult } from '../../tasks/entry.ts';
-import type { MoveLine, PairRefused, StepLine } from '../../trace/format.ts';
-import { publicLine } from '../../trace/public-line.ts';
-import { type StepSeen, saysNothing, stepLine, weightOf } from '../../trace/step-line.ts';
+import type { RejectedDecision, StepLine, TransitionLine } from '../../trace/format.ts';
+import { sanitizeTraceLine } from '../../trace/public-line.ts';
+import { estimateLineBytes, isIdleStep, type ObservedStep, toStepLine } from '../../trace/step-line.ts';
 import { TRACE_BYTES_MAX, TRACE_PAGE_BYTES_MAX, TRACE_RECORDS_MAX, TRACE_TRIM_RECORDS } from '../limits.ts';
 import { TRANSITION_RECORD_BYTES, TraceHistory } from './past-steps.ts';
 
@@ -21,18 +21,18 @@ export class Tracer {
   readonly #history = new TraceHistory();
   #moves: RaftRoleEvent[] = [];
   readonly #clock: Clock;
-  #lines: (StepLine | MoveLine)[] = [];
+  #lines: (StepLine | TransitionLine)[] = [];
   #sizes: number[] = [];
   /** The index of the oldest record that is not dropped. The arrays are trimmed lazily, many records at a time. */
   #first = 0;
   #bytes = 0;
   #next = 1;
-  #refused: PairRefused[] = [];
+  #refused: RejectedDecision[] = [];
   #lifecycleState: string | null = null;
   #isPinned = false;
   #lease: Timer | null = null;
   /** Called with each new record, for callers that persist the trace. */
-  onRecord: ((line: StepLine | MoveLine) => void) | null = null;
+  onRecord: ((line: StepLine | TransitionLine) => void) | null = null;
   #hasInitialRecord = false;
   isOn = false;
 
@@ -84,15 +84,26 @@ export class Tracer {
     if (moves.length > 0) this.#moves = [];
     const { node } = this;
     const refused = this.#refused;
-    const observed: StepSeen = { line: this.#next, atMs, node, core, applied, before, moves, inputs, effects, refused };
+    const observed: ObservedStep = {
+      line: this.#next,
+      atMs,
+      node,
+      core,
+      applied,
+      before,
+      moves,
+      inputs,
+      effects,
+      refused,
+    };
     // The first record is always written, because it shows the initial state.
-    if (saysNothing(observed) && (this.#hasInitialRecord || !this.isOn)) return effects;
-    const line = stepLine(observed);
+    if (isIdleStep(observed) && (this.#hasInitialRecord || !this.isOn)) return effects;
+    const line = toStepLine(observed);
     this.#history.add(line, isElection, this.#clock.monotonicMs());
     if (this.isOn) {
       this.#hasInitialRecord = true;
       this.#refused = [];
-      this.#add(line, weightOf(line));
+      this.#add(line, estimateLineBytes(line));
     }
     return effects;
   }
@@ -123,7 +134,7 @@ export class Tracer {
     if (this.isOn) this.recordTransition('node', this.node, inspection.event.type, from, to);
   }
 
-  recordTransition(machine: MoveLine['machine'], of: string, event: string, from: string, to: string): void {
+  recordTransition(machine: TransitionLine['machine'], of: string, event: string, from: string, to: string): void {
     const atMs = this.#clock.nowMs();
     this.#add(
       { what: 'move', line: this.#next, atMs, node: this.node, machine, of, event, from, to },
@@ -131,7 +142,7 @@ export class Tracer {
     );
   }
 
-  #add(line: StepLine | MoveLine, bytes: number): void {
+  #add(line: StepLine | TransitionLine, bytes: number): void {
     this.#next += 1;
     this.#lines.push(line);
     this.#sizes.push(bytes);
@@ -159,7 +170,7 @@ export class Tracer {
   readAfter(
     line: number,
     limit: number,
-  ): { readonly lines: readonly (StepLine | MoveLine)[]; readonly dropped: number; readonly newest: number } {
+  ): { readonly lines: readonly (StepLine | TransitionLine)[]; readonly dropped: number; readonly newest: number } {
     const count = this.#lines.length - this.#first;
     const oldest = this.#next - count;
     // Numbering restarts at 1 with the process. A reader with a cursor from an earlier process gets all records.
@@ -171,7 +182,7 @@ export class Tracer {
       if (bytesLeft < 0 && end > at) break;
     }
     return {
-      lines: this.#lines.slice(at, end).map(publicLine),
+      lines: this.#lines.slice(at, end).map(sanitizeTraceLine),
       dropped: line >= this.#next ? 0 : Math.max(0, oldest - line - 1),
       newest: this.#next - 1,
     };
@@ -182,21 +193,21 @@ export class Tracer {
     line: number,
     limit: number,
     bytesMax: number,
-  ): { readonly lines: readonly (StepLine | MoveLine)[]; readonly skipped: number } {
+  ): { readonly lines: readonly (StepLine | TransitionLine)[]; readonly skipped: number } {
     const oldest = Math.max(this.#first, this.#lines.length - (this.#next - 1 - line));
     let from = this.#lines.length;
     for (let bytesLeft = bytesMax; from > oldest && this.#lines.length - from < limit; from -= 1) {
       bytesLeft -= this.#sizes[from - 1] ?? 0;
       if (bytesLeft < 0 && from < this.#lines.length) break;
     }
-    const lines = this.#lines.slice(from).map(publicLine);
+    const lines = this.#lines.slice(from).map(sanitizeTraceLine);
     return { lines, skipped: Math.max(0, this.#next - 1 - line - lines.length) };
   }
 
   /** Returns the history records in a time range, up to `bytesMax`. */
   readHistory({ fromMs, untilMs }: TraceSpan, bytesMax: number): Omit<TracePage, 'epoch'> {
     const { lines, skipped } = this.#history.between(fromMs, untilMs, bytesMax);
-    return { lines: lines.map(publicLine), skipped };
+    return { lines: lines.map(sanitizeTraceLine), skipped };
   }
 
   #clear(): void {
@@ -222,7 +233,7 @@ export interface TracePage {
   readonly epoch: number;
   /** The number of records that were dropped or did not fit in the page. */
   readonly skipped: number;
-  readonly lines: readonly (StepLine | MoveLine)[];
+  readonly lines: readonly (StepLine | TransitionLine)[];
 }
 
 /** A past time range. It is served from the always-on history and does not enable tracing. */

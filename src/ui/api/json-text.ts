@@ -1,6 +1,6 @@
 /**
- * Works on JSON text directly, token by token. Parsing would lose how a value was written: `1.0` becomes 1, duplicate
- * keys disappear, and a number of 18 digits changes.
+ * A token of JSON text. This module works on tokens because parsing loses how a value was written: `1.0` becomes 1,
+ * duplicate keys disappear, and an 18-digit number is rounded.
  */
 interface Token {
   readonly text: string;
@@ -9,33 +9,33 @@ interface Token {
 
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]|[^\s{}[\],:"]+/gs;
 
-function tokensOf(text: string): readonly Token[] {
+function tokenize(text: string): readonly Token[] {
   return [...text.matchAll(TOKEN)].map((match) => ({ text: match[0], at: match.index }));
 }
 
 /**
- * The text of a member of an object in `text`, which must be valid JSON; undefined if there is none. If a key appears
- * several times, the last one counts.
+ * Returns the source text of the member at the given path in `text`, which must be valid JSON, or undefined if the
+ * member is missing. With duplicate keys, the last one wins.
  */
-export function memberText(text: string, [name, ...deeper]: readonly [string, ...string[]]): string | undefined {
-  const tokens = tokensOf(text);
+export function jsonMemberText(text: string, [name, ...deeper]: readonly [string, ...string[]]): string | undefined {
+  const tokens = tokenize(text);
   let found: string | undefined;
   let depth = 0;
-  for (const [place, token] of tokens.entries()) {
-    if (depth === 1 && tokens[place + 1]?.text === ':' && JSON.parse(token.text) === name) {
-      found = valueText(text, tokens, place + 2);
+  for (const [index, token] of tokens.entries()) {
+    if (depth === 1 && tokens[index + 1]?.text === ':' && JSON.parse(token.text) === name) {
+      found = valueText(text, tokens, index + 2);
     }
     if (token.text === '{' || token.text === '[') depth += 1;
     if (token.text === '}' || token.text === ']') depth -= 1;
   }
   const [next, ...rest] = deeper;
-  return found === undefined || next === undefined ? found : memberText(found, [next, ...rest]);
+  return found === undefined || next === undefined ? found : jsonMemberText(found, [next, ...rest]);
 }
 
 function valueText(text: string, tokens: readonly Token[], from: number): string | undefined {
   let depth = 0;
-  for (let place = from; place < tokens.length; place += 1) {
-    const token = tokens[place];
+  for (let index = from; index < tokens.length; index += 1) {
+    const token = tokens[index];
     if (token === undefined) return undefined;
     if (token.text === '{' || token.text === '[') depth += 1;
     if (token.text === '}' || token.text === ']') depth -= 1;
@@ -44,14 +44,14 @@ function valueText(text: string, tokens: readonly Token[], from: number): string
   return undefined;
 }
 
-/** Formats JSON for reading, with one member on each line. The tokens themselves do not change. */
-export function indented(text: string): string {
-  const tokens = tokensOf(text);
+/** Pretty-prints JSON with one member per line, without changing any token. */
+export function prettyPrintJson(text: string): string {
+  const tokens = tokenize(text);
   let out = '';
   let depth = 0;
   const line = (): string => `\n${'  '.repeat(depth)}`;
-  for (const [place, { text: token }] of tokens.entries()) {
-    const before = tokens[place - 1]?.text;
+  for (const [index, { text: token }] of tokens.entries()) {
+    const before = tokens[index - 1]?.text;
     const closes = token === '}' || token === ']';
     if (closes) depth -= 1;
     if (before === '{' || before === '[') out += closes ? '' : line();

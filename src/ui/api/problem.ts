@@ -1,18 +1,18 @@
 /** Why a request failed. */
 export interface Problem {
   /**
-   * `unreachable`: there was no answer. `signed_out`: a token is needed, or the token is wrong. `refused`: the node
-   * refused the request.
+   * `unreachable`: no response arrived. `signed_out`: the token is missing or wrong. `refused`: the node rejected the
+   * request.
    */
   readonly kind: 'unreachable' | 'signed_out' | 'refused';
-  /** One line, used as a heading. */
+  /** A one-line summary, shown as a heading. */
   readonly title: string;
   /** The cause, and the remedy if there is one. */
   readonly detail: string;
-  /** The node's error code (docs/errors.md), if there is one. */
+  /** The node's error code (docs/errors.md), or null if the response has none. */
   readonly code: string | null;
   readonly status: number | null;
-  /** Messages for single fields of the request, by JSON Pointer such as `/schedule`. */
+  /** Error messages for individual request fields, keyed by JSON Pointer such as `/schedule`. */
   readonly fields: Readonly<Record<string, string>>;
 }
 
@@ -23,7 +23,7 @@ interface ProblemDocument {
   readonly errors?: unknown;
 }
 
-export function unreachable(): Problem {
+export function unreachableProblem(): Problem {
   return {
     kind: 'unreachable',
     title: 'The node does not answer',
@@ -36,22 +36,22 @@ export function unreachable(): Problem {
 }
 
 /**
- * Explains a failed action. Its answer may have been lost, and then the action may have been carried out. Unlike a
- * refresh, it must not simply be repeated.
+ * Adapts the error of a failed write. If the response was lost, the write may still have been executed, so unlike a
+ * read it must not be retried blindly.
  */
-export function ofAction(problem: Problem): Problem {
-  // An error from a proxy does not say what the node did with the request.
-  const isOfNode = problem.kind === 'signed_out' || problem.code !== null || (problem.status ?? 0) < 500;
-  if (isOfNode && problem.kind !== 'unreachable') return problem;
-  const why = problem.kind === 'unreachable' ? 'The node did not answer' : problem.title;
+export function toWriteProblem(problem: Problem): Problem {
+  // A 5xx error from a proxy does not reveal whether the node executed the request.
+  const isFromNode = problem.kind === 'signed_out' || problem.code !== null || (problem.status ?? 0) < 500;
+  if (isFromNode && problem.kind !== 'unreachable') return problem;
+  const cause = problem.kind === 'unreachable' ? 'The node did not answer' : problem.title;
   return {
     ...problem,
     title: 'This action may or may not have been carried out',
-    detail: `${why}, so the request or its answer was lost. Check the page when the node answers again, and repeat the action if it was not carried out.`,
+    detail: `${cause}, so the request or its answer was lost. Check the page when the node answers again, and repeat the action if it was not carried out.`,
   };
 }
 
-export function signedOut(): Problem {
+export function signedOutProblem(): Problem {
   return {
     kind: 'signed_out',
     title: 'You are signed out',
@@ -62,15 +62,15 @@ export function signedOut(): Problem {
   };
 }
 
-export function noToken(): Problem {
+export function missingTokenProblem(): Problem {
   return {
-    ...unfitToken(),
+    ...invalidTokenProblem(),
     title: 'No token was given',
     detail: 'Paste the API token that the node was started with.',
   };
 }
 
-export function unfitToken(): Problem {
+export function invalidTokenProblem(): Problem {
   return {
     kind: 'signed_out',
     title: 'This is not a valid token',
@@ -82,10 +82,10 @@ export function unfitToken(): Problem {
   };
 }
 
-/** Describes an unsuccessful answer. Its body may come from a proxy, so it can be anything. */
-export function problemOf(status: number, body: unknown, hadToken: boolean): Problem {
-  const said: ProblemDocument = typeof body === 'object' && body !== null ? body : {};
-  const code = typeof said.code === 'string' ? said.code : null;
+/** Converts an error response to a Problem. The body may come from a proxy, so it can have any shape. */
+export function problemFromResponse(status: number, body: unknown, hadToken: boolean): Problem {
+  const details: ProblemDocument = typeof body === 'object' && body !== null ? body : {};
+  const code = typeof details.code === 'string' ? details.code : null;
   if (status === 401) {
     return {
       kind: 'signed_out',
@@ -100,15 +100,15 @@ export function problemOf(status: number, body: unknown, hadToken: boolean): Pro
   }
   return {
     kind: 'refused',
-    title: typeof said.title === 'string' && said.title !== '' ? said.title : `The node answered ${status}`,
-    detail: typeof said.detail === 'string' ? said.detail : '',
+    title: typeof details.title === 'string' && details.title !== '' ? details.title : `The node answered ${status}`,
+    detail: typeof details.detail === 'string' ? details.detail : '',
     code,
     status,
-    fields: fieldsOf(said.errors),
+    fields: fieldErrorsOf(details.errors),
   };
 }
 
-function fieldsOf(errors: unknown): Readonly<Record<string, string>> {
+function fieldErrorsOf(errors: unknown): Readonly<Record<string, string>> {
   const fields: Record<string, string> = {};
   for (const error of Array.isArray(errors) ? errors : []) {
     const { path, message } = error as { readonly path?: unknown; readonly message?: unknown };

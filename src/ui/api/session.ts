@@ -1,109 +1,112 @@
-import { noToken, type Problem, signedOut, unfitToken } from './problem.ts';
+import { invalidTokenProblem, missingTokenProblem, type Problem, signedOutProblem } from './problem.ts';
 
 /**
- * The API token of this browser tab, and whether the node asks for another one. It is kept in sessionStorage, so it is
- * gone when the tab closes. A new tab gets it from those that are open. The browser never sends it by itself, and the
- * content policy of the page prevents it from reaching another host.
+ * The sign-in state of one browser tab. The API token is stored in sessionStorage, so it is discarded when the tab
+ * closes; a new tab gets the token from the open tabs. The browser never sends the token automatically, and the page's
+ * Content Security Policy prevents it from reaching another host.
  */
 export interface Session {
   token(): string | null;
   /** Whether there is a token that the node has not rejected. */
   isSignedIn(): boolean;
-  /** The reason why the user has to sign in; null if that is not necessary. */
+  /** Returns the reason why the user has to sign in, or null if no sign-in is needed. */
   refusal(): Problem | null;
   signIn(token: string): void;
   signOut(): void;
-  refused(problem: Problem): void;
-  /** Returns a function that stops watching. */
-  watch(changed: () => void): () => void;
+  onUnauthorized(problem: Problem): void;
+  /** Subscribes to session changes, and returns the unsubscribe function. */
+  subscribe(listener: () => void): () => void;
 }
 
-/** The part of the browser's Storage that is used. Its methods throw if the browser forbids storage. */
+/** The subset of the Web Storage API that the session uses. Its methods throw if the browser blocks storage. */
 export interface TokenStorage {
   getItem(name: string): string | null;
   setItem(name: string, value: string): void;
   removeItem(name: string): void;
 }
 
-/** What the tabs of one browser say to each other. */
+/** A message between browser tabs that keeps their sessions in sync. */
 export type TabMessage =
   | { readonly kind: 'asking' }
   | { readonly kind: 'signed in'; readonly token: string }
   | { readonly kind: 'signed out' };
 
-/** The other tabs with pages of this node. A message never comes back to the tab that sent it. */
-export interface OtherTabs {
-  tell(message: TabMessage): void;
-  listen(heard: (message: TabMessage) => void): void;
+/** A channel to the other tabs that show pages of this node. A tab never receives its own messages. */
+export interface TabChannel {
+  broadcast(message: TabMessage): void;
+  listen(listener: (message: TabMessage) => void): void;
 }
 
-const TOKEN = 'xcron-token';
+const TOKEN_STORAGE_KEY = 'xcron-token';
 /**
- * Characters that are allowed in a header (RFC 9110 §5.5), without spaces (RFC 6750 §2.1). Any other token would make
- * every request fail.
+ * Matches the characters that are allowed in a header (RFC 9110 §5.5), except spaces (RFC 6750 §2.1). Any other token
+ * would make every request fail.
  */
-const FIT_TOKEN = /^[\x21-\x7e]+$/;
+const VALID_TOKEN = /^[\x21-\x7e]+$/;
 
-export function createSession(storage: TokenStorage, others?: OtherTabs): Session {
-  let token: string | null = attempt(() => storage.getItem(TOKEN)) ?? null;
+export function createSession(storage: TokenStorage, channel?: TabChannel): Session {
+  let token: string | null = tryStorage(() => storage.getItem(TOKEN_STORAGE_KEY)) ?? null;
   let refusal: Problem | null = null;
-  const watching = new Set<() => void>();
-  const tell = (): void => {
-    for (const changed of watching) changed();
+  const listeners = new Set<() => void>();
+  const notifyListeners = (): void => {
+    for (const listener of listeners) listener();
   };
-  // An invalid token may have been stored by an older version of the page, or by hand.
-  if (token !== null && !FIT_TOKEN.test(token)) {
+  // An older version of the page, or a manual edit, may have stored an invalid token.
+  if (token !== null && !VALID_TOKEN.test(token)) {
     const isGiven = token.trim() !== '';
     token = null;
-    if (isGiven) refusal = unfitToken();
-    attempt(() => storage.removeItem(TOKEN));
+    if (isGiven) refusal = invalidTokenProblem();
+    tryStorage(() => storage.removeItem(TOKEN_STORAGE_KEY));
   }
-  const keep = (next: string | null): void => {
+  const setToken = (next: string | null): void => {
     token = next;
     refusal = null;
-    attempt(() => (next === null ? storage.removeItem(TOKEN) : storage.setItem(TOKEN, next)));
-    tell();
+    tryStorage(() =>
+      next === null ? storage.removeItem(TOKEN_STORAGE_KEY) : storage.setItem(TOKEN_STORAGE_KEY, next),
+    );
+    notifyListeners();
   };
-  const refused = (problem: Problem): void => {
+  const onUnauthorized = (problem: Problem): void => {
     refusal = problem;
-    tell();
+    notifyListeners();
   };
   const isSignedIn = (): boolean => token !== null && refusal === null;
-  const leave = (): void => {
-    keep(null);
-    refused(signedOut());
+  const clearSession = (): void => {
+    setToken(null);
+    onUnauthorized(signedOutProblem());
   };
-  others?.listen((message) => {
-    if (message.kind === 'signed out') leave();
-    else if (message.kind === 'asking' && token !== null && isSignedIn()) others.tell({ kind: 'signed in', token });
-    // A tab that is signed in already may belong to another user.
-    else if (message.kind === 'signed in' && !isSignedIn() && FIT_TOKEN.test(message.token)) keep(message.token);
+  channel?.listen((message) => {
+    if (message.kind === 'signed out') clearSession();
+    else if (message.kind === 'asking' && token !== null && isSignedIn())
+      channel.broadcast({ kind: 'signed in', token });
+    // A tab that is already signed in keeps its token, because it may belong to another user.
+    else if (message.kind === 'signed in' && !isSignedIn() && VALID_TOKEN.test(message.token)) setToken(message.token);
   });
-  if (token === null) others?.tell({ kind: 'asking' });
+  if (token === null) channel?.broadcast({ kind: 'asking' });
   return {
     token: () => token,
     isSignedIn,
     refusal: () => refusal,
-    signIn(given) {
-      const token = given.trim();
-      if (!FIT_TOKEN.test(token)) return refused(token === '' ? noToken() : unfitToken());
-      keep(token);
-      others?.tell({ kind: 'signed in', token });
+    signIn(input) {
+      const token = input.trim();
+      if (!VALID_TOKEN.test(token)) return onUnauthorized(token === '' ? missingTokenProblem() : invalidTokenProblem());
+      setToken(token);
+      channel?.broadcast({ kind: 'signed in', token });
     },
     signOut() {
-      leave();
-      others?.tell({ kind: 'signed out' });
+      clearSession();
+      channel?.broadcast({ kind: 'signed out' });
     },
-    refused,
-    watch(changed) {
-      watching.add(changed);
-      return () => watching.delete(changed);
+    onUnauthorized,
+    subscribe(listener) {
+      listeners.add(listener);
+      return () => listeners.delete(listener);
     },
   };
 }
 
-/** If the browser forbids storage, the token is only kept while the page is open. */
-function attempt<T>(use: () => T): T | undefined {
+/** Ignores storage errors. If the browser blocks storage, the token lasts only while the page is open. */
+function tryStorage<T>(use: () => T): T | undefined {
   try {
     return use();
   } catch {

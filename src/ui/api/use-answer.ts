@@ -1,16 +1,16 @@
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import { isBackNavigation } from '../parts/scroll-position.ts';
-import type { Client, Query, Read } from './client.ts';
-import { printQuery } from './client.ts';
+import type { ApiClient, QueryParams, ResponseParser } from './client.ts';
+import { toQueryString } from './client.ts';
 import type { Problem } from './problem.ts';
 
-/** The node's answer to a question. It is refreshed while it is shown. */
-export interface Answered<T> {
-  /** The newest answer. It stays while the next request is running or fails. Null before the first answer. */
+/** The state of a GET request that is polled while its component is mounted. */
+export interface FetchState<T> {
+  /** The latest response, or null before the first one. It is kept while the next request is in flight or fails. */
   readonly value: T | null;
-  /** Why there is no newer answer. */
+  /** The error of the latest request, or null if that request succeeded. */
   readonly problem: Problem | null;
-  /** Whether the answer belongs to the current question, and not to an earlier one. */
+  /** Whether `value` belongs to the current path and query rather than to earlier ones. */
   readonly current: boolean;
   reload(): void;
 }
@@ -18,80 +18,79 @@ export interface Answered<T> {
 interface State<T> {
   readonly value: T | null;
   readonly problem: Problem | null;
-  readonly question: string | null;
+  readonly url: string | null;
 }
 
-/** After a failure, or without a leader, the page asks again soon, because that may be over quickly. */
-const FAILED_AGAIN_MS = 2_000;
+/** The retry delay after an error or a stale read. It is short, because both conditions often clear quickly. */
+const RETRY_DELAY_MS = 2_000;
 
-const ANSWERS_KEPT = 30;
-const remembered = new Map<string, unknown>();
+const CACHE_ENTRIES_MAX = 30;
+const cache = new Map<string, unknown>();
 
-/** Another user may sign in, who sees something else. */
-export const forgetAnswers = (): void => remembered.clear();
+/** Clears the response cache, because the next user to sign in may have different permissions. */
+export const clearResponseCache = (): void => cache.clear();
 
-function remember(question: string, value: unknown): void {
-  remembered.delete(question);
-  remembered.set(question, value);
-  const [oldest] = remembered.keys();
-  if (remembered.size > ANSWERS_KEPT && oldest !== undefined) remembered.delete(oldest);
+function cacheResponse(url: string, value: unknown): void {
+  cache.delete(url);
+  cache.set(url, value);
+  const [oldest] = cache.keys();
+  if (cache.size > CACHE_ENTRIES_MAX && oldest !== undefined) cache.delete(oldest);
 }
 
 /**
- * Asks when the question changes and then at regular intervals, but not while the page is hidden. `read` must be the
- * same function in each call, because a new one starts a new request.
+ * Fetches when the path or query changes, and then polls at the given interval while the page is visible. `read` must
+ * be a stable function, because a new one triggers a new request.
  */
-export function useAnswer<T>(
-  client: Client,
+export function useFetch<T>(
+  client: ApiClient,
   path: string | null,
-  query: Query,
-  everyMs: number,
-  read?: Read<T>,
-): Answered<T> {
-  const question = path === null ? null : path + printQuery(query);
+  query: QueryParams,
+  intervalMs: number,
+  read?: ResponseParser<T>,
+): FetchState<T> {
+  const url = path === null ? null : path + toQueryString(query);
   const [state, setState] = useState<State<T>>(() => {
-    // On the way back, the page is there at once, and where the user had left it.
-    const known = question !== null && isBackNavigation() ? (remembered.get(question) as T | undefined) : undefined;
-    return known === undefined
-      ? { value: null, problem: null, question: null }
-      : { value: known, problem: null, question };
+    // On back navigation, the cached response renders the page at once, so the scroll position can be restored.
+    const cached = url !== null && isBackNavigation() ? (cache.get(url) as T | undefined) : undefined;
+    return cached === undefined ? { value: null, problem: null, url: null } : { value: cached, problem: null, url };
   });
-  const ask = useRef<() => void>(() => {});
+  const refetch = useRef<() => void>(() => {});
 
   useEffect(() => {
-    if (question === null) return;
-    const leaving = new AbortController();
+    if (url === null) return;
+    const controller = new AbortController();
     let timer: ReturnType<typeof setTimeout> | undefined;
-    let asking = false;
-    const look = async (): Promise<void> => {
+    let isInFlight = false;
+    const poll = async (): Promise<void> => {
       clearTimeout(timer);
-      if (asking) return;
-      asking = true;
-      const told = await client.get<T>(question, {}, leaving.signal, read);
-      asking = false;
-      if (leaving.signal.aborted) return;
-      if (told.ok) remember(question, told.value);
+      if (isInFlight) return;
+      isInFlight = true;
+      const result = await client.get<T>(url, {}, controller.signal, read);
+      isInFlight = false;
+      if (controller.signal.aborted) return;
+      if (result.ok) cacheResponse(url, result.value);
       setState((before) =>
-        told.ok
-          ? { value: told.value, problem: null, question }
-          : { value: before.value, problem: told.problem, question: before.question },
+        result.ok
+          ? { value: result.value, problem: null, url }
+          : { value: before.value, problem: result.problem, url: before.url },
       );
-      const isFinal = told.ok ? told.isStale !== true : told.problem.code === 'forbidden';
-      if (everyMs > 0) timer = setTimeout(lookIfSeen, isFinal ? everyMs : Math.min(everyMs, FAILED_AGAIN_MS));
+      const isFinal = result.ok ? result.isStale !== true : result.problem.code === 'forbidden';
+      if (intervalMs > 0)
+        timer = setTimeout(pollIfVisible, isFinal ? intervalMs : Math.min(intervalMs, RETRY_DELAY_MS));
     };
-    const lookIfSeen = (): void => {
-      if (!document.hidden) void look();
+    const pollIfVisible = (): void => {
+      if (!document.hidden) void poll();
     };
-    ask.current = () => void look();
-    document.addEventListener('visibilitychange', lookIfSeen);
-    void look();
+    refetch.current = () => void poll();
+    document.addEventListener('visibilitychange', pollIfVisible);
+    void poll();
     return () => {
-      leaving.abort();
+      controller.abort();
       clearTimeout(timer);
-      document.removeEventListener('visibilitychange', lookIfSeen);
+      document.removeEventListener('visibilitychange', pollIfVisible);
     };
-  }, [client, question, everyMs, read]);
+  }, [client, url, intervalMs, read]);
 
-  const reload = useCallback(() => ask.current(), []);
-  return { value: state.value, problem: state.problem, current: state.question === question, reload };
+  const reload = useCallback(() => refetch.current(), []);
+  return { value: state.value, problem: state.problem, current: state.url === url, reload };
 }

@@ -1,140 +1,149 @@
 import { useState } from 'preact/hooks';
 import { targetCoversUrl } from '../../tasks/outage.ts';
 import { effectiveCallbackUrl, NOT_CONNECTED } from '../../tasks/receiver.ts';
-import type { TargetAnswer, TargetsAnswer, TaskAnswer } from '../api/answers.ts';
-import type { Client } from '../api/client.ts';
+import type { TargetListResponse, TargetStatusResponse, TaskResponse } from '../api/answers.ts';
+import type { ApiClient } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
-import { useAnswer } from '../api/use-answer.ts';
+import { useFetch } from '../api/use-answer.ts';
 import { type LiveEvent, useReloadOn } from '../live/live-events.ts';
-import type { Page } from '../page.ts';
+import type { PageContext } from '../page.ts';
 import { Button } from '../parts/button.tsx';
-import { Instant, useNow } from '../parts/instant.tsx';
-import { Notice, ProblemNotice } from '../parts/notice.tsx';
-import { counted } from '../parts/numbers.ts';
+import { Timestamp, useNow } from '../parts/instant.tsx';
+import { Alert, ProblemAlert } from '../parts/notice.tsx';
+import { pluralize } from '../parts/numbers.ts';
 import { useHasRole } from '../parts/permission.tsx';
-import { outageInWords, targetName, titleOfTargets } from './target-words.ts';
+import { describeOutage, formatDownTargetsTitle, targetName } from './target-words.ts';
 
-const REFRESHED_EVERY_MS = 10_000;
-const AT_MOST_EVERY_MS = 2_000;
+const REFRESH_INTERVAL_MS = 10_000;
+const RELOAD_THROTTLE_MS = 2_000;
 
-export interface AwayTargetsKnown {
-  /** Those that most runs wait for come first. There are none if the token may not see them. */
-  readonly targets: readonly TargetAnswer[];
-  readonly isCut: boolean;
+export interface DownTargetList {
+  /** The targets that are down or recovering, largest backlog first. Empty if the token may not read targets. */
+  readonly targets: readonly TargetStatusResponse[];
+  readonly isTruncated: boolean;
   readonly reload: () => void;
 }
 
-export function useAwayTargets({ client, events }: Page): AwayTargetsKnown {
-  const { value, reload } = useAnswer<TargetsAnswer>(client, 'v1/targets', {}, REFRESHED_EVERY_MS);
-  useReloadOn(events, concernsTargets, reload, AT_MOST_EVERY_MS);
+export function useDownTargets({ client, events }: PageContext): DownTargetList {
+  const { value, reload } = useFetch<TargetListResponse>(client, 'v1/targets', {}, REFRESH_INTERVAL_MS);
+  useReloadOn(events, affectsTargets, reload, RELOAD_THROTTLE_MS);
   const targets = value?.items.filter(({ state }) => state !== 'up') ?? [];
-  // Targets that are up come last. If the list contains one, only such targets were cut off.
-  return { targets, isCut: value?.more === true && targets.length === value.items.length, reload };
+  // Healthy targets are sorted last. If the list contains one, the truncation dropped only healthy targets.
+  return { targets, isTruncated: value?.more === true && targets.length === value.items.length, reload };
 }
 
-const concernsTargets = ({ kind }: LiveEvent): boolean => kind === 'TargetsChanged' || kind === 'AttemptFailed';
+const affectsTargets = ({ kind }: LiveEvent): boolean => kind === 'TargetsChanged' || kind === 'AttemptFailed';
 
-type CallingTask = Pick<TaskAnswer, 'namespace' | 'callback'>;
+type TaskCallback = Pick<TaskResponse, 'namespace' | 'callback'>;
 
-/** The target that the runs of this task wait for. */
-export function awayTargetOf(
-  { namespace, callback }: CallingTask,
-  { targets }: AwayTargetsKnown,
-): TargetAnswer | undefined {
+/** Returns the down or recovering target that this task's runs are waiting for, if there is one. */
+export function findDownTarget(
+  { namespace, callback }: TaskCallback,
+  { targets }: DownTargetList,
+): TargetStatusResponse | undefined {
   const url = effectiveCallbackUrl(namespace == null ? { callback } : { namespace, callback });
   return targets.find(({ target }) => targetCoversUrl(target, url));
 }
 
-export const isTargetAway = (task: CallingTask, known: AwayTargetsKnown): boolean =>
-  awayTargetOf(task, known) !== undefined;
+export const isTargetDown = (task: TaskCallback, downTargets: DownTargetList): boolean =>
+  findDownTarget(task, downTargets) !== undefined;
 
-const SHOWN = 5;
+const COLLAPSED_ROWS = 5;
 
-/** The targets that do not answer, for the first page. Nothing if there are none. */
-export function AwayTargets({ page, known }: { readonly page: Page; readonly known: AwayTargetsKnown }) {
-  const { isCut, reload } = known;
-  // A program that nobody waits for is not missed.
-  const targets = known.targets.filter(({ reason, waiting }) => reason !== NOT_CONNECTED || waiting > 0);
-  const [isWhole, setWhole] = useState(false);
+/** Lists the down and recovering targets on the overview page. Renders nothing if the list is empty. */
+export function DownTargetsCard({
+  page,
+  downTargets,
+}: {
+  readonly page: PageContext;
+  readonly downTargets: DownTargetList;
+}) {
+  const { isTruncated, reload } = downTargets;
+  // A disconnected worker is not a problem while no runs are waiting for it.
+  const targets = downTargets.targets.filter(({ reason, waiting }) => reason !== NOT_CONNECTED || waiting > 0);
+  const [isExpanded, setExpanded] = useState(false);
   const nowMs = useNow();
   if (targets.length === 0) return null;
   return (
     <section class="card" aria-labelledby="targets">
       <div class="card-head">
-        <h2 id="targets">{titleOfTargets(targets, isCut)}</h2>
+        <h2 id="targets">{formatDownTargetsTitle(targets, isTruncated)}</h2>
       </div>
       <ul class="rows" aria-labelledby="targets">
-        {targets.slice(0, isWhole ? targets.length : SHOWN).map((target) => (
+        {targets.slice(0, isExpanded ? targets.length : COLLAPSED_ROWS).map((target) => (
           <li key={target.target} class="row-target">
             <span class="strong">{targetName(target)}</span>
-            <span class="small quiet">{outageInWords(target, nowMs)}</span>
-            <span class="number">{counted(target.waiting, 'run waits', 'runs wait')}</span>
-            <TryNow client={page.client} target={target} done={reload} />
+            <span class="small quiet">{describeOutage(target, nowMs)}</span>
+            <span class="number">{pluralize(target.waiting, 'run waits', 'runs wait')}</span>
+            <RetryTargetButton client={page.client} target={target} onDone={reload} />
           </li>
         ))}
       </ul>
-      {isWhole || targets.length <= SHOWN ? null : (
+      {isExpanded || targets.length <= COLLAPSED_ROWS ? null : (
         <div class="card-foot">
-          <Button onClick={() => setWhole(true)}>Show all {targets.length}</Button>
+          <Button onClick={() => setExpanded(true)}>Show all {targets.length}</Button>
         </div>
       )}
     </section>
   );
 }
 
-/** Says on the page of a task why its runs wait. */
-export function TargetAway({
+/** Explains on a task's page that its runs are waiting for a target that is down or recovering. */
+export function TargetDownAlert({
   page,
   target,
-  done,
+  onDone,
 }: {
-  readonly page: Page;
-  readonly target: TargetAnswer;
-  readonly done: () => void;
+  readonly page: PageContext;
+  readonly target: TargetStatusResponse;
+  readonly onDone: () => void;
 }) {
   const nowMs = useNow();
   return (
-    <Notice kind="warn" title={`${targetName(target)} ${outageInWords(target, nowMs)}`}>
+    <Alert kind="warn" title={`${targetName(target)} ${describeOutage(target, nowMs)}`}>
       {target.state === 'down'
         ? 'Runs that wait for it are sent when it responds again.'
         : 'The runs that wait are sent now.'}{' '}
-      <TryNow client={page.client} target={target} done={done} />
-    </Notice>
+      <RetryTargetButton client={page.client} target={target} onDone={onDone} />
+    </Alert>
   );
 }
 
-interface TryNowProps {
-  readonly client: Client;
-  readonly target: TargetAnswer;
-  readonly done: () => void;
+interface RetryTargetButtonProps {
+  readonly client: ApiClient;
+  readonly target: TargetStatusResponse;
+  readonly onDone: () => void;
 }
 
-/** If the target answers, it disappears from the page. Otherwise the time of the last click stays. */
-function TryNow({ client, target, done }: TryNowProps) {
+/**
+ * Probes a down target immediately. If the target responds, it disappears from the page; otherwise the time of the last
+ * probe is shown.
+ */
+function RetryTargetButton({ client, target, onDone }: RetryTargetButtonProps) {
   const [triedAt, setTriedAt] = useState<string | null>(null);
   const [problem, setProblem] = useState<Problem | null>(null);
-  // Only the program itself can end that.
-  const isDeserted = target.reason === NOT_CONNECTED;
-  if (!useHasRole('editor') || target.state !== 'down' || isDeserted) return <span />;
+  // A probe cannot help a disconnected worker, which has to reconnect by itself.
+  const hasNoWorker = target.reason === NOT_CONNECTED;
+  if (!useHasRole('editor') || target.state !== 'down' || hasNoWorker) return <span />;
   const retry = async (): Promise<void> => {
-    const told = await client.send('POST', 'v1/targets/retry', { body: JSON.stringify({ url: target.target }) });
-    setProblem(told.ok ? null : told.problem);
-    if (told.ok) setTriedAt(new Date().toISOString());
-    done();
+    const result = await client.send('POST', 'v1/targets/retry', { body: JSON.stringify({ url: target.target }) });
+    setProblem(result.ok ? null : result.problem);
+    if (result.ok) setTriedAt(new Date().toISOString());
+    onDone();
   };
   return (
     <span class="buttons">
       <span class="small quiet" role="status">
         {triedAt === null ? null : (
           <>
-            tried <Instant at={triedAt} />
+            tried <Timestamp at={triedAt} />
           </>
         )}
       </span>
       <Button onClick={() => void retry()} label={`Try now: ${targetName(target)}`}>
         Try now
       </Button>
-      {problem === null ? null : <ProblemNotice problem={problem} onDismiss={() => setProblem(null)} />}
+      {problem === null ? null : <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />}
     </span>
   );
 }

@@ -1,53 +1,53 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { ClusterAnswer, HistoryAnswer, MemberAnswer } from '../api/answers.ts';
-import { useAnswer } from '../api/use-answer.ts';
-import { replayAddress } from '../debug/past-link.ts';
+import type { ClusterHistoryResponse, ClusterResponse, MemberResponse } from '../api/answers.ts';
+import { useFetch } from '../api/use-answer.ts';
+import { replayUrl } from '../debug/past-link.ts';
 import { LiveBadge } from '../live/live-badge.tsx';
 import { type LiveEvent, useReloadOn } from '../live/live-events.ts';
-import type { Page } from '../page.ts';
+import type { PageContext } from '../page.ts';
 import { Badge } from '../parts/badge.tsx';
 import { Button } from '../parts/button.tsx';
-import { Instant } from '../parts/instant.tsx';
-import { Notice, ProblemNotice } from '../parts/notice.tsx';
-import { isLeaderless, useOutlook } from '../parts/outlook.ts';
+import { Timestamp } from '../parts/instant.tsx';
+import { Alert, ProblemAlert } from '../parts/notice.tsx';
+import { isLeaderless, useLastKnownStatus } from '../parts/outlook.ts';
 import { useHasRole } from '../parts/permission.tsx';
 import { Skeleton, SkeletonLines } from '../parts/placeholders.tsx';
-import { exactInstant } from '../parts/relative-time.ts';
+import { formatDateTime } from '../parts/relative-time.ts';
 import { type Column, Table } from '../parts/table.tsx';
-import { runAddress } from '../route.ts';
+import { runUrl } from '../route.ts';
 import {
-  behindInWords,
   canReplay,
-  DRAWN_EVERY_MS,
-  eventInWords,
-  heardInWords,
-  joined,
-  KEPT,
-  silentIn,
-  spareInWords,
+  describeEvent,
+  describeFaultTolerance,
+  formatLastContact,
+  formatReplicationLag,
+  prependEvents,
+  RECENT_EVENTS_MAX,
+  RENDER_INTERVAL_MS,
+  unresponsiveNodeIds,
 } from './cluster-words.ts';
-import { ConnectedPrograms } from './connected-programs.tsx';
+import { ConnectedWorkers } from './connected-programs.tsx';
 import {
-  drain,
-  type Operation,
+  type ClusterOperation,
+  drainNode,
   pauseScheduling,
-  promote,
-  remove,
+  promoteLearner,
+  removeMember,
   resumeScheduling,
-  transferTo,
-  undrain,
+  transferLeadership,
+  undrainNode,
 } from './operation.ts';
 import { AddMember, NodeOperations, OperationDialog } from './operations.tsx';
 
-const REFRESHED_EVERY_MS = 2_000;
-const AT_MOST_EVERY_MS = 250;
+const REFRESH_INTERVAL_MS = 2_000;
+const RELOAD_THROTTLE_MS = 250;
 
-/** The state of the cluster as the connected node sees it, and the operations on it. */
-export function ClusterPage({ page }: { readonly page: Page }) {
+/** Shows the cluster status as the connected node sees it, and offers the admin operations. */
+export function ClusterPage({ page }: { readonly page: PageContext }) {
   const { client, events } = page;
-  const { value, problem, reload } = useAnswer<ClusterAnswer>(client, 'v1/cluster', {}, REFRESHED_EVERY_MS);
-  useReloadOn(events, concernsCluster, reload, AT_MOST_EVERY_MS);
-  const [operation, setOperation] = useState<Operation | null>(null);
+  const { value, problem, reload } = useFetch<ClusterResponse>(client, 'v1/cluster', {}, REFRESH_INTERVAL_MS);
+  useReloadOn(events, affectsCluster, reload, RELOAD_THROTTLE_MS);
+  const [operation, setOperation] = useState<ClusterOperation | null>(null);
   const mayOperate = useHasRole('operator');
   return (
     <>
@@ -55,20 +55,20 @@ export function ClusterPage({ page }: { readonly page: Page }) {
         <h1>Cluster</h1>
         <LiveBadge events={events} />
       </div>
-      {problem === null ? null : <ProblemNotice problem={problem} />}
+      {problem === null ? null : <ProblemAlert problem={problem} />}
       {value === null ? (
         problem === null ? (
           <Skeleton lines={6} />
         ) : null
       ) : (
         <>
-          {problem === null ? <Troubles cluster={value} ask={setOperation} /> : null}
+          {problem === null ? <ClusterAlerts cluster={value} onOperation={setOperation} /> : null}
           <Summary cluster={value} />
           <section class="card members" aria-labelledby="members">
             <div class="card-head title-row">
               <h2 id="members">Members</h2>
               <div class="buttons">
-                {mayOperate ? <AddMember ask={setOperation} command={value.join_command} /> : null}
+                {mayOperate ? <AddMember onOperation={setOperation} command={value.join_command} /> : null}
                 {value.scheduling === 'paused' || !mayOperate ? null : (
                   <Button kind="danger" onClick={() => setOperation(pauseScheduling)}>
                     Pause all scheduling
@@ -76,20 +76,20 @@ export function ClusterPage({ page }: { readonly page: Page }) {
                 )}
               </div>
             </div>
-            <Members cluster={value} isCurrent={problem === null} ask={setOperation} />
+            <Members cluster={value} isCurrent={problem === null} onOperation={setOperation} />
           </section>
         </>
       )}
-      <ConnectedPrograms page={page} />
+      <ConnectedWorkers page={page} />
       <div class="cluster-columns">
         <ClusterHistory page={page} />
         <div class="stack">
           <RecentEvents page={page} />
-          {value === null ? null : <NodeOperations nodeId={value.node_id} ask={setOperation} />}
+          {value === null ? null : <NodeOperations nodeId={value.node_id} onOperation={setOperation} />}
         </div>
       </div>
       {operation === null ? null : (
-        <OperationDialog client={client} operation={operation} onClose={() => setOperation(null)} done={reload} />
+        <OperationDialog client={client} operation={operation} onClose={() => setOperation(null)} onDone={reload} />
       )}
     </>
   );
@@ -104,69 +104,69 @@ const CLUSTER_KINDS = new Set([
   'SchedulingPaused',
   'SchedulingResumed',
 ]);
-const concernsCluster = ({ kind }: LiveEvent): boolean => CLUSTER_KINDS.has(kind);
+const affectsCluster = ({ kind }: LiveEvent): boolean => CLUSTER_KINDS.has(kind);
 
-interface TroublesProps {
-  readonly cluster: ClusterAnswer;
-  readonly ask: (operation: Operation) => void;
+interface ClusterAlertsProps {
+  readonly cluster: ClusterResponse;
+  readonly onOperation: (operation: ClusterOperation) => void;
 }
 
-/** Problems that an operator should see first. */
-function Troubles({ cluster, ask }: TroublesProps) {
+/** Shows the cluster problems that an operator should see first. */
+function ClusterAlerts({ cluster, onOperation }: ClusterAlertsProps) {
   const mayOperate = useHasRole('operator');
-  const isWithoutLeader = isLeaderless(useOutlook());
-  const silent = silentIn(cluster.members);
+  const isWithoutLeader = isLeaderless(useLastKnownStatus());
+  const unresponsive = unresponsiveNodeIds(cluster.members);
   return (
     <>
       {cluster.ready || (cluster.leader_id === null && !isWithoutLeader) ? null : (
-        <Notice
+        <Alert
           kind={isWithoutLeader ? 'warn' : 'bad'}
           title={isWithoutLeader ? 'Why there is no leader' : 'This node does not accept requests'}
         >
           {cluster.reason ?? cluster.state}
-        </Notice>
+        </Alert>
       )}
       {(cluster.warnings ?? []).map((warning) => (
-        <Notice key={warning} kind="warn" title="This node works, but needs attention">
+        <Alert key={warning} kind="warn" title="This node works, but needs attention">
           {warning}
-        </Notice>
+        </Alert>
       ))}
-      {cluster.leader_id !== null && silent.length > 0 ? (
-        <Notice kind="warn" title={`${silent.join(', ')} ${silent.length === 1 ? 'does' : 'do'} not answer`}>
-          {spareInWords(cluster.members)}
-        </Notice>
+      {cluster.leader_id !== null && unresponsive.length > 0 ? (
+        <Alert kind="warn" title={`${unresponsive.join(', ')} ${unresponsive.length === 1 ? 'does' : 'do'} not answer`}>
+          {describeFaultTolerance(cluster.members)}
+        </Alert>
       ) : null}
       {cluster.scheduling === 'paused' ? (
-        <Notice kind="warn" title="All scheduling is paused">
+        <Alert kind="warn" title="All scheduling is paused">
           <div class="stack-small">
             <span>An operator has paused the whole cluster, so no task fires.</span>
             <div class="buttons">
               {mayOperate ? (
-                <Button kind="main" onClick={() => ask(resumeScheduling)}>
+                <Button kind="main" onClick={() => onOperation(resumeScheduling)}>
                   Resume all scheduling
                 </Button>
               ) : null}
             </div>
           </div>
-        </Notice>
+        </Alert>
       ) : null}
     </>
   );
 }
 
-function Summary({ cluster }: { readonly cluster: ClusterAnswer }) {
+function Summary({ cluster }: { readonly cluster: ClusterResponse }) {
   const behind = cluster.commit_index - cluster.applied_index;
   return (
     <dl class="tiles">
-      <Fact name="Leader" value={cluster.leader_id ?? 'none'} />
-      <Fact name="Term" value={String(cluster.term)} />
-      <Fact name="Committed" value={`#${cluster.commit_index}`} />
-      <Fact name={`Applied by ${cluster.node_id}`} value={behind <= 0 ? 'everything' : `${behind} behind`} />
+      <StatTile name="Leader" value={cluster.leader_id ?? 'none'} />
+      <StatTile name="Term" value={String(cluster.term)} />
+      <StatTile name="Committed" value={`#${cluster.commit_index}`} />
+      <StatTile name={`Applied by ${cluster.node_id}`} value={behind <= 0 ? 'everything' : `${behind} behind`} />
     </dl>
   );
 }
 
-function Fact({ name, value }: { readonly name: string; readonly value: string }) {
+function StatTile({ name, value }: { readonly name: string; readonly value: string }) {
   return (
     <div class="tile card">
       <dt>{name}</dt>
@@ -176,17 +176,17 @@ function Fact({ name, value }: { readonly name: string; readonly value: string }
 }
 
 interface MembersProps {
-  readonly cluster: ClusterAnswer;
-  /** False if the node of this page does not answer any more. Then nobody knows who is alive. */
+  readonly cluster: ClusterResponse;
+  /** False if the node that served this page has stopped responding. The liveness of the members is then unknown. */
   readonly isCurrent: boolean;
-  readonly ask: (operation: Operation) => void;
+  readonly onOperation: (operation: ClusterOperation) => void;
 }
 
-function Members({ cluster, isCurrent, ask }: MembersProps) {
+function Members({ cluster, isCurrent, onOperation }: MembersProps) {
   return (
     <Table
       label="Members"
-      columns={columnsOf(cluster, isCurrent, ask)}
+      columns={columnsOf(cluster, isCurrent, onOperation)}
       rows={cluster.members}
       keyOf={(member) => member.instance}
     />
@@ -194,10 +194,10 @@ function Members({ cluster, isCurrent, ask }: MembersProps) {
 }
 
 const columnsOf = (
-  cluster: ClusterAnswer,
+  cluster: ClusterResponse,
   isCurrent: boolean,
-  ask: MembersProps['ask'],
-): readonly Column<MemberAnswer>[] => [
+  onOperation: MembersProps['onOperation'],
+): readonly Column<MemberResponse>[] => [
   {
     title: 'Node',
     cell: (member) => (
@@ -206,7 +206,7 @@ const columnsOf = (
         {member.node_id === cluster.node_id ? (
           <span class="quiet small">this page’s node</span>
         ) : (
-          <ItsPage member={member} />
+          <MemberLink member={member} />
         )}
       </span>
     ),
@@ -227,13 +227,16 @@ const columnsOf = (
       </span>
     ),
   },
-  { title: 'Behind', cell: (member) => <span class="number">{behindInWords(cluster, member)}</span> },
-  { title: 'Last answer', cell: (member) => <span class="number">{heardInWords(member)}</span> },
-  { title: 'Operations', cell: (member) => <MemberOperations cluster={cluster} member={member} ask={ask} /> },
+  { title: 'Behind', cell: (member) => <span class="number">{formatReplicationLag(cluster, member)}</span> },
+  { title: 'Last answer', cell: (member) => <span class="number">{formatLastContact(member)}</span> },
+  {
+    title: 'Operations',
+    cell: (member) => <MemberOperations cluster={cluster} member={member} onOperation={onOperation} />,
+  },
 ];
 
-/** A page can only talk to the node that served it. So the pages of other nodes are links. */
-function ItsPage({ member }: { readonly member: MemberAnswer }) {
+/** Links to another member's dashboard, because a page can call only the node that served it. */
+function MemberLink({ member }: { readonly member: MemberResponse }) {
   if (member.http_url === null) return null;
   return (
     <a class="small" href={`${member.http_url.replace(/\/+$/, '')}/#/cluster`} rel="noreferrer">
@@ -242,7 +245,7 @@ function ItsPage({ member }: { readonly member: MemberAnswer }) {
   );
 }
 
-function Role({ member }: { readonly member: MemberAnswer }) {
+function Role({ member }: { readonly member: MemberResponse }) {
   if (member.role === 'leader') return <Badge tone="accent">leader</Badge>;
   return (
     <span>{member.role === null || member.role === 'follower' ? member.kind : `${member.kind}, ${member.role}`}</span>
@@ -250,55 +253,55 @@ function Role({ member }: { readonly member: MemberAnswer }) {
 }
 
 interface MemberOperationsProps extends Omit<MembersProps, 'isCurrent'> {
-  readonly member: MemberAnswer;
+  readonly member: MemberResponse;
 }
 
-function MemberOperations({ cluster, member, ask }: MemberOperationsProps) {
+function MemberOperations({ cluster, member, onOperation }: MemberOperationsProps) {
   const { node_id: nodeId, kind, role, drained, alive } = member;
-  const isWithoutLeader = isLeaderless(useOutlook());
+  const isWithoutLeader = isLeaderless(useLastKnownStatus());
   if (!useHasRole('operator') || isWithoutLeader) return null;
-  const leads = role === 'leader' || nodeId === cluster.leader_id;
-  const mayLead = kind === 'voter' && alive && !leads && !drained;
-  const offered: readonly (readonly [word: string, operation: Operation])[] = [
-    ...(mayLead ? [['Make leader', transferTo(nodeId)] as const] : []),
-    ...(kind === 'learner' ? [['Promote', promote(nodeId)] as const] : []),
-    drained ? ['Undrain', undrain(nodeId)] : ['Drain', drain(nodeId)],
+  const isLeader = role === 'leader' || nodeId === cluster.leader_id;
+  const mayLead = kind === 'voter' && alive && !isLeader && !drained;
+  const offered: readonly (readonly [word: string, operation: ClusterOperation])[] = [
+    ...(mayLead ? [['Make leader', transferLeadership(nodeId)] as const] : []),
+    ...(kind === 'learner' ? [['Promote', promoteLearner(nodeId)] as const] : []),
+    drained ? ['Undrain', undrainNode(nodeId)] : ['Drain', drainNode(nodeId)],
   ];
   return (
     <div class="buttons member-operations">
-      {offered.map(([word, operation]) => (
-        <Button key={word} label={`${word}: ${nodeId}`} onClick={() => ask(operation)}>
-          {word}
+      {offered.map(([label, operation]) => (
+        <Button key={label} label={`${label}: ${nodeId}`} onClick={() => onOperation(operation)}>
+          {label}
         </Button>
       ))}
-      <Button kind="danger" label={`Remove: ${nodeId}`} onClick={() => ask(remove(member))}>
+      <Button kind="danger" label={`Remove: ${nodeId}`} onClick={() => onOperation(removeMember(member))}>
         Remove
       </Button>
     </div>
   );
 }
 
-const HISTORY_REFRESHED_EVERY_MS = 30_000;
-const HISTORY_SHOWN = 12;
+const HISTORY_REFRESH_INTERVAL_MS = 30_000;
+const HISTORY_COLLAPSED_ROWS = 12;
 
-const ADDS_TO_HISTORY = new Set([
+const HISTORY_EVENT_KINDS = new Set([
   'LeaderElected',
   'NodeStarted',
   'MembersRecorded',
   'OperationRequested',
   'OperationEnded',
 ]);
-const addsToHistory = ({ kind }: LiveEvent): boolean => ADDS_TO_HISTORY.has(kind);
+const addsToHistory = ({ kind }: LiveEvent): boolean => HISTORY_EVENT_KINDS.has(kind);
 
-/** The history of the cluster, with reasons. The nodes keep it over restarts. */
-function ClusterHistory({ page }: { readonly page: Page }) {
-  const [isLong, setLong] = useState(false);
+/** Shows the cluster history with the reason for each change. The history survives node restarts. */
+function ClusterHistory({ page }: { readonly page: PageContext }) {
+  const [isExpanded, setExpanded] = useState(false);
   const { client, events } = page;
-  const { value, problem, reload } = useAnswer<HistoryAnswer>(
+  const { value, problem, reload } = useFetch<ClusterHistoryResponse>(
     client,
     'v1/cluster/history',
     {},
-    HISTORY_REFRESHED_EVERY_MS,
+    HISTORY_REFRESH_INTERVAL_MS,
   );
   useReloadOn(events, addsToHistory, reload);
   const items = value?.items ?? [];
@@ -314,30 +317,30 @@ function ClusterHistory({ page }: { readonly page: Page }) {
         <SkeletonLines lines={4} />
       ) : (
         <div class="card-body">
-          {problem === null || problem.kind === 'unreachable' ? null : <ProblemNotice problem={problem} />}
+          {problem === null || problem.kind === 'unreachable' ? null : <ProblemAlert problem={problem} />}
           {value !== null && items.length === 0 ? (
             <p class="quiet">Leaders, members and operations appear here.</p>
           ) : (
             <ol class="records" aria-labelledby="history">
-              {items.slice(0, isLong ? items.length : HISTORY_SHOWN).map((item, at) => (
+              {items.slice(0, isExpanded ? items.length : HISTORY_COLLAPSED_ROWS).map((item, at) => (
                 <li key={`${item.at} ${item.what} ${items.length - at}`}>
                   <div>
                     {item.kind === 'operation' ? item.what : <strong>{item.what}</strong>}
                     {item.why === null ? null : `: ${item.why}`}
                   </div>
                   <div class="small quiet">
-                    <Instant at={item.at} full />
+                    <Timestamp at={item.at} full />
                     {item.times === 1 ? null : (
                       <>
                         {' '}
-                        · {item.times} times, the first <Instant at={item.first_at} />
+                        · {item.times} times, the first <Timestamp at={item.first_at} />
                       </>
                     )}
                     {canReplay(item, Date.now()) ? (
                       <>
                         {' '}
                         ·{' '}
-                        <a href={replayAddress(Date.parse(item.at))} aria-label={`Replay: ${item.what}`}>
+                        <a href={replayUrl(Date.parse(item.at))} aria-label={`Replay: ${item.what}`}>
                           Replay
                         </a>
                       </>
@@ -347,9 +350,11 @@ function ClusterHistory({ page }: { readonly page: Page }) {
               ))}
             </ol>
           )}
-          {items.length > HISTORY_SHOWN ? (
+          {items.length > HISTORY_COLLAPSED_ROWS ? (
             <div class="buttons">
-              <Button onClick={() => setLong(!isLong)}>{isLong ? 'Show fewer' : `Show all ${items.length}`}</Button>
+              <Button onClick={() => setExpanded(!isExpanded)}>
+                {isExpanded ? 'Show fewer' : `Show all ${items.length}`}
+              </Button>
             </div>
           ) : null}
         </div>
@@ -358,36 +363,36 @@ function ClusterHistory({ page }: { readonly page: Page }) {
   );
 }
 
-/** Live events. They are drawn at most a few times a second, and only the newest are kept. */
-function RecentEvents({ page }: { readonly page: Page }) {
+/** Shows the latest live events. Rendering is throttled to a few times per second. */
+function RecentEvents({ page }: { readonly page: PageContext }) {
   const [shown, setShown] = useState<readonly LiveEvent[]>([]);
-  const [holds, setHolds] = useState(false);
+  const [isPaused, setPaused] = useState(false);
   useEffect(() => {
-    if (holds) return;
-    let waiting: LiveEvent[] = [];
+    if (isPaused) return;
+    let buffered: LiveEvent[] = [];
     let timer: ReturnType<typeof setTimeout> | undefined;
     const stop = page.events.listen({
       event(event) {
-        waiting.push(event);
-        if (waiting.length > 2 * KEPT) waiting = waiting.slice(-KEPT);
+        buffered.push(event);
+        if (buffered.length > 2 * RECENT_EVENTS_MAX) buffered = buffered.slice(-RECENT_EVENTS_MAX);
         timer ??= setTimeout(() => {
           timer = undefined;
-          const newest = waiting;
-          waiting = [];
-          setShown((before) => joined(newest, before));
-        }, DRAWN_EVERY_MS);
+          const newest = buffered;
+          buffered = [];
+          setShown((before) => prependEvents(newest, before));
+        }, RENDER_INTERVAL_MS);
       },
     });
     return () => {
       stop();
       clearTimeout(timer);
     };
-  }, [page, holds]);
+  }, [page, isPaused]);
   return (
     <section class="card" aria-labelledby="recent-events">
       <div class="card-head title-row">
         <h2 id="recent-events">Live events</h2>
-        <Button pressed={holds} onClick={() => setHolds(!holds)}>
+        <Button pressed={isPaused} onClick={() => setPaused(!isPaused)}>
           Pause
         </Button>
       </div>
@@ -405,7 +410,7 @@ function RecentEvents({ page }: { readonly page: Page }) {
 }
 
 function RecentEvent({ event }: { readonly event: LiveEvent }) {
-  const { words, tone } = eventInWords(event);
+  const { label, tone } = describeEvent(event);
   const at = typeof event.at === 'string' ? event.at : null;
   return (
     <li>
@@ -414,16 +419,16 @@ function RecentEvent({ event }: { readonly event: LiveEvent }) {
         <span class="quiet small">–</span>
       ) : (
         <time class="quiet small" dateTime={at}>
-          {exactInstant(Date.parse(at)).slice(11)}
+          {formatDateTime(Date.parse(at)).slice(11)}
         </time>
       )}
       <span>
         {event.task_id === undefined ? null : (
-          <a href={typeof event.run === 'number' ? runAddress(event.task_id, event.run) : `#/tasks/${event.task_id}`}>
+          <a href={typeof event.run === 'number' ? runUrl(event.task_id, event.run) : `#/tasks/${event.task_id}`}>
             task …{event.task_id.slice(-6)}
           </a>
         )}{' '}
-        {words}
+        {label}
       </span>
     </li>
   );

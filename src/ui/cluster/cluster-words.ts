@@ -1,135 +1,138 @@
 import type { MemberChange } from '../../tasks/cluster-history.ts';
-import type { ClusterAnswer, HistoryAnswer, MemberAnswer, TargetAnswer } from '../api/answers.ts';
+import type { ClusterHistoryResponse, ClusterResponse, MemberResponse, TargetStatusResponse } from '../api/answers.ts';
 import type { LiveEvent } from '../live/live-events.ts';
-import { isolated } from '../parts/names.ts';
-import { durationInWords } from '../parts/relative-time.ts';
-import { groupReasonInWords } from '../tasks/run-words.ts';
+import { isolateBidi } from '../parts/names.ts';
+import { formatDuration } from '../parts/relative-time.ts';
+import { describeFailureReason } from '../tasks/run-words.ts';
 import { targetName } from './target-words.ts';
 
-/** One event, described in a few words. */
-interface EventWords {
-  readonly words: string;
+/** The short label of a live event, and the tone to show it in. */
+interface EventLabel {
+  readonly label: string;
   readonly tone: 'good' | 'bad' | 'warn' | 'accent' | 'idle';
 }
 
 const text = (value: unknown): string => (typeof value === 'string' || typeof value === 'number' ? String(value) : '');
 
-export function eventInWords(event: LiveEvent): EventWords {
-  const of = (name: string): string => text(event[name]);
-  const run = `run ${of('run')}`;
-  const reason = groupReasonInWords(of('error') || of('status'));
+export function describeEvent(event: LiveEvent): EventLabel {
+  const field = (name: string): string => text(event[name]);
+  const run = `run ${field('run')}`;
+  const reason = describeFailureReason(field('error') || field('status'));
   switch (event.kind) {
     case 'TaskCreated':
-      return { words: named('created', event), tone: 'accent' };
+      return { label: appendName('created', event), tone: 'accent' };
     case 'TaskUpdated':
-      return { words: named('changed', event), tone: 'accent' };
+      return { label: appendName('changed', event), tone: 'accent' };
     case 'TaskPaused':
-      return { words: event.reason === 'gone' ? 'paused: its target answered 410' : 'paused', tone: 'warn' };
+      return { label: event.reason === 'gone' ? 'paused: its target answered 410' : 'paused', tone: 'warn' };
     case 'TaskResumed':
-      return { words: 'resumed', tone: 'accent' };
+      return { label: 'resumed', tone: 'accent' };
     case 'TaskCancelled':
-      return { words: 'cancelled', tone: 'idle' };
+      return { label: 'cancelled', tone: 'idle' };
     case 'TaskRemoved':
-      return { words: 'deleted after its retention time', tone: 'idle' };
+      return { label: 'deleted after its retention time', tone: 'idle' };
     case 'ExecutionRequested':
-      return { words: `${run} was started by hand`, tone: 'accent' };
+      return { label: `${run} was started by hand`, tone: 'accent' };
     case 'ExecutionRevived':
-      return { words: `${run} is tried again`, tone: 'accent' };
+      return { label: `${run} is tried again`, tone: 'accent' };
     case 'RunsReplaced':
-      return { words: 'runs for the time before are not tried again', tone: 'idle' };
+      return { label: 'runs for the time before are not tried again', tone: 'idle' };
     case 'DueTimeHurried':
-      return { words: 'what was due and waited is sent now', tone: 'accent' };
+      return { label: 'what was due and waited is sent now', tone: 'accent' };
     case 'DueTimesSkipped':
-      return { words: 'due times were skipped', tone: 'warn' };
+      return { label: 'due times were skipped', tone: 'warn' };
     case 'ExecutionClaimed':
-      return { words: `${run} is due and sent by ${of('node_id')}`, tone: 'idle' };
+      return { label: `${run} is due and sent by ${field('node_id')}`, tone: 'idle' };
     case 'AttemptClaimed':
-      return { words: `attempt ${of('attempt')} of ${run} is sent by ${of('node_id')}`, tone: 'idle' };
+      return { label: `attempt ${field('attempt')} of ${run} is sent by ${field('node_id')}`, tone: 'idle' };
     case 'ExecutionSucceeded':
-      return { words: `${run} succeeded: ${of('status')}`, tone: 'good' };
+      return { label: `${run} succeeded: ${field('status')}`, tone: 'good' };
     case 'AttemptFailed':
-      return { words: `attempt ${of('attempt')} of ${run} failed: ${reason}`, tone: 'warn' };
+      return { label: `attempt ${field('attempt')} of ${run} failed: ${reason}`, tone: 'warn' };
     case 'ExecutionFailed':
-      return { words: `${run} failed for good: ${reason}`, tone: 'bad' };
+      return { label: `${run} failed for good: ${reason}`, tone: 'bad' };
     case 'ExecutionDoubted':
-      return { words: `${run}: it is unknown whether the callback arrived`, tone: 'bad' };
+      return { label: `${run}: it is unknown whether the callback arrived`, tone: 'bad' };
     case 'JobAwaited':
-      return { words: `${run} is running at its target${of('progress') && `: ${of('progress')} %`}`, tone: 'accent' };
+      return {
+        label: `${run} is running at its target${field('progress') && `: ${field('progress')} %`}`,
+        tone: 'accent',
+      };
     case 'AttemptLost':
-      return { words: `attempt ${of('attempt')} of ${run} was lost with its node`, tone: 'warn' };
+      return { label: `attempt ${field('attempt')} of ${run} was lost with its node`, tone: 'warn' };
     case 'AttemptWithheld':
-      return { words: `attempt ${of('attempt')} of ${run} was not sent, because the task changed`, tone: 'idle' };
+      return { label: `attempt ${field('attempt')} of ${run} was not sent, because the task changed`, tone: 'idle' };
     case 'ExecutionsWithdrawn':
-      return { words: 'early claims were withdrawn', tone: 'idle' };
+      return { label: 'early claims were withdrawn', tone: 'idle' };
     case 'RunPutOff':
-      return { words: `a missed run waits until ${of('until')}, when the days off are over`, tone: 'idle' };
+      return { label: `a missed run waits until ${field('until')}, when the days off are over`, tone: 'idle' };
     case 'SuccessMissed':
-      return { words: 'no run has succeeded in time', tone: 'bad' };
+      return { label: 'no run has succeeded in time', tone: 'bad' };
     case 'HistoryPruned':
-      return { words: 'old executions were deleted', tone: 'idle' };
+      return { label: 'old executions were deleted', tone: 'idle' };
     case 'TaskReplanned':
-      return { words: 'the next run was computed again', tone: 'idle' };
+      return { label: 'the next run was computed again', tone: 'idle' };
     case 'ClockJumped':
-      return { words: `the clock jumped from ${of('from')} to ${of('to')}`, tone: 'warn' };
+      return { label: `the clock jumped from ${field('from')} to ${field('to')}`, tone: 'warn' };
     case 'NodeStarted':
-      return { words: `${of('node_id')} started`, tone: 'accent' };
+      return { label: `${field('node_id')} started`, tone: 'accent' };
     case 'LeaderElected':
-      return { words: `${of('node_id')} leads`, tone: 'accent' };
+      return { label: `${field('node_id')} leads`, tone: 'accent' };
     case 'MembersRecorded':
-      return { words: changesInWords(event), tone: 'accent' };
+      return { label: describeMemberChanges(event), tone: 'accent' };
     case 'NodeDrained':
-      return { words: `${of('node_id')} was drained`, tone: 'warn' };
+      return { label: `${field('node_id')} was drained`, tone: 'warn' };
     case 'NodeUndrained':
-      return { words: `${of('node_id')} sends callbacks again`, tone: 'accent' };
+      return { label: `${field('node_id')} sends callbacks again`, tone: 'accent' };
     case 'LimitSet':
-      return { words: `the limit ${of('name')} was set`, tone: 'accent' };
+      return { label: `the limit ${field('name')} was set`, tone: 'accent' };
     case 'LimitRemoved':
-      return { words: `the limit ${of('name')} was removed`, tone: 'accent' };
+      return { label: `the limit ${field('name')} was removed`, tone: 'accent' };
     case 'CalendarSet':
-      return { words: `the calendar ${of('name')} was set`, tone: 'accent' };
+      return { label: `the calendar ${field('name')} was set`, tone: 'accent' };
     case 'CalendarRemoved':
-      return { words: `the calendar ${of('name')} was removed`, tone: 'accent' };
+      return { label: `the calendar ${field('name')} was removed`, tone: 'accent' };
     case 'TargetSet': {
-      if ('health_check' in event) return { words: `a health check of ${of('target')} was changed`, tone: 'accent' };
-      return { words: `the concurrency of ${of('target')} was set`, tone: 'accent' };
+      if ('health_check' in event) return { label: `a health check of ${field('target')} was changed`, tone: 'accent' };
+      return { label: `the concurrency of ${field('target')} was set`, tone: 'accent' };
     }
     case 'TargetsChanged':
-      return targetsInWords(event);
+      return describeTargetChanges(event);
     case 'TokenCreated':
-      return { words: `the token ${of('name')} was created`, tone: 'accent' };
+      return { label: `the token ${field('name')} was created`, tone: 'accent' };
     case 'TokenRevoked':
-      return { words: `the token ${of('name')} was revoked`, tone: 'accent' };
+      return { label: `the token ${field('name')} was revoked`, tone: 'accent' };
     case 'SchedulingPaused':
-      return { words: 'all scheduling was paused', tone: 'warn' };
+      return { label: 'all scheduling was paused', tone: 'warn' };
     case 'SchedulingResumed':
-      return { words: 'all scheduling was resumed', tone: 'accent' };
+      return { label: 'all scheduling was resumed', tone: 'accent' };
     case 'OperationRequested':
-      return { words: `requested: ${of('operation').replaceAll('-', ' ')}`, tone: 'idle' };
+      return { label: `requested: ${field('operation').replaceAll('-', ' ')}`, tone: 'idle' };
     case 'OperationEnded':
-      return ended(of('operation'), of('outcome'), of('reason'));
+      return describeOperationEnd(field('operation'), field('outcome'), field('reason'));
     case 'TermStarted':
-      return { words: `a leader was elected for term ${of('term')}`, tone: 'accent' };
+      return { label: `a leader was elected for term ${field('term')}`, tone: 'accent' };
     case 'MembersChanged':
-      return { words: 'the members changed', tone: 'accent' };
+      return { label: 'the members changed', tone: 'accent' };
     case 'gap':
-      return { words: 'some events are missing', tone: 'warn' };
+      return { label: 'some events are missing', tone: 'warn' };
     default:
-      return { words: event.kind, tone: 'idle' };
+      return { label: event.kind, tone: 'idle' };
   }
 }
 
-function ended(operation: string, outcome: string, reason: string): EventWords {
+function describeOperationEnd(operation: string, outcome: string, reason: string): EventLabel {
   const what = operation.replaceAll('-', ' ');
-  if (outcome === 'done') return { words: `${what}: done`, tone: 'idle' };
+  if (outcome === 'done') return { label: `${what}: done`, tone: 'idle' };
   return outcome === 'refused'
-    ? { words: `${what} was refused: ${reason}`, tone: 'warn' }
-    : { words: `${what}: the outcome is unknown`, tone: 'warn' };
+    ? { label: `${what} was refused: ${reason}`, tone: 'warn' }
+    : { label: `${what}: the outcome is unknown`, tone: 'warn' };
 }
 
-const named = (what: string, { name }: LiveEvent): string =>
-  typeof name === 'string' ? `${what}: ${isolated(name)}` : what;
+const appendName = (what: string, { name }: LiveEvent): string =>
+  typeof name === 'string' ? `${what}: ${isolateBidi(name)}` : what;
 
-const CHANGES: Readonly<Record<MemberChange['change'], string>> = {
+const MEMBER_CHANGE_LABELS: Readonly<Record<MemberChange['change'], string>> = {
   known: 'is a member',
   joined: 'joined',
   returned: 'came back with new data',
@@ -140,75 +143,80 @@ const CHANGES: Readonly<Record<MemberChange['change'], string>> = {
   answers: 'answers again',
 };
 
-type ChangeAnswer = Pick<MemberChange, 'change'> & { readonly node_id: string };
+type MemberChangeResponse = Pick<MemberChange, 'change'> & { readonly node_id: string };
 
-const changesInWords = ({ changes = [] }: LiveEvent): string =>
-  `members: ${(changes as readonly ChangeAnswer[]).map(({ node_id, change }) => `${node_id} ${CHANGES[change]}`).join(', ')}`;
+const describeMemberChanges = ({ changes = [] }: LiveEvent): string =>
+  `members: ${(changes as readonly MemberChangeResponse[]).map(({ node_id, change }) => `${node_id} ${MEMBER_CHANGE_LABELS[change]}`).join(', ')}`;
 
-/** Names one target of many. The first page lists all that do not answer. */
-function targetsInWords({ down = [], back = [] }: LiveEvent): EventWords {
-  const inWords = (targets: unknown, one: string, many: string): readonly string[] => {
-    const [first, ...others] = targets as readonly TargetAnswer[];
+/** Names only the first target of each group. The overview page lists all targets that are down. */
+function describeTargetChanges({ down = [], back = [] }: LiveEvent): EventLabel {
+  const summarize = (targets: unknown, one: string, many: string): readonly string[] => {
+    const [first, ...others] = targets as readonly TargetStatusResponse[];
     if (first === undefined) return [];
     return [`${targetName(first)} ${others.length === 0 ? one : `and ${others.length} more ${many}`}`];
   };
-  const isDown = inWords(down, 'does not answer', 'do not answer');
-  const words = [...isDown, ...inWords(back, 'answers again', 'answer again')].join('; ');
-  return { words, tone: isDown.length > 0 ? 'bad' : 'good' };
+  const downLabels = summarize(down, 'does not answer', 'do not answer');
+  const label = [...downLabels, ...summarize(back, 'answers again', 'answer again')].join('; ');
+  return { label, tone: downLabels.length > 0 ? 'bad' : 'good' };
 }
 
-export const KEPT = 20;
-export const DRAWN_EVERY_MS = 200;
+export const RECENT_EVENTS_MAX = 20;
+export const RENDER_INTERVAL_MS = 200;
 
-/** Puts the newest events first, and keeps only the latest KEPT. */
-export function joined(newest: readonly LiveEvent[], before: readonly LiveEvent[]): readonly LiveEvent[] {
-  return [...newest.toReversed(), ...before].slice(0, KEPT);
+/** Prepends new events, newest first, and keeps at most RECENT_EVENTS_MAX. */
+export function prependEvents(newest: readonly LiveEvent[], before: readonly LiveEvent[]): readonly LiveEvent[] {
+  return [...newest.toReversed(), ...before].slice(0, RECENT_EVENTS_MAX);
 }
 
 /**
- * Only the leader knows how far behind the others are. It reports this once a second, so on another node the number may
- * be too high. For a node that does not answer, it is unknown.
+ * Formats a member's replication lag. Only the leader knows the lag and broadcasts it once per second, so on other
+ * nodes the number is an upper bound. The lag of an unresponsive member is unknown.
  */
-export function behindInWords(
-  { commit_index, role: own }: Pick<ClusterAnswer, 'commit_index' | 'role'>,
-  { match_index, role, alive }: Pick<MemberAnswer, 'match_index' | 'role' | 'alive'>,
+export function formatReplicationLag(
+  { commit_index, role: localRole }: Pick<ClusterResponse, 'commit_index' | 'role'>,
+  { match_index, role, alive }: Pick<MemberResponse, 'match_index' | 'role' | 'alive'>,
 ): string {
   if (!alive) return 'unknown';
   if (match_index === null) return '–';
   const behind = commit_index - match_index;
   return behind <= 0 || role === 'leader'
     ? 'up to date'
-    : `${own === 'leader' ? '' : 'up to '}${behind} ${behind === 1 ? 'entry' : 'entries'}`;
+    : `${localRole === 'leader' ? '' : 'up to '}${behind} ${behind === 1 ? 'entry' : 'entries'}`;
 }
 
-/** Without a leader, a node forgets when it heard of the others. */
-export function heardInWords({ lag_ms, alive }: Pick<MemberAnswer, 'lag_ms' | 'alive'>): string {
+/** Formats the time since the last contact with a member. A node that has no leader does not know this time. */
+export function formatLastContact({ lag_ms, alive }: Pick<MemberResponse, 'lag_ms' | 'alive'>): string {
   if (lag_ms === null) return alive ? '–' : 'unknown';
-  return lag_ms < 1_000 ? `${lag_ms} ms ago` : `${durationInWords(lag_ms)} ago`;
+  return lag_ms < 1_000 ? `${lag_ms} ms ago` : `${formatDuration(lag_ms)} ago`;
 }
 
-/** A node that was busy for a moment is not worth a word above the page. */
-const SILENT_FROM_MS = 2_000;
+/** Shorter gaps show no warning, because the node may only have been busy for a moment. */
+const UNRESPONSIVE_AFTER_MS = 2_000;
 
-export const silentIn = (members: readonly Pick<MemberAnswer, 'node_id' | 'alive' | 'lag_ms'>[]): readonly string[] =>
+export const unresponsiveNodeIds = (
+  members: readonly Pick<MemberResponse, 'node_id' | 'alive' | 'lag_ms'>[],
+): readonly string[] =>
   members
-    .filter(({ alive, lag_ms }) => !alive && (lag_ms === null || lag_ms >= SILENT_FROM_MS))
+    .filter(({ alive, lag_ms }) => !alive && (lag_ms === null || lag_ms >= UNRESPONSIVE_AFTER_MS))
     .map(({ node_id }) => node_id);
 
-/** How many more voters may fail. Only voters count for the majority; the other members only send callbacks. */
-export function spareInWords(members: readonly Pick<MemberAnswer, 'kind' | 'alive'>[]): string {
+/** Describes how many more voters may fail. Only voters count toward the quorum; other members only send callbacks. */
+export function describeFaultTolerance(members: readonly Pick<MemberResponse, 'kind' | 'alive'>[]): string {
   const voters = members.filter(({ kind }) => kind === 'voter');
-  const heard = voters.filter(({ alive }) => alive).length;
-  const needed = Math.floor(voters.length / 2) + 1;
-  const spare = heard - needed;
-  return `Other nodes send its callbacks. ${heard} of ${voters.length} voters answer, and ${needed} are needed: ${
+  const aliveCount = voters.filter(({ alive }) => alive).length;
+  const quorum = Math.floor(voters.length / 2) + 1;
+  const spare = aliveCount - quorum;
+  return `Other nodes send its callbacks. ${aliveCount} of ${voters.length} voters answer, and ${quorum} are needed: ${
     spare <= 0 ? 'if one more fails, no task fires' : `${spare} more may fail`
   }.`;
 }
 
-/** Nodes keep elections for a day (PAST_ELECTIONS_MS). */
-const KEPT_MS = 24 * 3_600_000;
+/** Nodes retain election traces for one day (`ELECTION_HISTORY_RETENTION_MS`). */
+const ELECTION_RETENTION_MS = 24 * 3_600_000;
 
-/** Whether the nodes may still know how this came about. Operations and the first members have no steps of their own. */
-export const canReplay = ({ kind, at }: HistoryAnswer['items'][number], nowMs: number): boolean =>
-  kind !== 'operation' && kind !== 'member_known' && nowMs - Date.parse(at) < KEPT_MS;
+/**
+ * Whether the nodes may still have the trace of this history item. Admin operations and the initial members have no
+ * trace steps.
+ */
+export const canReplay = ({ kind, at }: ClusterHistoryResponse['items'][number], nowMs: number): boolean =>
+  kind !== 'operation' && kind !== 'member_known' && nowMs - Date.parse(at) < ELECTION_RETENTION_MS;

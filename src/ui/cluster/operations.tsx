@@ -1,69 +1,69 @@
 import { useRef, useState } from 'preact/hooks';
-import { type Client, randomKey } from '../api/client.ts';
+import { type ApiClient, randomIdempotencyKey } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
 import { Button } from '../parts/button.tsx';
 import { CopyButton } from '../parts/copy-button.tsx';
 import { Dialog } from '../parts/dialog.tsx';
-import { Field } from '../parts/field.tsx';
-import { Notice, ProblemNotice } from '../parts/notice.tsx';
+import { FormField } from '../parts/field.tsx';
+import { Alert, ProblemAlert } from '../parts/notice.tsx';
 import { useHasRole } from '../parts/permission.tsx';
-import { addMember, LOG_LEVELS, type Operation, setLogLevel, setTrace, snapshot } from './operation.ts';
+import { addMember, type ClusterOperation, createSnapshot, LOG_LEVELS, setLogLevel, setTrace } from './operation.ts';
 
 const OUTCOME_UNKNOWN = 504;
-const isCertain = ({ kind, status }: Problem): boolean => kind === 'refused' && status !== OUTCOME_UNKNOWN;
+const isDefiniteFailure = ({ kind, status }: Problem): boolean => kind === 'refused' && status !== OUTCOME_UNKNOWN;
 
 interface OperationDialogProps {
-  readonly client: Client;
-  readonly operation: Operation;
+  readonly client: ApiClient;
+  readonly operation: ClusterOperation;
   readonly onClose: () => void;
-  /** Called after each answer, because something may have changed. */
-  readonly done: () => void;
+  /** Called after every response, because even a failed operation may have changed the cluster. */
+  readonly onDone: () => void;
 }
 
-/** Explains an operation, carries it out once, and shows the outcome. */
-export function OperationDialog({ client, operation, onClose, done }: OperationDialogProps) {
+/** Asks the user to confirm a cluster operation, executes it once, and shows the outcome. */
+export function OperationDialog({ client, operation, onClose, onDone }: OperationDialogProps) {
   const [state, setState] = useState<'asking' | 'busy' | 'done'>('asking');
   const [problem, setProblem] = useState<Problem | null>(null);
   const [warning, setWarning] = useState<string | null>(null);
-  const [insists, setInsists] = useState(false);
-  // After a lost answer, the request is repeated with the same key, so that it counts as the same operation. After a
-  // refusal, it gets a new key.
+  const [isForced, setForced] = useState(false);
+  // After a lost response, the retry reuses the idempotency key, so it counts as the same operation. After a rejection,
+  // the retry gets a new key.
   const key = useRef('');
-  const { verb, input, insist } = operation;
-  const isInsisting = insist !== undefined && problem?.code === insist.code;
-  const act = async (): Promise<void> => {
+  const { verb, input, force } = operation;
+  const canForce = force !== undefined && problem?.code === force.code;
+  const submit = async (): Promise<void> => {
     setState('busy');
-    if (key.current === '') key.current = randomKey();
-    const body = JSON.stringify(insists && insist !== undefined ? { ...input, [insist.field]: true } : input);
+    if (key.current === '') key.current = randomIdempotencyKey();
+    const body = JSON.stringify(isForced && force !== undefined ? { ...input, [force.field]: true } : input);
     const headers = { 'idempotency-key': key.current };
-    const told = await client.send<{ readonly warning?: string }>('POST', `v1/cluster/${verb}`, { body, headers });
-    if (!told.ok && isCertain(told.problem)) key.current = '';
-    setProblem(told.ok ? null : told.problem);
-    setWarning(told.ok ? (told.value.warning ?? null) : null);
-    setState(told.ok ? 'done' : 'asking');
-    done();
+    const result = await client.send<{ readonly warning?: string }>('POST', `v1/cluster/${verb}`, { body, headers });
+    if (!result.ok && isDefiniteFailure(result.problem)) key.current = '';
+    setProblem(result.ok ? null : result.problem);
+    setWarning(result.ok ? (result.value.warning ?? null) : null);
+    setState(result.ok ? 'done' : 'asking');
+    onDone();
   };
   return (
     <Dialog title={operation.title} onClose={onClose}>
       {state === 'done' ? (
-        <Notice kind="good" title={operation.done} />
+        <Alert kind="good" title={operation.successMessage} />
       ) : (
         <div class="stack-small">
-          {operation.says.map((sentence) => (
+          {operation.consequences.map((sentence) => (
             <p key={sentence}>{sentence}</p>
           ))}
         </div>
       )}
       {warning === null ? null : (
-        <Notice kind="warn" title="Warning">
+        <Alert kind="warn" title="Warning">
           {warning}
-        </Notice>
+        </Alert>
       )}
-      {problem === null ? null : <ProblemNotice problem={problem} />}
-      {isInsisting ? (
+      {problem === null ? null : <ProblemAlert problem={problem} />}
+      {canForce ? (
         <label class="check">
-          <input type="checkbox" checked={insists} onChange={(event) => setInsists(event.currentTarget.checked)} />
-          {insist.words}
+          <input type="checkbox" checked={isForced} onChange={(event) => setForced(event.currentTarget.checked)} />
+          {force.label}
         </label>
       ) : null}
       <div class="buttons">
@@ -71,10 +71,10 @@ export function OperationDialog({ client, operation, onClose, done }: OperationD
         {state === 'done' ? null : (
           <Button
             kind={operation.danger === true ? 'danger' : 'main'}
-            disabled={state === 'busy' || (isInsisting && !insists)}
-            onClick={() => void act()}
+            disabled={state === 'busy' || (canForce && !isForced)}
+            onClick={() => void submit()}
           >
-            {operation.act}
+            {operation.confirmLabel}
           </Button>
         )}
       </div>
@@ -86,13 +86,13 @@ const NODE_ID = '[a-z0-9\\-]{1,32}';
 const INSTANCE = '[A-Za-z0-9_\\-]{1,64}';
 
 interface AddMemberProps {
-  readonly ask: (operation: Operation) => void;
-  /** Starts another node. Null if this one runs without NATS. */
+  readonly onOperation: (operation: ClusterOperation) => void;
+  /** The command that starts another node, or null if this node runs without NATS. */
   readonly command: string | null;
 }
 
-/** A form for a new member. The confirmation follows in a second dialog. */
-export function AddMember({ ask, command }: AddMemberProps) {
+/** The form for adding a member. A second dialog asks for confirmation. */
+export function AddMember({ onOperation, command }: AddMemberProps) {
   const [isOpen, setOpen] = useState(false);
   const [nodeId, setNodeId] = useState('');
   const [instance, setInstance] = useState('');
@@ -100,7 +100,7 @@ export function AddMember({ ask, command }: AddMemberProps) {
   const submit = (event: Event): void => {
     event.preventDefault();
     setOpen(false);
-    ask(addMember(nodeId, instance, kind));
+    onOperation(addMember(nodeId, instance, kind));
   };
   return (
     <>
@@ -109,7 +109,7 @@ export function AddMember({ ask, command }: AddMemberProps) {
         <Dialog title="Add a node" onClose={() => setOpen(false)}>
           <form class="stack" onSubmit={submit}>
             <JoinCommand command={command} />
-            <Field label="Node id" hint="1 to 32 of a–z, 0–9 and -">
+            <FormField label="Node id" hint="1 to 32 of a–z, 0–9 and -">
               {(control) => (
                 <input
                   {...control}
@@ -119,8 +119,8 @@ export function AddMember({ ask, command }: AddMemberProps) {
                   onInput={(event) => setNodeId(event.currentTarget.value)}
                 />
               )}
-            </Field>
-            <Field
+            </FormField>
+            <FormField
               label="Instance"
               hint="The instance id of its data directory. You find it in its file “identity” and in the log of the node."
             >
@@ -133,8 +133,8 @@ export function AddMember({ ask, command }: AddMemberProps) {
                   onInput={(event) => setInstance(event.currentTarget.value)}
                 />
               )}
-            </Field>
-            <Field label="Role">
+            </FormField>
+            <FormField label="Role">
               {(control) => (
                 <select
                   {...control}
@@ -145,7 +145,7 @@ export function AddMember({ ask, command }: AddMemberProps) {
                   <option value="worker">a worker, which only sends callbacks</option>
                 </select>
               )}
-            </Field>
+            </FormField>
             <div class="buttons">
               <Button onClick={() => setOpen(false)}>Cancel</Button>
               <Button kind="main" submits>
@@ -159,7 +159,10 @@ export function AddMember({ ask, command }: AddMemberProps) {
   );
 }
 
-/** Most nodes need only this. The form is for one that still waits. */
+/**
+ * Shows the join command, which is enough for most nodes. The form is only for a node that is still waiting to be
+ * added.
+ */
 function JoinCommand({ command }: { readonly command: string | null }) {
   if (command === null) {
     return (
@@ -178,7 +181,7 @@ function JoinCommand({ command }: { readonly command: string | null }) {
       </p>
       <div class="answer-text">
         <pre class="code">{lines}</pre>
-        <CopyButton text={lines} what="the command" />
+        <CopyButton text={lines} subject="the command" />
       </div>
       <p>Use this form only for a node that is still waiting.</p>
     </>
@@ -187,11 +190,11 @@ function JoinCommand({ command }: { readonly command: string | null }) {
 
 interface NodeOperationsProps {
   readonly nodeId: string;
-  readonly ask: (operation: Operation) => void;
+  readonly onOperation: (operation: ClusterOperation) => void;
 }
 
-/** Operations on a single node. They only work on the node that served this page. */
-export function NodeOperations({ nodeId, ask }: NodeOperationsProps) {
+/** Offers the node-local operations, which affect only the node that served this page. */
+export function NodeOperations({ nodeId, onOperation }: NodeOperationsProps) {
   const [level, setLevel] = useState<string>('info');
   if (!useHasRole('operator')) return null;
   return (
@@ -204,12 +207,12 @@ export function NodeOperations({ nodeId, ask }: NodeOperationsProps) {
           These actions only affect the node that you are connected to. For another node, use its own page.
         </p>
         <div class="buttons">
-          <Button onClick={() => ask(snapshot(nodeId))}>Create a snapshot</Button>
-          <Button onClick={() => ask(setTrace(nodeId, true))}>Start tracing</Button>
-          <Button onClick={() => ask(setTrace(nodeId, false))}>Stop tracing</Button>
+          <Button onClick={() => onOperation(createSnapshot(nodeId))}>Create a snapshot</Button>
+          <Button onClick={() => onOperation(setTrace(nodeId, true))}>Start tracing</Button>
+          <Button onClick={() => onOperation(setTrace(nodeId, false))}>Stop tracing</Button>
         </div>
         <div class="level">
-          <Field label="Log level">
+          <FormField label="Log level">
             {(control) => (
               <select {...control} value={level} onChange={(event) => setLevel(event.currentTarget.value)}>
                 {LOG_LEVELS.map((name) => (
@@ -217,8 +220,8 @@ export function NodeOperations({ nodeId, ask }: NodeOperationsProps) {
                 ))}
               </select>
             )}
-          </Field>
-          <Button onClick={() => ask(setLogLevel(nodeId, level))}>Set the level</Button>
+          </FormField>
+          <Button onClick={() => onOperation(setLogLevel(nodeId, level))}>Set the level</Button>
         </div>
       </div>
     </section>

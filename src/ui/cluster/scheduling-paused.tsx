@@ -1,28 +1,28 @@
-import type { ClusterAnswer } from '../api/answers.ts';
-import { useAnswer } from '../api/use-answer.ts';
+import type { ClusterResponse } from '../api/answers.ts';
+import { useFetch } from '../api/use-answer.ts';
 import { useReloadOn } from '../live/live-events.ts';
-import type { Page } from '../page.ts';
-import { Notice } from '../parts/notice.tsx';
+import type { PageContext } from '../page.ts';
+import { Alert } from '../parts/notice.tsx';
 
-/** A regular refresh in addition to the live events, because their connection may break. */
-const ASKED_ANYWAY_EVERY_MS = 15_000;
-const AT_MOST_EVERY_MS = 250;
+/** The status is also polled, because the live event stream may disconnect. */
+const FALLBACK_POLL_INTERVAL_MS = 15_000;
+const RELOAD_THROTTLE_MS = 250;
 
-/** Whether an operator has paused all scheduling. Pages that show due times say so. */
-export function useSchedulingPaused({ client, events }: Page): boolean {
-  const { value, reload } = useAnswer<ClusterAnswer>(client, 'v1/cluster', {}, ASKED_ANYWAY_EVERY_MS);
+/** Returns whether an operator has paused all scheduling. Pages that show due times warn about the pause. */
+export function useSchedulingPaused({ client, events }: PageContext): boolean {
+  const { value, reload } = useFetch<ClusterResponse>(client, 'v1/cluster', {}, FALLBACK_POLL_INTERVAL_MS);
   useReloadOn(
     events,
     ({ kind }) => kind === 'SchedulingPaused' || kind === 'SchedulingResumed',
     reload,
-    AT_MOST_EVERY_MS,
+    RELOAD_THROTTLE_MS,
   );
   return value?.scheduling === 'paused';
 }
 
-export const SchedulingPaused = () => (
-  <Notice kind="warn" title="All scheduling is paused">
+export const SchedulingPausedAlert = () => (
+  <Alert kind="warn" title="All scheduling is paused">
     An operator has paused the whole cluster, so no task fires. You can resume scheduling on the{' '}
     <a href="#/cluster">Cluster page</a>.
-  </Notice>
+  </Alert>
 );

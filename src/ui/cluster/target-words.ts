@@ -1,19 +1,20 @@
-import type { TargetAnswer } from '../api/answers.ts';
-import { counted } from '../parts/numbers.ts';
-import { startInWords } from '../parts/relative-time.ts';
-import { groupReasonInWords } from '../tasks/run-words.ts';
+import type { TargetStatusResponse } from '../api/answers.ts';
+import { pluralize } from '../parts/numbers.ts';
+import { formatStartTime } from '../parts/relative-time.ts';
+import { describeFailureReason } from '../tasks/run-words.ts';
 
-export function titleOfTargets(targets: readonly TargetAnswer[], isCut: boolean): string {
+export function formatDownTargetsTitle(targets: readonly TargetStatusResponse[], isTruncated: boolean): string {
   const down = targets.filter(({ state }) => state === 'down').length;
-  if (down === 0) return `${counted(targets.length, 'target answers', 'targets answer')} again`;
-  return `${isCut ? 'More than ' : ''}${counted(down, 'target does', 'targets do')} not answer`;
+  if (down === 0) return `${pluralize(targets.length, 'target answers', 'targets answer')} again`;
+  return `${isTruncated ? 'More than ' : ''}${pluralize(down, 'target does', 'targets do')} not answer`;
 }
 
-export const targetName = ({ target }: Pick<TargetAnswer, 'target'>): string => target.replace(/^https?:\/\//, '');
+export const targetName = ({ target }: Pick<TargetStatusResponse, 'target'>): string =>
+  target.replace(/^https?:\/\//, '');
 
-/** Such as "has not answered since 00:48 (502)", after the name of the target. */
-export function outageInWords({ state, since, reason }: TargetAnswer, nowMs: number): string {
+/** Returns the text that follows a target's name, such as `has not answered since 00:48 (502)`. */
+export function describeOutage({ state, since, reason }: TargetStatusResponse, nowMs: number): string {
   if (state !== 'down' || since === null) return 'answers again';
-  const why = reason === null ? '' : ` (${groupReasonInWords(reason)})`;
-  return `has not answered since ${startInWords(Date.parse(since), nowMs)}${why}`;
+  const suffix = reason === null ? '' : ` (${describeFailureReason(reason)})`;
+  return `has not answered since ${formatStartTime(Date.parse(since), nowMs)}${suffix}`;
 }

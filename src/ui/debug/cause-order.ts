@@ -1,7 +1,9 @@
-import type { MessageSeen, TraceLine } from '../../trace/format.ts';
+import type { TracedMessage, TraceLine } from '../../trace/format.ts';
 
-/** The messages of an election. All others are too many, and no sentence speaks of them. */
-const OF_ELECTIONS: ReadonlySet<string> = new Set([
+/**
+ * Only election messages are ordered causally. Other messages are too numerous, and the narration never mentions them.
+ */
+const ELECTION_MESSAGE_KINDS: ReadonlySet<string> = new Set([
   'pre-vote',
   'pre-vote-answer',
   'vote',
@@ -9,61 +11,62 @@ const OF_ELECTIONS: ReadonlySet<string> = new Set([
   'timeout-now',
 ]);
 
-interface Sent {
+interface MessageCounts {
   total: number;
   sent: number;
   got: number;
 }
 
 /**
- * The places of all lines by time, but nobody gets a vote before it was given. The clocks of nodes differ by some
- * milliseconds, and those of busy ones by more, while an election takes only a few.
+ * Returns the line indexes in time order, adjusted so that no election message is received before it was sent. Node
+ * clocks differ by a few milliseconds (more under load), and an election takes only a few.
  */
-export function inOrderOfCause(lines: readonly TraceLine[]): readonly number[] {
+export function sortCausally(lines: readonly TraceLine[]): readonly number[] {
   const queues = new Map<string, number[]>();
-  const messages = new Map<string, Sent>();
-  for (const [place, line] of lines.entries()) {
+  const messages = new Map<string, MessageCounts>();
+  for (const [lineIndex, line] of lines.entries()) {
     const queue = queues.get(line.node ?? '') ?? [];
     queues.set(line.node ?? '', queue);
-    queue.push(place);
-    for (const key of sentBy(line)) {
-      const known = messages.get(key) ?? { total: 0, sent: 0, got: 0 };
-      known.total += 1;
-      messages.set(key, known);
+    queue.push(lineIndex);
+    for (const key of sentMessageKeys(line)) {
+      const counts = messages.get(key) ?? { total: 0, sent: 0, got: 0 };
+      counts.total += 1;
+      messages.set(key, counts);
     }
   }
   const isTooEarly = (line: TraceLine): boolean =>
-    gotBy(line).some((key) => {
+    receivedMessageKeys(line).some((key) => {
       const { total, sent, got } = messages.get(key) ?? { total: 0, sent: 0, got: 0 };
       return sent <= got && sent < total;
     });
-  const waiting = [...queues.values()].map((places) => ({ places, next: 0 }));
+  const cursors = [...queues.values()].map((lineIndexes) => ({ lineIndexes, next: 0 }));
   const order: number[] = [];
   while (order.length < lines.length) {
-    const heads = waiting
-      .filter(({ places, next }) => next < places.length)
-      .sort((one, other) => (one.places[one.next] ?? 0) - (other.places[other.next] ?? 0));
-    const first = heads.find(({ places, next }) => !isTooEarly(lines[places[next] ?? 0] as TraceLine)) ?? heads[0];
-    const place = first?.places[first.next];
-    if (first === undefined || place === undefined) break;
+    const heads = cursors
+      .filter(({ lineIndexes, next }) => next < lineIndexes.length)
+      .sort((one, other) => (one.lineIndexes[one.next] ?? 0) - (other.lineIndexes[other.next] ?? 0));
+    const first =
+      heads.find(({ lineIndexes, next }) => !isTooEarly(lines[lineIndexes[next] ?? 0] as TraceLine)) ?? heads[0];
+    const lineIndex = first?.lineIndexes[first.next];
+    if (first === undefined || lineIndex === undefined) break;
     first.next += 1;
-    order.push(place);
-    const line = lines[place] as TraceLine;
-    for (const key of sentBy(line)) (messages.get(key) as Sent).sent += 1;
-    for (const key of gotBy(line)) {
-      const known = messages.get(key);
-      if (known !== undefined) known.got += 1;
+    order.push(lineIndex);
+    const line = lines[lineIndex] as TraceLine;
+    for (const key of sentMessageKeys(line)) (messages.get(key) as MessageCounts).sent += 1;
+    for (const key of receivedMessageKeys(line)) {
+      const counts = messages.get(key);
+      if (counts !== undefined) counts.got += 1;
     }
   }
   return order;
 }
 
-const sentBy = (line: TraceLine): readonly string[] =>
+const sentMessageKeys = (line: TraceLine): readonly string[] =>
   line.what === 'step' ? keysOf(line.sent, (peer) => `${line.node} ${peer}`) : [];
-const gotBy = (line: TraceLine): readonly string[] =>
+const receivedMessageKeys = (line: TraceLine): readonly string[] =>
   line.what === 'step' ? keysOf(line.got, (peer) => `${peer} ${line.node}`) : [];
 
-const keysOf = (messages: readonly MessageSeen[] = [], way: (peer: string) => string): readonly string[] =>
+const keysOf = (messages: readonly TracedMessage[] = [], route: (peer: string) => string): readonly string[] =>
   messages
-    .filter(({ kind }) => OF_ELECTIONS.has(kind))
-    .map(({ kind, peer, term, says }) => `${way(peer)} ${kind} ${term} ${JSON.stringify(says)}`);
+    .filter(({ kind }) => ELECTION_MESSAGE_KINDS.has(kind))
+    .map(({ kind, peer, term, says }) => `${route(peer)} ${kind} ${term} ${JSON.stringify(says)}`);

@@ -1,65 +1,67 @@
 import { useEffect, useErrorBoundary, useRef, useState } from 'preact/hooks';
-import { isSingleFile, type Page } from '../page.ts';
+import { isSingleFile, type PageContext } from '../page.ts';
 import { Button } from '../parts/button.tsx';
 import { Dialog } from '../parts/dialog.tsx';
-import { Field } from '../parts/field.tsx';
-import { Notice } from '../parts/notice.tsx';
-import { counted } from '../parts/numbers.ts';
+import { FormField } from '../parts/field.tsx';
+import { Alert } from '../parts/notice.tsx';
+import { pluralize } from '../parts/numbers.ts';
 import { EmptyState } from '../parts/placeholders.tsx';
-import { Shell } from '../parts/shell.tsx';
-import { useShownZone } from '../parts/time-zone.ts';
-import { Debugger, FILE_BYTES_MAX, SPEEDS } from './debugger.ts';
-import { Detail } from './detail.tsx';
+import { PageLayout } from '../parts/shell.tsx';
+import { useDisplayZone } from '../parts/time-zone.ts';
+import { Debugger, FILE_BYTES_MAX, PLAYBACK_SPEEDS } from './debugger.ts';
+import { LineDetail } from './detail.tsx';
 import { EventList } from './event-list.tsx';
-import { Lanes } from './lanes.tsx';
-import { type Leaving, lostOnLeaving, useLeaveWarning } from './leaving.ts';
+import { NodeLanes } from './lanes.tsx';
+import { describeUnsavedWork, type PendingNavigation, useLeaveWarning } from './leaving.ts';
 import { watchTraces } from './live-trace.ts';
-import { Machines } from './machines.tsx';
-import { Projection } from './projection.tsx';
-import { Replay, usePast } from './replay.tsx';
+import { StatechartPanel } from './machines.tsx';
+import { ProjectionPanel } from './projection.tsx';
+import { Replay, useHistoricalTrace } from './replay.tsx';
 
-/** The page is drawn at most this often, because a person cannot see faster changes anyway. */
-const DRAW_EVERY_MS = 100;
+/** The minimum time between renders. Users cannot see faster changes. */
+const RENDER_INTERVAL_MS = 100;
 
-/** The debugger for this page. Its changes are collected, because they come far more often than the page is drawn. */
+/**
+ * Returns the page's Debugger. Its change events are batched, because they arrive far more often than the page renders.
+ */
 export function useDebugger(): Debugger {
   const [, redraw] = useState(0);
-  const kept = useRef<Debugger | null>(null);
-  if (kept.current === null) {
-    let planned = false;
-    let drawnMs = 0;
-    kept.current = new Debugger(() => {
-      if (planned) return;
-      planned = true;
-      const waitMs = Math.max(0, drawnMs + DRAW_EVERY_MS - performance.now());
+  const instance = useRef<Debugger | null>(null);
+  if (instance.current === null) {
+    let isScheduled = false;
+    let renderedAtMs = 0;
+    instance.current = new Debugger(() => {
+      if (isScheduled) return;
+      isScheduled = true;
+      const waitMs = Math.max(0, renderedAtMs + RENDER_INTERVAL_MS - performance.now());
       setTimeout(() => {
-        planned = false;
-        drawnMs = performance.now();
+        isScheduled = false;
+        renderedAtMs = performance.now();
         redraw((times) => times + 1);
       }, waitMs);
     });
   }
-  return kept.current;
+  return instance.current;
 }
 
-export function DebuggerPage({ page }: { readonly page: Page }) {
+export function DebuggerPage({ page }: { readonly page: PageContext }) {
   const debug = useDebugger();
-  const [leaving, setLeaving] = useState<Leaving | null>(null);
-  const past = usePast(page, debug, setLeaving);
+  const [pendingNavigation, setPendingNavigation] = useState<PendingNavigation | null>(null);
+  const past = useHistoricalTrace(page, debug, setPendingNavigation);
   const isLive = debug.source === 'live';
-  // Whoever watches the cluster or opens a file has left the past.
+  // Watching the cluster or opening a file ends the replay of a historical trace.
   const isPast = past !== null && (debug.source === 'past' || debug.source === null);
-  // All times are drawn again when the user chooses another zone.
-  useShownZone();
-  useDropping(debug, setLeaving);
-  useLeaveWarning(debug, setLeaving);
-  // Loading the page again must not bring the past back.
+  // Re-renders all timestamps when the user selects another time zone.
+  useDisplayZone();
+  useFileDrop(debug, setPendingNavigation);
+  useLeaveWarning(debug, setPendingNavigation);
+  // Clears the URL fragment, so that a reload does not reopen the historical trace.
   useEffect(() => {
     if (past !== null && !isPast) history.replaceState(null, '', location.pathname + location.search);
   }, [past, isPast]);
   useEffect(() => {
     if (!isLive) return;
-    const events = { received: debug.received.bind(debug), trouble: debug.troubled.bind(debug) };
+    const events = { received: debug.appendLive.bind(debug), onError: debug.setConnectionError.bind(debug) };
     return watchTraces(page.client, events, () => document.hidden).stop;
   }, [isLive, debug, page]);
   useEffect(() => {
@@ -68,69 +70,82 @@ export function DebuggerPage({ page }: { readonly page: Page }) {
     return () => clearInterval(timer);
   }, [debug.isPlaying, debug.speed, debug]);
   return (
-    <Shell session={page.session} section="debugger" wide>
+    <PageLayout session={page.session} section="debugger" wide>
       <div class="debugger">
-        <Top debug={debug} leave={setLeaving} />
-        <Said debug={debug} />
+        <Toolbar debug={debug} confirmLeave={setPendingNavigation} />
+        <TraceAlerts debug={debug} />
         {isPast ? (
           <Replay debug={debug} past={past}>
-            {debug.book === null ? null : <Open debug={debug} book={debug.book} />}
+            {debug.trace === null ? null : <TraceView debug={debug} trace={debug.trace} />}
           </Replay>
-        ) : debug.book === null ? (
-          <Nothing debug={debug} />
+        ) : debug.trace === null ? (
+          <EmptyDebugger debug={debug} />
         ) : (
-          <Open debug={debug} book={debug.book} />
+          <TraceView debug={debug} trace={debug.trace} />
         )}
-        {leaving === null ? null : (
-          <LeaveDialog debug={debug} leaving={leaving} onClose={() => setLeaving(null)} save={() => save(debug)} />
+        {pendingNavigation === null ? null : (
+          <LeaveDialog
+            debug={debug}
+            pendingNavigation={pendingNavigation}
+            onClose={() => setPendingNavigation(null)}
+            save={() => save(debug)}
+          />
         )}
       </div>
-    </Shell>
+    </PageLayout>
   );
 }
 
-/** A damaged file may contain data that cannot be drawn. Then the page shows a message and keeps working. */
-export function Open({ debug, book }: { readonly debug: Debugger; readonly book: NonNullable<Debugger['book']> }) {
-  const [undrawn, drawAgain] = useErrorBoundary();
-  const undrawnOf = useRef<typeof book | null>(null);
-  undrawnOf.current = undrawn === undefined ? null : (undrawnOf.current ?? book);
-  const isAnother = undrawnOf.current !== null && undrawnOf.current !== book;
+/**
+ * Renders the open trace inside an error boundary, so that a corrupt file shows a message instead of breaking the page.
+ */
+export function TraceView({
+  debug,
+  trace,
+}: {
+  readonly debug: Debugger;
+  readonly trace: NonNullable<Debugger['trace']>;
+}) {
+  const [renderError, resetError] = useErrorBoundary();
+  const failedTrace = useRef<typeof trace | null>(null);
+  failedTrace.current = renderError === undefined ? null : (failedTrace.current ?? trace);
+  const isOtherTrace = failedTrace.current !== null && failedTrace.current !== trace;
   useEffect(() => {
-    if (isAnother) drawAgain();
-  }, [isAnother, drawAgain]);
-  if (undrawn !== undefined && !isAnother) {
-    const toTheBeginning = (): void => {
-      debug.goTo(book.first);
-      drawAgain();
+    if (isOtherTrace) resetError();
+  }, [isOtherTrace, resetError]);
+  if (renderError !== undefined && !isOtherTrace) {
+    const goToStart = (): void => {
+      debug.goTo(trace.first);
+      resetError();
     };
     return (
-      <Notice kind="bad" title="This part of the trace cannot be shown">
-        The file is damaged here. <Button onClick={toTheBeginning}>Go to the beginning</Button>
-      </Notice>
+      <Alert kind="bad" title="This part of the trace cannot be shown">
+        The file is damaged here. <Button onClick={goToStart}>Go to the beginning</Button>
+      </Alert>
     );
   }
   return (
     <>
-      <Lanes debug={debug} book={book} />
+      <NodeLanes debug={debug} trace={trace} />
       <Scrubber debug={debug} />
       <div class="panes">
-        <Machines debug={debug} />
-        <EventList debug={debug} book={book} />
+        <StatechartPanel debug={debug} />
+        <EventList debug={debug} trace={trace} />
         <div class="details">
-          <Detail debug={debug} book={book} />
-          <Projection debug={debug} />
+          <LineDetail debug={debug} trace={trace} />
+          <ProjectionPanel debug={debug} />
         </div>
       </div>
     </>
   );
 }
 
-/** Controls to move through the steps of the machines, by hand or automatically. */
+/** Playback controls for stepping through the state machine transitions, manually or automatically. */
 function Scrubber({ debug }: { readonly debug: Debugger }) {
   const { steps } = debug;
-  const at = debug.stepAt;
+  const at = debug.stepIndex;
   const last = steps.length - 1;
-  const said = steps[at]?.says ?? 'before the first step';
+  const stepLabel = steps[at]?.label ?? 'before the first step';
   return (
     <section class="card scrubber" aria-label="Steps">
       <div class="buttons">
@@ -147,7 +162,7 @@ function Scrubber({ debug }: { readonly debug: Debugger }) {
         <Button label="Next machine step" disabled={at >= last} onClick={() => debug.goToStep(at + 1)}>
           ›
         </Button>
-        {debug.source !== 'live' ? null : debug.follows ? (
+        {debug.source !== 'live' ? null : debug.isFollowing ? (
           <Button kind="main" onClick={() => debug.pause()}>
             Pause
           </Button>
@@ -163,75 +178,75 @@ function Scrubber({ debug }: { readonly debug: Debugger }) {
           max={Math.max(0, last)}
           value={Math.max(0, at)}
           disabled={last < 0}
-          aria-valuetext={said}
+          aria-valuetext={stepLabel}
           onInput={(event) => debug.goToStep(event.currentTarget.valueAsNumber)}
         />
       </label>
       <div class="scrub-said">
-        <strong>{said}</strong>
+        <strong>{stepLabel}</strong>
         {last < 0 ? null : (
           <span class="quiet small">
             {' '}
-            {at + 1} of {counted(steps.length, 'step', 'steps')}
+            {at + 1} of {pluralize(steps.length, 'step', 'steps')}
           </span>
         )}
       </div>
-      <Field label="Steps per second">
+      <FormField label="Steps per second">
         {(control) => (
           <select
             {...control}
             value={debug.speed}
             onChange={(event) => debug.set({ speed: Number(event.currentTarget.value) })}
           >
-            {SPEEDS.map((speed) => (
+            {PLAYBACK_SPEEDS.map((speed) => (
               <option key={speed}>{speed}</option>
             ))}
           </select>
         )}
-      </Field>
+      </FormField>
     </section>
   );
 }
 
-interface TopProps {
+interface ToolbarProps {
   readonly debug: Debugger;
-  readonly leave: (leaving: Leaving) => void;
+  readonly confirmLeave: (pendingNavigation: PendingNavigation) => void;
 }
 
-function Top({ debug, leave }: TopProps) {
-  const { book } = debug;
+function Toolbar({ debug, confirmLeave }: ToolbarProps) {
+  const { trace } = debug;
   return (
     <div class="title-row">
       <div>
         <h1>Debugger</h1>
         <p class="quiet small">
-          {book === null
+          {trace === null
             ? 'Follow consensus step by step'
             : debug.source === 'live'
-              ? `Live: cluster ${book.header.clusterId || '…'}`
-              : `${debug.name}: ${book.header.clusterId}, ${book.header.made}`}
+              ? `Live: cluster ${trace.header.clusterId || '…'}`
+              : `${debug.name}: ${trace.header.clusterId}, ${trace.header.made}`}
         </p>
       </div>
       <div class="buttons">
         {debug.source === 'live' || isSingleFile ? null : (
-          <Button kind="main" onClick={() => watch(debug, leave)}>
+          <Button kind="main" onClick={() => watch(debug, confirmLeave)}>
             Watch the cluster
           </Button>
         )}
-        <OpenFile debug={debug} leave={leave} />
-        {book === null ? null : <Button onClick={() => save(debug)}>Save</Button>}
+        <OpenFile debug={debug} confirmLeave={confirmLeave} />
+        {trace === null ? null : <Button onClick={() => save(debug)}>Save</Button>}
       </div>
     </div>
   );
 }
 
-function watch(debug: Debugger, leave: TopProps['leave']): void {
-  const go = (): void => debug.watch();
-  if (lostOnLeaving(debug) === null) go();
-  else leave({ word: 'Watch the cluster', go });
+function watch(debug: Debugger, confirmLeave: ToolbarProps['confirmLeave']): void {
+  const proceed = (): void => debug.watch();
+  if (describeUnsavedWork(debug) === null) proceed();
+  else confirmLeave({ confirmLabel: 'Watch the cluster', proceed });
 }
 
-function OpenFile({ debug, leave }: TopProps) {
+function OpenFile({ debug, confirmLeave }: ToolbarProps) {
   const input = useRef<HTMLInputElement>(null);
   return (
     <>
@@ -243,7 +258,7 @@ function OpenFile({ debug, leave }: TopProps) {
         tabIndex={-1}
         aria-label="Trace file"
         onChange={(event) => {
-          void openFiles(debug, leave, event.currentTarget.files);
+          void openFiles(debug, confirmLeave, event.currentTarget.files);
           event.currentTarget.value = '';
         }}
       />
@@ -252,28 +267,32 @@ function OpenFile({ debug, leave }: TopProps) {
   );
 }
 
-async function openFiles(debug: Debugger, leave: TopProps['leave'], files: FileList | null | undefined): Promise<void> {
+async function openFiles(
+  debug: Debugger,
+  confirmLeave: ToolbarProps['confirmLeave'],
+  files: FileList | null | undefined,
+): Promise<void> {
   if (files === null || files === undefined || files.length === 0) return;
   const textOf = async (file: File): Promise<string | null> => (file.size > FILE_BYTES_MAX ? null : file.text());
   const read = await Promise.all([...files].map(async (file) => ({ name: file.name, text: await textOf(file) })));
-  const go = (): void => debug.openFiles(read);
+  const proceed = (): void => debug.openFiles(read);
   // Replacing one file by another needs no confirmation.
-  if (debug.unsavedLines === 0) go();
-  else leave({ word: 'Open the file', go });
+  if (debug.unsavedLines === 0) proceed();
+  else confirmLeave({ confirmLabel: 'Open the file', proceed });
 }
 
 interface LeaveDialogProps {
   readonly debug: Debugger;
-  readonly leaving: Leaving;
+  readonly pendingNavigation: PendingNavigation;
   readonly onClose: () => void;
   readonly save: () => void;
 }
 
-function LeaveDialog({ debug, leaving: { word, go }, onClose, save }: LeaveDialogProps) {
-  const left = lostOnLeaving(debug);
+function LeaveDialog({ debug, pendingNavigation: { confirmLabel, proceed }, onClose, save }: LeaveDialogProps) {
+  const warning = describeUnsavedWork(debug);
   return (
-    <Dialog title={left?.title ?? 'The trace is saved'} onClose={onClose}>
-      {left === null ? null : <p>{left.says}</p>}
+    <Dialog title={warning?.title ?? 'The trace is saved'} onClose={onClose}>
+      {warning === null ? null : <p>{warning.message}</p>}
       <div class="buttons">
         <Button onClick={onClose}>Back</Button>
         {debug.unsavedLines === 0 ? null : <Button onClick={save}>Save first</Button>}
@@ -281,10 +300,10 @@ function LeaveDialog({ debug, leaving: { word, go }, onClose, save }: LeaveDialo
           kind="main"
           onClick={() => {
             onClose();
-            go();
+            proceed();
           }}
         >
-          {word}
+          {confirmLabel}
         </Button>
       </div>
     </Dialog>
@@ -292,26 +311,27 @@ function LeaveDialog({ debug, leaving: { word, go }, onClose, save }: LeaveDialo
 }
 
 /**
- * Accepts files that are dropped anywhere in the window. Otherwise the browser would open a file that misses the page.
+ * Accepts files dropped anywhere in the window. Otherwise the browser would navigate to a file dropped outside the drop
+ * area.
  */
-function useDropping(debug: Debugger, leave: TopProps['leave']): void {
+function useFileDrop(debug: Debugger, confirmLeave: ToolbarProps['confirmLeave']): void {
   useEffect(() => {
-    const over = (event: DragEvent): void => event.preventDefault();
-    const drop = (event: DragEvent): void => {
+    const onDragOver = (event: DragEvent): void => event.preventDefault();
+    const onDrop = (event: DragEvent): void => {
       event.preventDefault();
-      void openFiles(debug, leave, event.dataTransfer?.files);
+      void openFiles(debug, confirmLeave, event.dataTransfer?.files);
     };
-    document.addEventListener('dragover', over);
-    document.addEventListener('drop', drop);
+    document.addEventListener('dragover', onDragOver);
+    document.addEventListener('drop', onDrop);
     return () => {
-      document.removeEventListener('dragover', over);
-      document.removeEventListener('drop', drop);
+      document.removeEventListener('dragover', onDragOver);
+      document.removeEventListener('drop', onDrop);
     };
-  }, [debug, leave]);
+  }, [debug, confirmLeave]);
 }
 
 function save(debug: Debugger): void {
-  const saved = debug.saved();
+  const saved = debug.exportFile();
   if (saved === null) return;
   const url = URL.createObjectURL(new Blob([saved.text], { type: 'application/jsonl' }));
   const link = document.createElement('a');
@@ -321,48 +341,48 @@ function save(debug: Debugger): void {
   URL.revokeObjectURL(url);
 }
 
-/** Shows problems, and which parts of the trace are missing. */
-function Said({ debug }: { readonly debug: Debugger }) {
-  const { book, trouble, problem } = debug;
-  const away = book?.skipped ?? 0;
-  const lines = book?.unseen.lines ?? 0;
-  const nodes = [...(book?.unseen.nodes ?? [])].sort();
+/** Shows errors, and warns about gaps in the trace. */
+function TraceAlerts({ debug }: { readonly debug: Debugger }) {
+  const { trace, connectionError, problem } = debug;
+  const skippedLines = trace?.skipped ?? 0;
+  const lines = trace?.unseen.lines ?? 0;
+  const nodes = [...(trace?.unseen.nodes ?? [])].sort();
   return (
     <>
       {problem === null ? null : (
-        <Notice kind="warn" title={problem.title}>
+        <Alert kind="warn" title={problem.title}>
           {problem.detail}
-        </Notice>
+        </Alert>
       )}
-      {trouble === null ? null : (
-        <Notice kind="bad" title={trouble.title}>
-          {trouble.detail}
-        </Notice>
+      {connectionError === null ? null : (
+        <Alert kind="bad" title={connectionError.title}>
+          {connectionError.detail}
+        </Alert>
       )}
       {nodes.length === 0 ? null : (
-        <Notice kind="quiet" title={`Parts of the trace of ${nodes.join(', ')} are missing`}>
+        <Alert kind="quiet" title={`Parts of the trace of ${nodes.join(', ')} are missing`}>
           {nodes.length === 1 ? 'This node' : 'These nodes'} could not be reached for a while.
-          {lines === 0 ? '' : ` At least ${counted(lines, 'line was', 'lines were')} lost.`} The timelines of the nodes
-          show when.
-        </Notice>
+          {lines === 0 ? '' : ` At least ${pluralize(lines, 'line was', 'lines were')} lost.`} The timelines of the
+          nodes show when.
+        </Alert>
       )}
-      {away === 0 ? null : (
-        <Notice kind="quiet" title={`Only a sample: ${counted(away, 'line was', 'lines were')} left out`}>
+      {skippedLines === 0 ? null : (
+        <Alert kind="quiet" title={`Only a sample: ${pluralize(skippedLines, 'line was', 'lines were')} left out`}>
           {debug.source === 'live'
             ? 'The nodes did more than this page can show. '
             : 'There were too many lines to record. '}
           Roles, terms and indices come from the lines that are shown. The trace says “left out” where lines are
           missing.
-        </Notice>
+        </Alert>
       )}
-      {book === null || book.dropped === 0 ? null : (
-        <p class="quiet small">The oldest {counted(book.dropped, 'line was', 'lines were')} dropped.</p>
+      {trace === null || trace.dropped === 0 ? null : (
+        <p class="quiet small">The oldest {pluralize(trace.dropped, 'line was', 'lines were')} dropped.</p>
       )}
     </>
   );
 }
 
-function Nothing({ debug }: { readonly debug: Debugger }) {
+function EmptyDebugger({ debug }: { readonly debug: Debugger }) {
   return (
     <div class="card">
       <EmptyState title={debug.problem === null ? 'No trace is open' : 'That file could not be opened'}>

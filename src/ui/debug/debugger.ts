@@ -1,30 +1,32 @@
-import { type FoldedAt, FoldHistory } from '../../trace/fold-history.ts';
+import { FoldHistory, type StateAtEntry } from '../../trace/fold-history.ts';
 import type { TraceHeader, TraceLine } from '../../trace/format.ts';
-import { merged } from '../../trace/merging.ts';
-import { isAwayAt, outagesOf } from '../../trace/outages.ts';
+import { mergeByTime } from '../../trace/merging.ts';
+import { downtimesOf, isDownAt } from '../../trace/outages.ts';
 import { readTrace, writeTrace } from '../../trace/read-trace.ts';
-import { TraceBook } from '../../trace/trace-book.ts';
-import { ALL, type Filter, passes } from '../../trace/what-happened.ts';
+import { TraceIndex } from '../../trace/trace-book.ts';
+import { EMPTY_TRACE_FILTER, matchesTraceFilter, type TraceFilter } from '../../trace/what-happened.ts';
 import type { Problem } from '../api/problem.ts';
-import { isolated } from '../parts/names.ts';
-import type { TracePart } from './live-trace.ts';
+import { isolateBidi } from '../parts/names.ts';
+import type { TraceBatch } from './live-trace.ts';
 import { type MachineStep, MachineSteps } from './machine-steps.ts';
-import type { RunSeen } from './past-trace.ts';
+import type { ReplayedRun } from './past-trace.ts';
 
 /**
- * The open trace, the current position in it, and the messages about it. The page draws this object and calls its
- * methods.
+ * The view model of the trace debugger: the open trace, the current position in it, and its warnings. The page renders
+ * a Debugger and calls its methods.
  */
 
-const LIVE_BOUNDS = { linesMax: 60_000, entriesMax: 20_000 };
-const FILE_BOUNDS = { linesMax: 1_000_000, entriesMax: 1_000_000 };
+/** The size limits of a live trace and of a trace file. */
+
+const LIVE_LIMITS = { linesMax: 60_000, entriesMax: 20_000 };
+const FILE_LIMITS = { linesMax: 1_000_000, entriesMax: 1_000_000 };
 /**
- * If one answer has more lines than this, some are left out. Lines without a change of role or an entry are left out
- * first.
+ * The maximum number of lines accepted from one poll. Larger responses are sampled; lines with a role change or a log
+ * entry have priority.
  */
-const LINES_PER_LOOK_MAX = 4_000;
+const LINES_PER_POLL_MAX = 4_000;
 
-export const SPEEDS = [1, 2, 5, 10, 50] as const;
+export const PLAYBACK_SPEEDS = [1, 2, 5, 10, 50] as const;
 
 /** A larger file would freeze or crash the page. A complete trace of a node has at most 32 MiB. */
 export const FILE_BYTES_MAX = 256 * 1_024 * 1_024;
@@ -32,145 +34,149 @@ const TOO_LARGE = `It is larger than ${FILE_BYTES_MAX / 1_024 / 1_024} MiB, whic
 
 interface TraceFile {
   readonly name: string;
-  /** Null if the file is larger than FILE_BYTES_MAX and was not read. */
+  /** The file content, or null if the file is larger than FILE_BYTES_MAX and was not read. */
   readonly text: string | null;
 }
 
-/** `past` is what the nodes have kept of an earlier time. */
-type Source = 'live' | 'file' | 'past';
+/** The origin of the open trace. `past` is a historical trace that the nodes have retained. */
+type TraceSource = 'live' | 'file' | 'past';
 
 export class Debugger {
-  book: TraceBook | null = null;
-  source: Source | null = null;
-  /** The name of the open file, or the time in the past that is open. */
+  trace: TraceIndex | null = null;
+  source: TraceSource | null = null;
+  /** The name of the open file, or the time of the open historical trace. */
   name = '';
   /** A problem with the opened file, or with the watched node. */
   problem: { readonly title: string; readonly detail: string } | null = null;
-  trouble: Problem | null = null;
-  place = 0;
-  follows = false;
+  connectionError: Problem | null = null;
+  lineIndex = 0;
+  isFollowing = false;
   isPlaying = false;
-  speed: number = SPEEDS[1];
-  filter: Filter = ALL;
-  /** The node that the user selected. If there is none, the leader at the current position is shown. */
-  chosenNode: string | null = null;
+  speed: number = PLAYBACK_SPEEDS[1];
+  filter: TraceFilter = EMPTY_TRACE_FILTER;
+  /** The node that the user selected. If null, the leader at the current position is shown. */
+  selectedNode: string | null = null;
   task: string | null = null;
-  /** The cluster of the node that served the page, once it is known. */
+  /** The cluster ID of the node that served the page, or null until it is known. */
   cluster: string | null = null;
-  /** Number of lines that this page left out. */
-  thinned = 0;
+  /** The number of lines that this page dropped by sampling. */
+  sampledOutLines = 0;
   /** The end of the part that was last saved to a file. */
   #savedEnd = 0;
-  /** The selected step. It has to be stored, because a single line may have several. */
+  /** The selected step. The line index does not identify it, because one line may contain several steps. */
   #step: MachineStep | null = null;
   #steps: MachineSteps | null = null;
-  /** The node of the selected line. Its state machines are shown until the user moves elsewhere. */
+  /** The node of the selected line. Its state machines are shown until the selection changes. */
   #lineNode: string | null = null;
   readonly #matches = new FilteredLines();
   #folds: FoldHistory | null = null;
-  readonly #changed: () => void;
+  readonly #onChange: () => void;
 
-  constructor(changed: () => void) {
-    this.#changed = changed;
+  constructor(onChange: () => void) {
+    this.#onChange = onChange;
   }
 
-  received({ header, lines }: TracePart): void {
+  appendLive({ header, lines }: TraceBatch): void {
     this.cluster = header.clusterId;
-    if (this.source !== 'live' || this.book === null) return;
-    if (this.book.header.clusterId !== header.clusterId && this.book.header !== EMPTY_HEADER) {
-      const { follows } = this;
-      this.#open(new TraceBook(header, LIVE_BOUNDS), 'live');
-      this.follows = follows;
+    if (this.source !== 'live' || this.trace === null) return;
+    if (this.trace.header.clusterId !== header.clusterId && this.trace.header !== EMPTY_HEADER) {
+      const { isFollowing } = this;
+      this.#open(new TraceIndex(header, LIVE_LIMITS), 'live');
+      this.isFollowing = isFollowing;
       this.problem = {
         title: 'Another cluster',
         detail: 'The node now belongs to a different cluster. The trace starts again from there.',
       };
-    } else this.book.header = header;
-    this.book.append(this.#thin(lines));
-    if (this.follows) this.place = Math.max(0, this.book.end - 1);
-    this.place = Math.max(this.place, this.book.first);
-    this.#changed();
+    } else this.trace.header = header;
+    this.trace.append(this.#sample(lines));
+    if (this.isFollowing) this.lineIndex = Math.max(0, this.trace.end - 1);
+    this.lineIndex = Math.max(this.lineIndex, this.trace.first);
+    this.#onChange();
   }
 
-  /** Reduces the lines to a number that a person can follow. A `gap` line says how many are missing. */
-  #thin(lines: readonly TraceLine[]): readonly TraceLine[] {
-    if (lines.length <= LINES_PER_LOOK_MAX) return lines;
+  /** Samples the lines down to LINES_PER_POLL_MAX. A `gap` line per node records how many were dropped. */
+  #sample(lines: readonly TraceLine[]): readonly TraceLine[] {
+    if (lines.length <= LINES_PER_POLL_MAX) return lines;
     const kept: TraceLine[] = [];
-    const left = new Map<string, { atMs: number; lines: number }>();
-    const share = LINES_PER_LOOK_MAX / lines.length;
+    const dropped = new Map<string, { atMs: number; lines: number }>();
+    const share = LINES_PER_POLL_MAX / lines.length;
     let credit = 0;
     for (const line of lines) {
       credit += share;
-      const tells = line.what !== 'step' || line.wrote !== undefined || line.before?.role !== undefined;
-      if (credit >= 1 || (tells && kept.length < LINES_PER_LOOK_MAX)) {
+      const isSignificant = line.what !== 'step' || line.wrote !== undefined || line.before?.role !== undefined;
+      if (credit >= 1 || (isSignificant && kept.length < LINES_PER_POLL_MAX)) {
         kept.push(line);
         credit = Math.max(0, credit - 1);
       } else {
-        const of = left.get(line.node ?? '') ?? { atMs: line.atMs, lines: 0 };
-        left.set(line.node ?? '', { atMs: line.atMs, lines: of.lines + 1 });
+        const previous = dropped.get(line.node ?? '') ?? { atMs: line.atMs, lines: 0 };
+        dropped.set(line.node ?? '', { atMs: line.atMs, lines: previous.lines + 1 });
       }
     }
-    for (const [node, { atMs, lines: count }] of left) {
-      this.thinned += count;
+    for (const [node, { atMs, lines: count }] of dropped) {
+      this.sampledOutLines += count;
       kept.push({ what: 'gap', atMs, node, lines: count });
     }
     return kept;
   }
 
-  troubled(problem: Problem | null): void {
-    this.trouble = problem;
-    this.#changed();
+  setConnectionError(problem: Problem | null): void {
+    this.connectionError = problem;
+    this.#onChange();
   }
 
   watch(): void {
-    this.#open(new TraceBook(EMPTY_HEADER, LIVE_BOUNDS), 'live');
-    this.follows = true;
-    this.#changed();
+    this.#open(new TraceIndex(EMPTY_HEADER, LIVE_LIMITS), 'live');
+    this.isFollowing = true;
+    this.#onChange();
   }
 
-  /** If it is about a run, its task is selected with all lines about it, and the entry that claimed the run. */
-  openPast(header: TraceHeader, lines: readonly TraceLine[], name: string, run: RunSeen | null): void {
+  /**
+   * Opens a historical trace. If `run` is given, selects its task, filters the lines by that task, and moves to the
+   * entry that claimed the run.
+   */
+  openHistorical(header: TraceHeader, lines: readonly TraceLine[], name: string, run: ReplayedRun | null): void {
     this.cluster = header.clusterId;
-    const book = new TraceBook(header, FILE_BOUNDS);
-    book.append(lines);
-    this.#open(book, 'past');
+    const trace = new TraceIndex(header, FILE_LIMITS);
+    trace.append(lines);
+    this.#open(trace, 'past');
     this.name = name;
     if (run !== null) {
       const { taskId: task, claimedMs } = run;
       this.task = task;
-      this.filter = { ...ALL, task };
-      this.place = this.matches[0] ?? book.first;
-      const claim = book.committed.find(
-        ({ data, place }) => data?.includes(task) === true && (book.line(place)?.atMs ?? 0) >= claimedMs,
+      this.filter = { ...EMPTY_TRACE_FILTER, task };
+      this.lineIndex = this.matches[0] ?? trace.first;
+      const claim = trace.committed.find(
+        ({ data, lineIndex }) => data?.includes(task) === true && (trace.line(lineIndex)?.atMs ?? 0) >= claimedMs,
       );
       const step = this.steps.find(({ entry }) => entry !== null && entry === claim?.index);
-      if (step !== undefined) this.#stand(step);
+      if (step !== undefined) this.#selectStep(step);
     }
-    this.#changed();
+    this.#onChange();
   }
 
-  /** Several files are merged by time. They must be traces of nodes of the same cluster. */
+  /** Opens trace files and merges them by time. All files must come from nodes of the same cluster. */
   openFiles(files: readonly TraceFile[]): void {
     const problems: string[] = [];
     let header: TraceHeader | null = null;
     let lines: readonly TraceLine[] = [];
-    const together = (one: TraceHeader | null, more: TraceHeader): TraceHeader =>
+    const mergeHeaders = (one: TraceHeader | null, more: TraceHeader): TraceHeader =>
       one === null ? more : { ...one, nodes: [...new Set([...one.nodes, ...more.nodes])] };
     for (const { name, text } of files) {
       const read = text === null ? { header: null, problem: TOO_LARGE } : readTrace(text);
-      const said = (problem: string): string => (files.length === 1 ? problem : `${isolated(name)}: ${problem}`);
-      if (read.problem !== null) problems.push(said(read.problem));
+      const prefixFileName = (problem: string): string =>
+        files.length === 1 ? problem : `${isolateBidi(name)}: ${problem}`;
+      if (read.problem !== null) problems.push(prefixFileName(read.problem));
       if (read.header === null) continue;
       if (header !== null && header.clusterId !== read.header.clusterId) {
         problems.push(
-          said(
+          prefixFileName(
             `it comes from cluster ${read.header.clusterId}, but the first file from ${header.clusterId}, so it was left out.`,
           ),
         );
         continue;
       }
-      header = together(header, read.header);
-      lines = merged([lines, read.lines]);
+      header = mergeHeaders(header, read.header);
+      lines = mergeByTime([lines, read.lines]);
     }
     if (header !== null) {
       if (header.source === 'live' && this.cluster !== null && header.clusterId !== this.cluster) {
@@ -178,135 +184,136 @@ export class Debugger {
           `This trace comes from another cluster, ${header.clusterId}. The node of this page belongs to ${this.cluster}.`,
         );
       }
-      const book = new TraceBook(header, FILE_BOUNDS);
-      book.append(lines);
-      this.#open(book, 'file');
-      // Starts at the end, because problems are usually there.
-      this.place = Math.max(book.first, book.end - 1);
-      this.name = named(files);
-    } else problems.push(this.#stillShown());
-    const title = header === null ? `Not opened: ${named(files)}` : 'This trace is incomplete, or comes from elsewhere';
+      const trace = new TraceIndex(header, FILE_LIMITS);
+      trace.append(lines);
+      this.#open(trace, 'file');
+      // Starts at the end of the trace, where the problem usually is.
+      this.lineIndex = Math.max(trace.first, trace.end - 1);
+      this.name = formatFileNames(files);
+    } else problems.push(this.#describeOpenTrace());
+    const title =
+      header === null ? `Not opened: ${formatFileNames(files)}` : 'This trace is incomplete, or comes from elsewhere';
     this.problem = files.length === 0 || problems.length === 0 ? null : { title, detail: problems.join(' ').trim() };
-    this.#changed();
+    this.#onChange();
   }
 
-  #stillShown(): string {
-    if (this.book === null) return '';
+  #describeOpenTrace(): string {
+    if (this.trace === null) return '';
     return this.source === 'live' ? 'The page still shows the live cluster.' : `The page still shows ${this.name}.`;
   }
 
-  #open(book: TraceBook, source: Source): void {
-    this.book = book;
+  #open(trace: TraceIndex, source: TraceSource): void {
+    this.trace = trace;
     this.source = source;
-    this.#folds = new FoldHistory(book);
-    this.#steps = new MachineSteps(book);
+    this.#folds = new FoldHistory(trace);
+    this.#steps = new MachineSteps(trace);
     this.problem = null;
-    this.trouble = null;
-    this.thinned = 0;
+    this.connectionError = null;
+    this.sampledOutLines = 0;
     this.#savedEnd = 0;
-    this.place = book.first;
+    this.lineIndex = trace.first;
     this.#step = null;
-    this.follows = false;
+    this.isFollowing = false;
     this.isPlaying = false;
-    this.filter = ALL;
-    this.chosenNode = null;
+    this.filter = EMPTY_TRACE_FILTER;
+    this.selectedNode = null;
     this.#lineNode = null;
     this.task = null;
   }
 
-  /** The trace as the content of a file. */
-  saved(): { readonly name: string; readonly text: string } | null {
-    const { book } = this;
-    if (book === null) return null;
+  /** Serializes the trace for download, and marks its lines as saved. */
+  exportFile(): { readonly name: string; readonly text: string } | null {
+    const { trace } = this;
+    if (trace === null) return null;
     const lines: TraceLine[] = [];
-    for (let place = book.first; place < book.end; place += 1) {
-      const line = book.line(place);
+    for (let lineIndex = trace.first; lineIndex < trace.end; lineIndex += 1) {
+      const line = trace.line(lineIndex);
       if (line !== undefined) lines.push(line);
     }
-    this.#savedEnd = book.end;
-    const cluster = book.header.clusterId.replace(/[^a-z0-9-]+/gi, '-');
-    return { name: `xcron-trace-${cluster}.jsonl`, text: writeTrace(book.header, lines) };
+    this.#savedEnd = trace.end;
+    const cluster = trace.header.clusterId.replace(/[^a-z0-9-]+/gi, '-');
+    return { name: `xcron-trace-${cluster}.jsonl`, text: writeTrace(trace.header, lines) };
   }
 
-  /** The number of live lines that are not saved, and would be lost if another trace was opened. */
+  /** The number of unsaved live lines, which opening another trace would discard. */
   get unsavedLines(): number {
-    const { book, source } = this;
-    return book === null || source !== 'live' ? 0 : book.end - Math.max(book.first, this.#savedEnd);
+    const { trace, source } = this;
+    return trace === null || source !== 'live' ? 0 : trace.end - Math.max(trace.first, this.#savedEnd);
   }
 
   get matches(): readonly number[] {
-    return this.book === null ? [] : this.#matches.of(this.book, this.filter);
+    return this.trace === null ? [] : this.#matches.indexesOf(this.trace, this.filter);
   }
 
-  set(change: Partial<Pick<Debugger, 'filter' | 'chosenNode' | 'task' | 'speed'>>): void {
+  set(change: Partial<Pick<Debugger, 'filter' | 'selectedNode' | 'task' | 'speed'>>): void {
     Object.assign(this, change);
-    if (change.chosenNode !== undefined) this.#lineNode = null;
-    this.#changed();
+    if (change.selectedNode !== undefined) this.#lineNode = null;
+    this.#onChange();
   }
 
-  /** Also stops following and playing, so that the selected line does not move away. */
-  goTo(place: number): void {
-    if (this.book === null) return;
+  /** Selects a line, and stops following and playback so that the selection stays in view. */
+  goTo(lineIndex: number): void {
+    if (this.trace === null) return;
     this.#lineNode = null;
-    this.follows = false;
+    this.isFollowing = false;
     this.isPlaying = false;
     this.#step = null;
-    this.place = Math.min(Math.max(place, this.book.first), Math.max(this.book.first, this.book.end - 1));
-    this.#changed();
+    this.lineIndex = Math.min(Math.max(lineIndex, this.trace.first), Math.max(this.trace.first, this.trace.end - 1));
+    this.#onChange();
   }
 
-  /** Also selects the node of the line, so that its state machines are shown. */
-  goToLine(place: number): void {
-    this.goTo(place);
-    const node = this.book?.line(this.place)?.node ?? null;
-    this.#lineNode = node !== null && this.book?.nodes.includes(node) ? node : null;
+  /** Selects a line and its node, so that the node's state machines are shown. */
+  goToLine(lineIndex: number): void {
+    this.goTo(lineIndex);
+    const node = this.trace?.line(this.lineIndex)?.node ?? null;
+    this.#lineNode = node !== null && this.trace?.nodes.includes(node) ? node : null;
   }
 
   follow(): void {
-    if (this.book === null) return;
+    if (this.trace === null) return;
     this.#lineNode = null;
-    this.follows = true;
+    this.isFollowing = true;
     this.isPlaying = false;
     this.#step = null;
-    this.place = Math.max(this.book.first, this.book.end - 1);
-    this.#changed();
+    this.lineIndex = Math.max(this.trace.first, this.trace.end - 1);
+    this.#onChange();
   }
 
   pause(): void {
-    this.follows = false;
+    this.isFollowing = false;
     this.isPlaying = false;
-    this.#changed();
+    this.#onChange();
   }
 
   get node(): string | null {
-    return this.#lineNode ?? this.chosenNode ?? (this.book === null ? null : leaderAt(this.book, this.place));
+    return this.#lineNode ?? this.selectedNode ?? (this.trace === null ? null : leaderAt(this.trace, this.lineIndex));
   }
 
-  /** The position in the list of committed entries; -1 before the first. */
-  get position(): number {
-    const { book } = this;
-    if (book === null) return -1;
+  /** The current position in the list of committed entries, or -1 before the first entry. */
+  get entryPosition(): number {
+    const { trace } = this;
+    if (trace === null) return -1;
     const entry = this.#step?.entry;
-    if (entry === undefined) return book.committedAt(this.place);
-    // On its line, a node moves before the entries are committed.
-    if (entry === null) return book.committedAt(this.place - 1);
-    return book.committed.findLastIndex(({ index }) => index === entry);
+    if (entry === undefined) return trace.committedAt(this.lineIndex);
+    // Within one line, the node's transitions come before the commit of the entries.
+    if (entry === null) return trace.committedAt(this.lineIndex - 1);
+    return trace.committed.findLastIndex(({ index }) => index === entry);
   }
 
-  /** Where Play and the slider stop. */
+  /** The steps at which playback and the slider stop. */
   get steps(): readonly MachineStep[] {
     return this.#steps?.all ?? [];
   }
 
-  /** The position in the list of steps; -1 before the first. */
-  get stepAt(): number {
+  /** The current position in the list of steps, or -1 before the first step. */
+  get stepIndex(): number {
     const nth = this.#step?.nth ?? Number.POSITIVE_INFINITY;
     return this.steps.findLastIndex(
-      (step) => step.place < this.place || (step.place === this.place && step.nth <= nth),
+      (step) => step.lineIndex < this.lineIndex || (step.lineIndex === this.lineIndex && step.nth <= nth),
     );
   }
 
-  /** The change of role that is selected. Null if something else is. */
+  /** The selected role transition, or null if the selection is not a role transition. */
   get roleStep(): MachineStep['role'] {
     return this.#step?.role ?? null;
   }
@@ -314,43 +321,43 @@ export class Debugger {
   goToStep(at: number): void {
     const step = this.steps[at];
     if (step === undefined) return;
-    this.follows = false;
+    this.isFollowing = false;
     this.isPlaying = false;
-    this.#stand(step);
-    this.#changed();
+    this.#selectStep(step);
+    this.#onChange();
   }
 
-  #stand(step: MachineStep): void {
-    this.place = step.place;
+  #selectStep(step: MachineStep): void {
+    this.lineIndex = step.lineIndex;
     this.#step = step;
     this.#lineNode = step.node;
   }
 
   play(): void {
-    if (this.book === null) return;
-    this.follows = false;
+    if (this.trace === null) return;
+    this.isFollowing = false;
     const { steps } = this;
     const [first] = steps;
-    if (first !== undefined && this.stepAt >= steps.length - 1) this.#stand(first);
+    if (first !== undefined && this.stepIndex >= steps.length - 1) this.#selectStep(first);
     this.isPlaying = true;
-    this.#changed();
+    this.#onChange();
   }
 
-  /** Moves to the next step. Called as often as the speed says. */
+  /** Advances playback by one step. Called `speed` times per second. */
   tick(): void {
-    if (!this.isPlaying || this.book === null) return;
-    const next = this.steps[this.stepAt + 1];
+    if (!this.isPlaying || this.trace === null) return;
+    const next = this.steps[this.stepIndex + 1];
     if (next === undefined) this.isPlaying = false;
-    else this.#stand(next);
-    this.#changed();
+    else this.#selectStep(next);
+    this.#onChange();
   }
 
-  get folded(): FoldedAt | null {
-    return this.#folds?.at(this.position) ?? null;
+  get folded(): StateAtEntry | null {
+    return this.#folds?.at(this.entryPosition) ?? null;
   }
 }
 
-const named = (files: readonly TraceFile[]): string => files.map(({ name }) => isolated(name)).join(', ');
+const formatFileNames = (files: readonly TraceFile[]): string => files.map(({ name }) => isolateBidi(name)).join(', ');
 
 const EMPTY_HEADER: TraceHeader = {
   format: 'xcron-trace',
@@ -362,38 +369,38 @@ const EMPTY_HEADER: TraceHeader = {
 };
 
 /**
- * If several nodes believe to be the leader, the one with the highest term counts. If there is none, the first node is
- * used, or the first one that is there. What a node did before it went away says nothing about now.
+ * Returns the leader at a line; if several nodes claim leadership, the highest term wins. Nodes that are down are
+ * ignored, because their last known role is stale. Falls back to the first node that is up, then to the first node.
  */
-function leaderAt(book: TraceBook, place: number): string | null {
-  const there = book.nodes.filter((node) => !outagesOf(book, node).some((outage) => isAwayAt(outage, place)));
-  const steps = there.map((node) => book.stepAt(node, place)).filter((step) => step !== null);
+function leaderAt(trace: TraceIndex, lineIndex: number): string | null {
+  const upNodes = trace.nodes.filter((node) => !downtimesOf(trace, node).some((outage) => isDownAt(outage, lineIndex)));
+  const steps = upNodes.map((node) => trace.stepAt(node, lineIndex)).filter((step) => step !== null);
   const [leader] = steps.filter(({ role }) => role === 'leader').sort((one, other) => other.term - one.term);
-  return leader?.node ?? there[0] ?? book.nodes[0] ?? null;
+  return leader?.node ?? upNodes[0] ?? trace.nodes[0] ?? null;
 }
 
-/** The positions of all lines that match a filter. Each line is checked only once, because a trace only grows. */
+/** Caches the indexes of the lines that match a filter. A trace is append-only, so each line is checked once. */
 class FilteredLines {
-  #filter: Filter = ALL;
-  #book: TraceBook | null = null;
+  #filter: TraceFilter = EMPTY_TRACE_FILTER;
+  #trace: TraceIndex | null = null;
   #next = 0;
-  #places: number[] = [];
+  #lineIndexes: number[] = [];
 
-  of(book: TraceBook, filter: Filter): readonly number[] {
-    if (book !== this.#book || filter !== this.#filter) {
-      this.#book = book;
+  indexesOf(trace: TraceIndex, filter: TraceFilter): readonly number[] {
+    if (trace !== this.#trace || filter !== this.#filter) {
+      this.#trace = trace;
       this.#filter = filter;
-      this.#next = book.first;
-      this.#places = [];
+      this.#next = trace.first;
+      this.#lineIndexes = [];
     }
-    for (let place = Math.max(this.#next, book.first); place < book.end; place += 1) {
-      const line = book.line(place);
-      if (line !== undefined && passes(line, filter)) this.#places.push(place);
+    for (let lineIndex = Math.max(this.#next, trace.first); lineIndex < trace.end; lineIndex += 1) {
+      const line = trace.line(lineIndex);
+      if (line !== undefined && matchesTraceFilter(line, filter)) this.#lineIndexes.push(lineIndex);
     }
-    this.#next = book.end;
-    const kept = this.#places.findIndex((place) => place >= book.first);
-    if (kept > 0) this.#places = this.#places.slice(kept);
-    else if (kept < 0) this.#places = [];
-    return this.#places;
+    this.#next = trace.end;
+    const kept = this.#lineIndexes.findIndex((lineIndex) => lineIndex >= trace.first);
+    if (kept > 0) this.#lineIndexes = this.#lineIndexes.slice(kept);
+    else if (kept < 0) this.#lineIndexes = [];
+    return this.#lineIndexes;
   }
 }

@@ -1,31 +1,31 @@
 import type { ComponentChildren } from 'preact';
-import type { MessageSeen, StepLine } from '../../trace/format.ts';
-import { agrees, replayRole } from '../../trace/role-replay.ts';
-import type { TraceBook } from '../../trace/trace-book.ts';
+import type { StepLine, TracedMessage } from '../../trace/format.ts';
+import { replayMatchesTrace, replayRoleMachine } from '../../trace/role-replay.ts';
+import type { TraceIndex } from '../../trace/trace-book.ts';
 import type { Debugger } from './debugger.ts';
-import { differences } from './differences.ts';
-import { clockOf } from './instants.ts';
+import { diffFields } from './differences.ts';
+import { formatTraceTime } from './instants.ts';
 
-/** The selected line: what the role machine did, what changed, and which messages were received and sent. */
-export function Detail({ debug, book }: { readonly debug: Debugger; readonly book: TraceBook }) {
-  const line = book.line(debug.place);
+/** Shows the selected line: the role machine's transitions, the state changes, and the messages received and sent. */
+export function LineDetail({ debug, trace }: { readonly debug: Debugger; readonly trace: TraceIndex }) {
+  const line = trace.line(debug.lineIndex);
   if (line === undefined) return null;
   return (
     <section class="card detail" aria-label="The line">
       <div class="trace-head">
         <h2>{line.node ?? 'Simulator'}</h2>
-        <span class="quiet small number">{clockOf(book, line.atMs)}</span>
+        <span class="quiet small number">{formatTraceTime(trace, line.atMs)}</span>
       </div>
       {line.what === 'step' ? (
-        <Step line={line} before={stepBefore(book, line, debug.place)} />
+        <Step line={line} before={stepBefore(trace, line, debug.lineIndex)} />
       ) : (
         <dl class="debug-facts">
           {Object.entries(line)
             .filter(([name]) => !['what', 'line', 'atMs', 'node'].includes(name))
             .map(([name, value]) => (
-              <Fact key={name} name={name}>
+              <DetailField key={name} name={name}>
                 {typeof value === 'object' ? JSON.stringify(value) : String(value)}
-              </Fact>
+              </DetailField>
             ))}
         </dl>
       )}
@@ -33,24 +33,24 @@ export function Detail({ debug, book }: { readonly debug: Debugger; readonly boo
   );
 }
 
-const stepBefore = (book: TraceBook, { node }: StepLine, place: number): StepLine | null =>
-  book.stepAt(node, place - 1);
+const stepBefore = (trace: TraceIndex, { node }: StepLine, lineIndex: number): StepLine | null =>
+  trace.stepAt(node, lineIndex - 1);
 
 function Step({ line, before }: { readonly line: StepLine; readonly before: StepLine | null }) {
-  const moves = replayRole(line).filter(({ event }) => event.type !== 'PROPOSED' && event.type !== 'READ_ASKED');
-  const changes = before === null ? [] : differences(stateOf(before), stateOf(line));
+  const moves = replayRoleMachine(line).filter(({ event }) => event.type !== 'PROPOSED' && event.type !== 'READ_ASKED');
+  const changes = before === null ? [] : diffFields(stateOf(before), stateOf(line));
   return (
     <>
       {moves.length === 0 ? null : (
-        <Part title="Role machine">
+        <DetailSection title="Role machine">
           <ol class="moves">
             {moves.map(({ event, from, to, actions, refused }, at) => {
-              const { type, ...about } = event;
+              const { type, ...payload } = event;
               return (
                 // An event may occur twice in a step, so the position is part of the key. The order never changes.
                 <li key={at} class={refused === null ? undefined : 'move-no'}>
                   <code>{type}</code>
-                  {Object.keys(about).length === 0 ? '' : <span class="quiet"> {JSON.stringify(about)}</span>}
+                  {Object.keys(payload).length === 0 ? '' : <span class="quiet"> {JSON.stringify(payload)}</span>}
                   <div>{from.role === to.role ? `stays ${to.role}` : `${from.role} → ${to.role}`}</div>
                   {actions.length === 0 ? null : <div class="quiet">then {actions.join(', ')}</div>}
                   {refused === null ? null : <div class="move-why">{refused}</div>}
@@ -58,34 +58,34 @@ function Step({ line, before }: { readonly line: StepLine; readonly before: Step
               );
             })}
           </ol>
-          {agrees(line) ? null : (
+          {replayMatchesTrace(line) ? null : (
             <p class="move-why">
               With the same events, the machine in this page ends in another state. The trace was written by another
               version of xcron.
             </p>
           )}
-        </Part>
+        </DetailSection>
       )}
-      <Part title={before === null ? 'State' : 'Changes'}>
+      <DetailSection title={before === null ? 'State' : 'Changes'}>
         {before !== null && changes.length === 0 ? <p class="quiet">No change in the state of the node.</p> : null}
         <dl class="debug-facts">
           {before === null
             ? Object.entries(stateOf(line)).map(([name, value]) => (
-                <Fact key={name} name={name}>
-                  {shown(value)}
-                </Fact>
+                <DetailField key={name} name={name}>
+                  {formatValue(value)}
+                </DetailField>
               ))
             : changes.map(({ name, from, to }) => (
-                <Fact key={name} name={name}>
-                  <del>{shown(from)}</del> <ins>{shown(to)}</ins>
-                </Fact>
+                <DetailField key={name} name={name}>
+                  <del>{formatValue(from)}</del> <ins>{formatValue(to)}</ins>
+                </DetailField>
               ))}
         </dl>
-      </Part>
+      </DetailSection>
       <Messages title="Received" arrow="from" messages={line.got} />
       <Messages title="Sent" arrow="to" messages={line.sent} />
       {line.refused === undefined ? null : (
-        <Part title="Refused entries">
+        <DetailSection title="Refused entries">
           <ul class="plain">
             {line.refused.map(({ index, pair, failed }) => (
               <li key={`${index}/${pair}`} class="move-why">
@@ -93,7 +93,7 @@ function Step({ line, before }: { readonly line: StepLine; readonly before: Step
               </li>
             ))}
           </ul>
-        </Part>
+        </DetailSection>
       )}
       {line.also === undefined ? null : (
         <details class="part">
@@ -122,33 +122,33 @@ function stateOf({
   return flat;
 }
 
-const shown = (value: unknown): string => (value === null || value === undefined ? 'none' : String(value));
+const formatValue = (value: unknown): string => (value === null || value === undefined ? 'none' : String(value));
 
 function Messages(props: { readonly title: string; readonly arrow: string; readonly messages: StepLine['got'] }) {
   const { title, arrow, messages } = props;
   if (messages === undefined) return null;
   return (
-    <Part title={title}>
+    <DetailSection title={title}>
       <ul class="plain">
         {messages.map((message) => (
           <li key={keyOf(message)}>
             <code>{message.kind}</code> {arrow} <strong>{message.peer}</strong>, term {message.term}
-            <span class="quiet"> {saysInWords(message.says)}</span>
+            <span class="quiet"> {formatMessageFields(message.says)}</span>
           </li>
         ))}
       </ul>
-    </Part>
+    </DetailSection>
   );
 }
 
-const keyOf = (message: MessageSeen): string => JSON.stringify(message);
+const keyOf = (message: TracedMessage): string => JSON.stringify(message);
 
-const saysInWords = (says: MessageSeen['says']): string =>
+const formatMessageFields = (says: TracedMessage['says']): string =>
   Object.entries(says)
     .map(([name, value]) => `${name} ${String(value)}`)
     .join(', ');
 
-export function Part({ title, children }: { readonly title: string; readonly children: ComponentChildren }) {
+export function DetailSection({ title, children }: { readonly title: string; readonly children: ComponentChildren }) {
   return (
     <div class="part">
       <h3>{title}</h3>
@@ -157,7 +157,7 @@ export function Part({ title, children }: { readonly title: string; readonly chi
   );
 }
 
-export function Fact({ name, children }: { readonly name: string; readonly children: ComponentChildren }) {
+export function DetailField({ name, children }: { readonly name: string; readonly children: ComponentChildren }) {
   return (
     <div>
       <dt>{name}</dt>

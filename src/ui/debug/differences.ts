@@ -1,5 +1,5 @@
 /** One field that differs between two flat records. */
-export interface Difference {
+export interface FieldDifference {
   readonly name: string;
   readonly from: unknown;
   readonly to: unknown;
@@ -7,7 +7,7 @@ export interface Difference {
 
 type Fields = Readonly<Record<string, unknown>>;
 
-export function differences(before: Fields, after: Fields): readonly Difference[] {
+export function diffFields(before: Fields, after: Fields): readonly FieldDifference[] {
   const names = [...new Set([...Object.keys(before), ...Object.keys(after)])];
   return names
     .map((name) => ({ name, from: before[name], to: after[name] }))

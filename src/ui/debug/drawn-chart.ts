@@ -1,52 +1,52 @@
 /**
- * A state machine with the coordinates of its drawing. It is generated from the machine itself when the pages are built
+ * The layout of a statechart diagram. It is generated from the state machine when the dashboard is built
  * (ops/statecharts).
  */
-export interface DrawnChart {
+export interface ChartLayout {
   readonly name: string;
   readonly width: number;
   readonly height: number;
-  readonly states: readonly DrawnState[];
-  readonly arrows: readonly DrawnArrow[];
-  /** The start of the arrow to the initial state. */
+  readonly states: readonly StateLayout[];
+  readonly arrows: readonly ArrowLayout[];
+  /** The start point of the arrow to the initial state. */
   readonly start: { readonly x: number; readonly y: number };
 }
 
-interface DrawnBox {
+interface LayoutBox {
   readonly x: number;
   readonly y: number;
   readonly width: number;
   readonly height: number;
 }
 
-export interface DrawnState extends DrawnBox {
-  /** Empty for the box that stands for "any state". */
+export interface StateLayout extends LayoutBox {
+  /** The state ID, or an empty string for the "any state" box. */
   readonly id: string;
   readonly title: string;
   readonly description: string;
   readonly isFinal: boolean;
   /** Entry and exit actions, and events that do not leave the state. */
-  readonly lines: readonly DrawnLine[];
+  readonly lines: readonly LabelLayout[];
 }
 
-export interface DrawnLine {
+export interface LabelLayout {
   readonly text: string;
   readonly x: number;
   readonly y: number;
-  /** Null for entry and exit actions. */
+  /** The event name, or null for an entry or exit action. */
   readonly event: string | null;
 }
 
-export interface DrawnArrow {
-  /** Empty for an arrow from any state. Null for the arrow to the initial state. */
+export interface ArrowLayout {
+  /** The source state: an empty string for "any state", null for the arrow to the initial state. */
   readonly from: string | null;
   readonly to: string;
   /** The `d` attribute of an SVG path. */
   readonly path: string;
-  readonly lines: readonly DrawnLine[];
+  readonly lines: readonly LabelLayout[];
 }
 
-/** The place of a state in the drawing: its box, or the start of the machine if there is no such state. */
-export function placeOf({ states, start }: DrawnChart, state: string | null): DrawnBox {
+/** Returns a state's bounding box in the diagram, or the machine's start point if the state does not exist. */
+export function stateBoundsOf({ states, start }: ChartLayout, state: string | null): LayoutBox {
   return states.find(({ id }) => id === state && id !== '') ?? { ...start, width: 0, height: 0 };
 }

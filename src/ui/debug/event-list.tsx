@@ -1,20 +1,23 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { TraceLine } from '../../trace/format.ts';
-import type { TraceBook } from '../../trace/trace-book.ts';
-import { ALL, type Filter, inWords } from '../../trace/what-happened.ts';
+import type { TraceIndex } from '../../trace/trace-book.ts';
+import { describeTraceLine, EMPTY_TRACE_FILTER, type TraceFilter } from '../../trace/what-happened.ts';
 import { Button } from '../parts/button.tsx';
-import { Field } from '../parts/field.tsx';
-import { counted } from '../parts/numbers.ts';
+import { FormField } from '../parts/field.tsx';
+import { pluralize } from '../parts/numbers.ts';
 import type { Debugger } from './debugger.ts';
-import { clockOf } from './instants.ts';
+import { formatTraceTime } from './instants.ts';
 
-/** The lines of the trace. Only the visible rows are in the page, because a trace can have a million lines. */
+/**
+ * The fixed row height of the virtualized trace list. Only visible rows are rendered, because a trace can have a
+ * million lines.
+ */
 
 const ROW_PX = 26;
-const ROWS_AROUND = 6;
+const OVERSCAN_ROWS = 6;
 /**
- * Browsers cannot scroll further than this many rows. If there are more, only the last ones are shown; a filter makes
- * the others reachable.
+ * Browsers cannot scroll past this many rows. A longer list shows only its last rows; the user reaches earlier ones
+ * with a filter.
  */
 const ROWS_MAX = 600_000;
 
@@ -41,7 +44,7 @@ const KINDS: readonly (readonly [value: string, title: string])[] = [
   ['snapshot-received', 'snapshot-received'],
 ];
 
-export function EventList({ debug, book }: { readonly debug: Debugger; readonly book: TraceBook }) {
+export function EventList({ debug, trace }: { readonly debug: Debugger; readonly trace: TraceIndex }) {
   const matches = debug.matches;
   const shown = matches.slice(-ROWS_MAX);
   return (
@@ -49,29 +52,29 @@ export function EventList({ debug, book }: { readonly debug: Debugger; readonly 
       <div class="trace-head">
         <h2>Trace</h2>
         <span class="quiet small">
-          {matches.length === book.end - book.first
-            ? counted(matches.length, 'line', 'lines')
-            : `${count(matches.length)} of ${counted(book.end - book.first, 'line', 'lines')}`}
-          {matches.length > shown.length ? `, only the last ${count(ROWS_MAX)} are listed` : ''}
+          {matches.length === trace.end - trace.first
+            ? pluralize(matches.length, 'line', 'lines')
+            : `${formatCount(matches.length)} of ${pluralize(trace.end - trace.first, 'line', 'lines')}`}
+          {matches.length > shown.length ? `, only the last ${formatCount(ROWS_MAX)} are listed` : ''}
         </span>
       </div>
-      <Filters debug={debug} book={book} />
-      <Rows debug={debug} book={book} places={shown} />
+      <Filters debug={debug} trace={trace} />
+      <Rows debug={debug} trace={trace} lineIndexes={shown} />
     </section>
   );
 }
 
-const count = (number: number): string => number.toLocaleString('en');
+const formatCount = (number: number): string => number.toLocaleString('en');
 
-function Filters({ debug, book }: { readonly debug: Debugger; readonly book: TraceBook }) {
+function Filters({ debug, trace }: { readonly debug: Debugger; readonly trace: TraceIndex }) {
   const { filter } = debug;
-  const change = (part: Partial<Filter>): void => {
+  const change = (part: Partial<TraceFilter>): void => {
     const next = { ...filter, ...part };
-    debug.set({ filter: JSON.stringify(next) === JSON.stringify(ALL) ? ALL : next });
+    debug.set({ filter: JSON.stringify(next) === JSON.stringify(EMPTY_TRACE_FILTER) ? EMPTY_TRACE_FILTER : next });
   };
   return (
     <form class="trace-filters" aria-label="Filter" onSubmit={(event) => event.preventDefault()}>
-      <Field label="Node">
+      <FormField label="Node">
         {(control) => (
           <select
             {...control}
@@ -79,13 +82,13 @@ function Filters({ debug, book }: { readonly debug: Debugger; readonly book: Tra
             onChange={(event) => change({ node: event.currentTarget.value || null })}
           >
             <option value="">all</option>
-            {book.nodes.map((node) => (
+            {trace.nodes.map((node) => (
               <option key={node}>{node}</option>
             ))}
           </select>
         )}
-      </Field>
-      <Field label="Kind">
+      </FormField>
+      <FormField label="Kind">
         {(control) => (
           <select
             {...control}
@@ -100,8 +103,8 @@ function Filters({ debug, book }: { readonly debug: Debugger; readonly book: Tra
             ))}
           </select>
         )}
-      </Field>
-      <Field label="Term">
+      </FormField>
+      <FormField label="Term">
         {(control) => (
           <input
             {...control}
@@ -112,8 +115,8 @@ function Filters({ debug, book }: { readonly debug: Debugger; readonly book: Tra
             }
           />
         )}
-      </Field>
-      <Field label="Task">
+      </FormField>
+      <FormField label="Task">
         {(control) => (
           <input
             {...control}
@@ -122,9 +125,9 @@ function Filters({ debug, book }: { readonly debug: Debugger; readonly book: Tra
             onInput={(event) => change({ task: event.currentTarget.value.trim() })}
           />
         )}
-      </Field>
-      {filter === ALL ? null : (
-        <Button kind="plain" onClick={() => debug.set({ filter: ALL })}>
+      </FormField>
+      {filter === EMPTY_TRACE_FILTER ? null : (
+        <Button kind="plain" onClick={() => debug.set({ filter: EMPTY_TRACE_FILTER })}>
           Show all
         </Button>
       )}
@@ -134,15 +137,15 @@ function Filters({ debug, book }: { readonly debug: Debugger; readonly book: Tra
 
 interface RowsProps {
   readonly debug: Debugger;
-  readonly book: TraceBook;
-  readonly places: readonly number[];
+  readonly trace: TraceIndex;
+  readonly lineIndexes: readonly number[];
 }
 
-function Rows({ debug, book, places }: RowsProps) {
+function Rows({ debug, trace, lineIndexes }: RowsProps) {
   const box = useRef<HTMLDivElement>(null);
   const [top, setTop] = useState(0);
   const [height, setHeight] = useState(400);
-  const chosen = positionOf(places, debug.place);
+  const selectedRow = findRow(lineIndexes, debug.lineIndex);
   useEffect(() => {
     const element = box.current;
     if (element === null) return;
@@ -150,33 +153,33 @@ function Rows({ debug, book, places }: RowsProps) {
     observer.observe(element);
     return () => observer.disconnect();
   }, []);
-  // Keeps the selected line visible, no matter how it was selected.
+  // Keeps the selected line in view, regardless of how it was selected.
   useEffect(() => {
     const element = box.current;
-    if (element === null || chosen < 0) return;
-    const at = chosen * ROW_PX;
-    if (debug.follows) element.scrollTop = places.length * ROW_PX;
+    if (element === null || selectedRow < 0) return;
+    const at = selectedRow * ROW_PX;
+    if (debug.isFollowing) element.scrollTop = lineIndexes.length * ROW_PX;
     else if (at < element.scrollTop || at + ROW_PX > element.scrollTop + element.clientHeight)
       element.scrollTop = Math.max(0, at - element.clientHeight / 2);
-  }, [debug.place, debug.follows, places.length, chosen]);
-  // After a filter was set, there may be fewer rows than were scrolled before.
-  const above = Math.min(Math.floor(top / ROW_PX), places.length - Math.floor(height / ROW_PX));
-  const first = Math.max(0, above - ROWS_AROUND);
-  const last = Math.min(places.length, Math.max(0, above) + Math.ceil(height / ROW_PX) + 1 + ROWS_AROUND);
-  const goBy = (rows: number): void => {
-    const to = places[Math.min(places.length - 1, Math.max(0, chosen + rows))];
+  }, [debug.lineIndex, debug.isFollowing, lineIndexes.length, selectedRow]);
+  // A new filter may shorten the list to less than the current scroll offset.
+  const above = Math.min(Math.floor(top / ROW_PX), lineIndexes.length - Math.floor(height / ROW_PX));
+  const first = Math.max(0, above - OVERSCAN_ROWS);
+  const last = Math.min(lineIndexes.length, Math.max(0, above) + Math.ceil(height / ROW_PX) + 1 + OVERSCAN_ROWS);
+  const moveSelection = (rows: number): void => {
+    const to = lineIndexes[Math.min(lineIndexes.length - 1, Math.max(0, selectedRow + rows))];
     if (to !== undefined) debug.goToLine(to);
   };
-  const active = places[chosen];
-  // A new row is only drawn after the list has scrolled to it.
-  const isDrawn = chosen >= first && chosen < last;
+  const active = lineIndexes[selectedRow];
+  // A newly selected row is rendered only after the list has scrolled to it.
+  const isRendered = selectedRow >= first && selectedRow < last;
   return (
     <div
       class="rows"
       ref={box}
       role="listbox"
       aria-label="Lines of the trace"
-      aria-activedescendant={isDrawn && active === debug.place ? `line-${active}` : undefined}
+      aria-activedescendant={isRendered && active === debug.lineIndex ? `line-${active}` : undefined}
       tabIndex={0}
       onClick={(event) => {
         const row = event.target instanceof Element ? event.target.closest<HTMLElement>('[data-place]') : null;
@@ -184,25 +187,25 @@ function Rows({ debug, book, places }: RowsProps) {
       }}
       onScroll={(event) => setTop(event.currentTarget.scrollTop)}
       onKeyDown={(event) => {
-        const by = KEYS[event.key];
+        const by = ROWS_BY_KEY[event.key];
         if (by === undefined) return;
         event.preventDefault();
-        goBy(by);
+        moveSelection(by);
       }}
     >
       <div style={{ height: `${first * ROW_PX}px` }} />
-      {places.slice(first, last).map((place) => {
-        const line = book.line(place);
+      {lineIndexes.slice(first, last).map((lineIndex) => {
+        const line = trace.line(lineIndex);
         return line === undefined ? null : (
-          <Row key={place} {...{ book, line, place }} chosen={place === debug.place} />
+          <Row key={lineIndex} {...{ trace, line, lineIndex }} chosen={lineIndex === debug.lineIndex} />
         );
       })}
-      <div style={{ height: `${(places.length - last) * ROW_PX}px` }} />
+      <div style={{ height: `${(lineIndexes.length - last) * ROW_PX}px` }} />
     </div>
   );
 }
 
-const KEYS: Readonly<Record<string, number>> = {
+const ROWS_BY_KEY: Readonly<Record<string, number>> = {
   ArrowDown: 1,
   ArrowUp: -1,
   PageDown: 15,
@@ -212,34 +215,34 @@ const KEYS: Readonly<Record<string, number>> = {
 };
 
 interface RowProps {
-  readonly book: TraceBook;
+  readonly trace: TraceIndex;
   readonly line: TraceLine;
-  readonly place: number;
+  readonly lineIndex: number;
   readonly chosen: boolean;
 }
 
-function Row({ book, line, place, chosen }: RowProps) {
+function Row({ trace, line, lineIndex, chosen }: RowProps) {
   const isStep = line.what === 'step';
   return (
     <div
-      id={`line-${place}`}
+      id={`line-${lineIndex}`}
       class={`row row-${line.what}`}
       role="option"
       aria-selected={chosen}
       tabIndex={-1}
-      data-place={place}
+      data-place={lineIndex}
     >
-      <span class="row-time">{clockOf(book, line.atMs)}</span>
+      <span class="row-time">{formatTraceTime(trace, line.atMs)}</span>
       <span class="row-node">{line.node ?? 'world'}</span>
       <span class={`row-role${isStep ? ` role-${line.role}` : ''}`}>
-        {isStep ? `${SHORT[line.role]} ${line.term}` : ''}
+        {isStep ? `${ROLE_ABBREVIATIONS[line.role]} ${line.term}` : ''}
       </span>
-      <span class="row-words">{inWords(line)}</span>
+      <span class="row-words">{describeTraceLine(line)}</span>
     </div>
   );
 }
 
-const SHORT: Readonly<Record<string, string>> = {
+const ROLE_ABBREVIATIONS: Readonly<Record<string, string>> = {
   recovering: 'recov',
   learner: 'learn',
   follower: 'follow',
@@ -249,13 +252,13 @@ const SHORT: Readonly<Record<string, string>> = {
   removed: 'removed',
 };
 
-/** The row of this line, or of the last visible line before it. */
-function positionOf(places: readonly number[], place: number): number {
+/** Returns the row of a line, or the row of the closest earlier line that passes the filter. */
+function findRow(lineIndexes: readonly number[], lineIndex: number): number {
   let low = 0;
-  let high = places.length;
+  let high = lineIndexes.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if ((places[middle] ?? 0) <= place) low = middle + 1;
+    if ((lineIndexes[middle] ?? 0) <= lineIndex) low = middle + 1;
     else high = middle;
   }
   return low - 1;

@@ -1,12 +1,16 @@
-import type { TraceBook } from '../../trace/trace-book.ts';
-import { exactInstant } from '../parts/relative-time.ts';
+import type { TraceIndex } from '../../trace/trace-book.ts';
+import { formatDateTime } from '../parts/relative-time.ts';
 
-/** A simulated trace starts at zero. A trace of a real cluster shows the time of day, in the zone that the user has chosen. */
-export function clockOf({ header }: TraceBook, atMs: number): string {
+/**
+ * Formats the time of a trace line: seconds since the start for a simulation, or the time of day in the selected zone
+ * for a real cluster.
+ */
+export function formatTraceTime({ header }: TraceIndex, atMs: number): string {
   if (header.source === 'sim') return `${(atMs / 1_000).toFixed(3)} s`;
-  return Number.isNaN(new Date(atMs).getTime()) ? '' : exactly(atMs).slice(11);
+  return Number.isNaN(new Date(atMs).getTime()) ? '' : formatWithMillis(atMs).slice(11);
 }
 
-export const instant = (atMs: number | null): string => (atMs === null ? '–' : exactly(atMs));
+export const formatOptionalTimestamp = (atMs: number | null): string => (atMs === null ? '–' : formatWithMillis(atMs));
 
-const exactly = (atMs: number): string => `${exactInstant(atMs)}.${new Date(atMs).toISOString().slice(20, 23)}`;
+const formatWithMillis = (atMs: number): string =>
+  `${formatDateTime(atMs)}.${new Date(atMs).toISOString().slice(20, 23)}`;

@@ -1,82 +1,84 @@
 import type { NoteLine, StepLine, TraceLine } from '../../trace/format.ts';
-import { isAwayAt, type Outage, outagesOf } from '../../trace/outages.ts';
-import type { TraceBook } from '../../trace/trace-book.ts';
+import { downtimesOf, isDownAt, type NodeDowntime } from '../../trace/outages.ts';
+import type { TraceIndex } from '../../trace/trace-book.ts';
 import type { Debugger } from './debugger.ts';
-import { clockOf } from './instants.ts';
-import { timeByKey } from './timeline-keys.ts';
+import { formatTraceTime } from './instants.ts';
+import { timeAfterKeyPress } from './timeline-keys.ts';
 
-/** One timeline for each node: its current state, and its roles during the visible period. */
+/** One timeline (swimlane) per node, with the node's current state and its roles during the visible period. */
+
+/** The time span that the node timelines show for a live trace. */
 
 const LIVE_WINDOW_MS = 60_000;
-const NOTES_SHOWN = 60;
+const MARKERS_MAX = 60;
 
-export function Lanes({ debug, book }: { readonly debug: Debugger; readonly book: TraceBook }) {
-  const nowMs = book.line(debug.place)?.atMs ?? book.lastMs;
-  const [fromMs, toMs] = windowOf(debug, book, nowMs);
+export function NodeLanes({ debug, trace }: { readonly debug: Debugger; readonly trace: TraceIndex }) {
+  const nowMs = trace.line(debug.lineIndex)?.atMs ?? trace.lastMs;
+  const [fromMs, toMs] = windowOf(debug, trace, nowMs);
   return (
     <section class="card lanes" aria-label="Nodes">
-      {book.nodes.length === 0 ? <p class="quiet lanes-none">Waiting for data …</p> : null}
-      {book.nodes.map((node) => (
-        <Lane key={node} {...{ debug, book, node, fromMs, toMs, nowMs }} />
+      {trace.nodes.length === 0 ? <p class="quiet lanes-none">Waiting for data …</p> : null}
+      {trace.nodes.map((node) => (
+        <Lane key={node} {...{ debug, trace, node, fromMs, toMs, nowMs }} />
       ))}
       <div class="lane-axis small quiet" aria-hidden="true">
-        <span>{clockOf(book, fromMs)}</span>
-        <span>{clockOf(book, toMs)}</span>
+        <span>{formatTraceTime(trace, fromMs)}</span>
+        <span>{formatTraceTime(trace, toMs)}</span>
       </div>
     </section>
   );
 }
 
-/** Callbacks that were sent are not marked, because they do not belong to the lifecycle of the node. */
+/** Sent callbacks get no marker, because they are not part of the node's lifecycle. */
 const isMarked = (line: TraceLine | undefined): line is NoteLine => line?.what === 'note' && line.kind !== 'sent';
 
-function windowOf(debug: Debugger, book: TraceBook, nowMs: number): readonly [number, number] {
-  if (debug.source !== 'live' || book.header.source === 'sim')
-    return [book.firstMs, Math.max(book.lastMs, book.firstMs + 1)];
-  const toMs = debug.follows
-    ? book.lastMs
-    : Math.max(nowMs + LIVE_WINDOW_MS / 4, Math.min(book.lastMs, nowMs + LIVE_WINDOW_MS));
+function windowOf(debug: Debugger, trace: TraceIndex, nowMs: number): readonly [number, number] {
+  if (debug.source !== 'live' || trace.header.source === 'sim')
+    return [trace.firstMs, Math.max(trace.lastMs, trace.firstMs + 1)];
+  const toMs = debug.isFollowing
+    ? trace.lastMs
+    : Math.max(nowMs + LIVE_WINDOW_MS / 4, Math.min(trace.lastMs, nowMs + LIVE_WINDOW_MS));
   return [toMs - LIVE_WINDOW_MS, toMs];
 }
 
 interface LaneProps {
   readonly debug: Debugger;
-  readonly book: TraceBook;
+  readonly trace: TraceIndex;
   readonly node: string;
   readonly fromMs: number;
   readonly toMs: number;
   readonly nowMs: number;
 }
 
-function Lane({ debug, book, node, fromMs, toMs, nowMs }: LaneProps) {
-  const step = book.stepAt(node, debug.place);
-  const outages = outagesOf(book, node);
-  const gone = outages.find((outage) => isAwayAt(outage, debug.place)) ?? null;
-  const share = (atMs: number): number => (100 * (atMs - fromMs)) / (toMs - fromMs);
-  const spans = book.spansOf(node).map((span, at, all) => {
-    const left = Math.max(0, share(span.fromMs));
-    const right = Math.min(100, share(all[at + 1]?.fromMs ?? toMs));
+function Lane({ debug, trace, node, fromMs, toMs, nowMs }: LaneProps) {
+  const step = trace.stepAt(node, debug.lineIndex);
+  const downtimes = downtimesOf(trace, node);
+  const downtime = downtimes.find((period) => isDownAt(period, debug.lineIndex)) ?? null;
+  const toPercent = (atMs: number): number => (100 * (atMs - fromMs)) / (toMs - fromMs);
+  const spans = trace.spansOf(node).map((span, at, all) => {
+    const left = Math.max(0, toPercent(span.fromMs));
+    const right = Math.min(100, toPercent(all[at + 1]?.fromMs ?? toMs));
     return { ...span, left, width: right - left };
   });
-  const notes = book.notes
-    .filter((place) => {
-      const line = book.line(place);
+  const notes = trace.notes
+    .filter((lineIndex) => {
+      const line = trace.line(lineIndex);
       return isMarked(line) && line.node === node && line.atMs >= fromMs && line.atMs <= toMs;
     })
-    .slice(-NOTES_SHOWN);
+    .slice(-MARKERS_MAX);
   return (
     <div class={`lane${node === debug.node ? ' lane-chosen' : ''}`} data-node={node}>
       <button
         type="button"
         class="lane-name"
-        aria-pressed={node === debug.chosenNode}
-        onClick={() => debug.set({ chosenNode: node === debug.chosenNode ? null : node })}
+        aria-pressed={node === debug.selectedNode}
+        onClick={() => debug.set({ selectedNode: node === debug.selectedNode ? null : node })}
       >
         {node}
       </button>
       <div class="lane-state">
-        <RoleBadge role={step?.role ?? null} gone={gone} />
-        {step === null ? <span class="quiet small">no data yet</span> : <Numbers step={step} />}
+        <RoleBadge role={step?.role ?? null} downtime={downtime} />
+        {step === null ? <span class="quiet small">no data yet</span> : <RaftIndexes step={step} />}
       </div>
       <div
         class="lane-track"
@@ -85,14 +87,14 @@ function Lane({ debug, book, node, fromMs, toMs, nowMs }: LaneProps) {
         aria-label={`Timeline of ${node}`}
         aria-valuemin={0}
         aria-valuemax={100}
-        aria-valuenow={Math.round(Math.min(100, Math.max(0, share(nowMs))))}
-        aria-valuetext={said(step, gone, clockOf(book, nowMs))}
-        onClick={(event) => debug.goTo(book.placeOf(atMs(event, fromMs, toMs)))}
+        aria-valuenow={Math.round(Math.min(100, Math.max(0, toPercent(nowMs))))}
+        aria-valuetext={describeLaneState(step, downtime, formatTraceTime(trace, nowMs))}
+        onClick={(event) => debug.goTo(trace.lineIndexAt(timeAtPointer(event, fromMs, toMs)))}
         onKeyDown={(event) => {
-          const to = timeByKey(event.key, nowMs, fromMs, toMs);
+          const to = timeAfterKeyPress(event.key, nowMs, fromMs, toMs);
           if (to === null) return;
           event.preventDefault();
-          debug.goTo(book.placeOf(to));
+          debug.goTo(trace.lineIndexAt(to));
         }}
       >
         {spans
@@ -107,11 +109,11 @@ function Lane({ debug, book, node, fromMs, toMs, nowMs }: LaneProps) {
               {width > 7 ? `${role} · ${term}` : ''}
             </span>
           ))}
-        {outages
-          .map((outage) => ({
-            ...outage,
-            left: Math.max(0, share(outage.fromMs)),
-            right: Math.min(100, share(outage.toMs ?? toMs)),
+        {downtimes
+          .map((period) => ({
+            ...period,
+            left: Math.max(0, toPercent(period.fromMs)),
+            right: Math.min(100, toPercent(period.toMs ?? toMs)),
           }))
           .filter(({ left, right }) => left < 100 && right > left)
           .map(({ from, kind, left, right }) => (
@@ -124,37 +126,43 @@ function Lane({ debug, book, node, fromMs, toMs, nowMs }: LaneProps) {
               {right - left > 7 ? kind : ''}
             </span>
           ))}
-        {notes.map((place) => {
-          const line = book.line(place);
+        {notes.map((lineIndex) => {
+          const line = trace.line(lineIndex);
           if (!isMarked(line)) return null;
-          return <span key={place} class="lane-note" style={{ left: `${share(line.atMs)}%` }} title={line.kind} />;
+          return (
+            <span key={lineIndex} class="lane-note" style={{ left: `${toPercent(line.atMs)}%` }} title={line.kind} />
+          );
         })}
-        {nowMs >= fromMs ? <span class="lane-now" style={{ left: `${Math.min(100, share(nowMs))}%` }} /> : null}
+        {nowMs >= fromMs ? <span class="lane-now" style={{ left: `${Math.min(100, toPercent(nowMs))}%` }} /> : null}
       </div>
-      {step?.peers === undefined || gone !== null ? null : <Peers peers={step.peers} />}
+      {step?.peers === undefined || downtime !== null ? null : <Peers peers={step.peers} />}
     </div>
   );
 }
 
-/** The current state for screen readers. */
-function said(step: StepLine | null, gone: Outage | null, time: string): string {
-  if (gone !== null) return `${time}, ${gone.kind}`;
+/** Describes the node's current state for screen readers. */
+function describeLaneState(step: StepLine | null, downtime: NodeDowntime | null, time: string): string {
+  if (downtime !== null) return `${time}, ${downtime.kind}`;
   return step === null ? time : `${time}, ${step.role}, term ${step.term}`;
 }
 
-function atMs(event: MouseEvent & { readonly currentTarget: HTMLElement }, fromMs: number, toMs: number): number {
+function timeAtPointer(
+  event: MouseEvent & { readonly currentTarget: HTMLElement },
+  fromMs: number,
+  toMs: number,
+): number {
   const { left, width } = event.currentTarget.getBoundingClientRect();
   return fromMs + ((event.clientX - left) / width) * (toMs - fromMs);
 }
 
-function RoleBadge({ role, gone }: { readonly role: string | null; readonly gone: Outage | null }) {
-  if (gone !== null) return <span class="badge badge-bad">{gone.kind}</span>;
+function RoleBadge({ role, downtime }: { readonly role: string | null; readonly downtime: NodeDowntime | null }) {
+  if (downtime !== null) return <span class="badge badge-bad">{downtime.kind}</span>;
   if (role === null) return null;
   const kind = role === 'leader' ? 'accent' : role === 'follower' ? '' : 'warn';
   return <span class={`badge badge-${kind}`}>{role}</span>;
 }
 
-function Numbers({ step }: { readonly step: StepLine }) {
+function RaftIndexes({ step }: { readonly step: StepLine }) {
   return (
     <dl class="numbers">
       {(

@@ -1,26 +1,28 @@
 import type { TraceHeader, TraceLine } from '../../trace/format.ts';
-import type { Client } from '../api/client.ts';
+import type { ApiClient } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
 
 /**
- * Reads the traces of all members through the connected node. It asks again and again, and each time continues where
- * the last answer ended.
+ * Tails the traces of all members by polling the connected node. Each request resumes at the cursor of the previous
+ * response.
  */
-export interface TracePart {
+
+/** The trace lines from one poll. */
+export interface TraceBatch {
   readonly header: TraceHeader;
   readonly lines: readonly TraceLine[];
 }
 
-/** The words for a node that is reachable again. */
-const BACK = { 'does not answer': 'answers again', 'is not seen': 'is seen again' } as const;
+/** Maps the label of an unreachable node to the label for its recovery. */
+const RECOVERY_LABELS = { 'does not answer': 'answers again', 'is not seen': 'is seen again' } as const;
 
-export interface WatchEvents {
-  received(received: TracePart): void;
-  /** Called with null once the node answers again. */
-  trouble(problem: Problem | null): void;
+export interface TraceListener {
+  received(received: TraceBatch): void;
+  /** Called when a request fails, and with null once the node responds again. */
+  onError(problem: Problem | null): void;
 }
 
-interface Answer {
+interface TraceResponse {
   readonly header: TraceHeader;
   readonly cursor: string;
   readonly nodes: readonly {
@@ -32,116 +34,113 @@ interface Answer {
   readonly items: readonly TraceLine[];
 }
 
-/**
- * The time between two requests. A page in the background makes no requests, so the nodes stop tracing for it after a
- * short time.
- */
-const LOOK_EVERY_MS = 250;
-const LOOK_AGAIN_MS = 1_000;
+/** The time between polls. A hidden tab does not poll, so the nodes soon stop tracing for it. */
+const POLL_INTERVAL_MS = 250;
+const RETRY_DELAY_MS = 1_000;
 
-export interface Watch {
+export interface TraceSubscription {
   stop(): void;
 }
 
-export function watchTraces(client: Client, events: WatchEvents, isHidden: () => boolean): Watch {
+export function watchTraces(client: ApiClient, events: TraceListener, isHidden: () => boolean): TraceSubscription {
   let cursor: string | null = null;
   let stopped = false;
   let timer: ReturnType<typeof setTimeout> | null = null;
-  let hadTrouble = false;
-  const away = new Map<string, keyof typeof BACK>();
+  let hadError = false;
+  const unreachable = new Map<string, keyof typeof RECOVERY_LABELS>();
   let lines = 0;
-  /** The node that served the page. It asks the other members. */
-  let own: string | null = null;
+  /** The node that served the page. It collects the traces of the other members. */
+  let connectedNode: string | null = null;
   let members: readonly string[] = [];
   let lastHeader: TraceHeader | null = null;
   let lastMs = 0;
 
-  const note = (node: string, atMs: number, kind: string): TraceLine => {
+  const createNote = (node: string, atMs: number, kind: string): TraceLine => {
     lines += 1;
     return { what: 'note', line: lines, atMs, node, kind };
   };
 
   /**
-   * Adds lines about outages and gaps. They are placed before the first line of the node that they are about. They are
-   * normal lines, so that a saved trace contains them too.
+   * Inserts lines for node downtime and gaps before the first line of the affected node. They are ordinary trace lines,
+   * so a saved trace includes them.
    */
-  function told({ nodes, items }: Answer, atMs: number): readonly TraceLine[] {
-    const wasOut = own !== null && away.has(own);
-    const heads = new Map<string | undefined, TraceLine[]>();
+  function annotateGaps({ nodes, items }: TraceResponse, atMs: number): readonly TraceLine[] {
+    const wasDisconnected = connectedNode !== null && unreachable.has(connectedNode);
+    const prefixes = new Map<string | undefined, TraceLine[]>();
     const last: TraceLine[] = [];
     for (const { node_id: node, answered, skipped, restarted } of nodes) {
-      const said = away.get(node);
+      const label = unreachable.get(node);
       if (!answered) {
-        if (said === undefined) last.push(note(node, atMs, 'does not answer'));
-        away.set(node, 'does not answer');
+        if (label === undefined) last.push(createNote(node, atMs, 'does not answer'));
+        unreachable.set(node, 'does not answer');
         continue;
       }
       const firstMs = items.find((item) => item.node === node)?.atMs ?? atMs;
-      const head: TraceLine[] = [];
-      if (said !== undefined) head.push(note(node, firstMs, BACK[said]));
-      if (restarted) head.push(note(node, firstMs, 'was started again'));
-      // If a node could not be reached, the missing lines are unknown. They do not count as lines that were left out of
-      // a sample.
-      if (wasOut ? skipped > 0 || node === own : said !== undefined && skipped > 0)
-        head.push({ what: 'gap', atMs: firstMs, node, lines: skipped, why: 'unseen' });
-      else if (skipped > 0) head.push({ what: 'gap', atMs: firstMs, node, lines: skipped });
-      away.delete(node);
-      heads.set(node, head);
+      const prefix: TraceLine[] = [];
+      if (label !== undefined) prefix.push(createNote(node, firstMs, RECOVERY_LABELS[label]));
+      if (restarted) prefix.push(createNote(node, firstMs, 'was started again'));
+      // Lines that were lost while a node was unreachable are marked `unseen`, so that they do not count as dropped by
+      // sampling.
+      if (wasDisconnected ? skipped > 0 || node === connectedNode : label !== undefined && skipped > 0)
+        prefix.push({ what: 'gap', atMs: firstMs, node, lines: skipped, why: 'unseen' });
+      else if (skipped > 0) prefix.push({ what: 'gap', atMs: firstMs, node, lines: skipped });
+      unreachable.delete(node);
+      prefixes.set(node, prefix);
     }
     const lines: TraceLine[] = [];
     for (const item of items) {
-      lines.push(...(heads.get(item.node) ?? []), item);
-      heads.delete(item.node);
+      lines.push(...(prefixes.get(item.node) ?? []), item);
+      prefixes.delete(item.node);
     }
-    return [...lines, ...[...heads.values()].flat(), ...last];
+    return [...lines, ...[...prefixes.values()].flat(), ...last];
   }
 
   /**
-   * The connected node does not answer. So nothing is known since its last answer, neither about this node nor about
-   * the others, which it asks for us.
+   * Marks all members as unreachable when the connected node stops responding, because their traces are read through
+   * that node.
    */
-  function ownIsOut(): void {
-    if (own === null || lastHeader === null || away.has(own)) return;
+  function markAllUnreachable(): void {
+    if (connectedNode === null || lastHeader === null || unreachable.has(connectedNode)) return;
     const notes: TraceLine[] = [];
     for (const node of members) {
-      if (away.has(node)) continue;
-      const said = node === own ? 'does not answer' : 'is not seen';
-      away.set(node, said);
-      notes.push(note(node, lastMs, said));
+      if (unreachable.has(node)) continue;
+      const label = node === connectedNode ? 'does not answer' : 'is not seen';
+      unreachable.set(node, label);
+      notes.push(createNote(node, lastMs, label));
     }
     events.received({ header: lastHeader, lines: notes });
   }
 
-  async function look(): Promise<void> {
+  async function poll(): Promise<void> {
     timer = null;
-    if (isHidden()) return again(LOOK_AGAIN_MS);
-    const answer = await client.get<Answer>('v1/debug/trace', { after: cursor });
+    if (isHidden()) return schedulePoll(RETRY_DELAY_MS);
+    const response = await client.get<TraceResponse>('v1/debug/trace', { after: cursor });
     if (stopped) return;
-    if (!answer.ok) {
-      hadTrouble = true;
-      if (answer.problem.kind === 'unreachable') ownIsOut();
-      events.trouble(answer.problem);
-      return again(LOOK_AGAIN_MS);
+    if (!response.ok) {
+      hadError = true;
+      if (response.problem.kind === 'unreachable') markAllUnreachable();
+      events.onError(response.problem);
+      return schedulePoll(RETRY_DELAY_MS);
     }
-    if (hadTrouble) events.trouble(null);
-    hadTrouble = false;
-    const { header, items } = answer.value;
-    cursor = answer.value.cursor;
+    if (hadError) events.onError(null);
+    hadError = false;
+    const { header, items } = response.value;
+    cursor = response.value.cursor;
     const atMs = items.at(-1)?.atMs ?? Date.now();
-    events.received({ header, lines: told(answer.value, atMs) });
-    // The connected node comes first in its own answer.
-    members = answer.value.nodes.map(({ node_id }) => node_id);
-    own = members[0] ?? null;
+    events.received({ header, lines: annotateGaps(response.value, atMs) });
+    // The connected node is listed first in its own response.
+    members = response.value.nodes.map(({ node_id }) => node_id);
+    connectedNode = members[0] ?? null;
     lastHeader = header;
     lastMs = atMs;
-    again(LOOK_EVERY_MS);
+    schedulePoll(POLL_INTERVAL_MS);
   }
 
-  function again(inMs: number): void {
-    if (!stopped) timer = setTimeout(() => void look(), inMs);
+  function schedulePoll(delayMs: number): void {
+    if (!stopped) timer = setTimeout(() => void poll(), delayMs);
   }
 
-  void look();
+  void poll();
   return {
     stop() {
       stopped = true;

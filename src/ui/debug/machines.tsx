@@ -2,33 +2,39 @@ import { charts as drawn } from 'virtual:statecharts';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { Button } from '../parts/button.tsx';
 import type { Debugger } from './debugger.ts';
-import { type DrawnArrow, type DrawnChart, type DrawnLine, type DrawnState, placeOf } from './drawn-chart.ts';
-import { type Highlight, highlightOf, whyNoHighlight } from './highlight.ts';
+import {
+  type ArrowLayout,
+  type ChartLayout,
+  type LabelLayout,
+  type StateLayout,
+  stateBoundsOf,
+} from './drawn-chart.ts';
+import { explainNoHighlight, type Highlight, highlightOf } from './highlight.ts';
 
-/** All state machines with the coordinates of their drawings. */
-const charts = drawn as readonly DrawnChart[];
+/** The diagram layouts of all state machines. */
+const charts = drawn as readonly ChartLayout[];
 
-/** The drawing of one state machine, with its current state and the last transition. */
-export function Machines({ debug }: { readonly debug: Debugger }) {
+/** Shows the diagram of one state machine, highlighting its current state and last transition. */
+export function StatechartPanel({ debug }: { readonly debug: Debugger }) {
   const [name, setName] = useState('raft-role');
-  // On a phone, the whole drawing would be too small to read.
-  const [whole, setWhole] = useState(innerWidth > 700);
-  const dragging = useDragging();
+  // On a phone, a diagram scaled to fit would be too small to read.
+  const [isFitted, setFitted] = useState(innerWidth > 700);
+  const panHandlers = useDragToPan();
   const box = useRef<HTMLElement>(null);
   const highlight = highlightOf(name, debug);
   const chart = charts.find((one) => one.name === name);
-  // If the drawing is larger than its frame, it is scrolled to the current state, or to the start of the machine if
-  // there is none.
+  // Scrolls an oversized diagram to the current state, or to the machine's start point if the state is unknown.
   useLayoutEffect(() => {
-    if (whole || chart === undefined || box.current === null) return;
+    if (isFitted || chart === undefined || box.current === null) return;
     const { clientWidth, clientHeight } = box.current;
-    const { x, y, width, height } = placeOf(chart, highlight.state);
+    const { x, y, width, height } = stateBoundsOf(chart, highlight.state);
     box.current.scrollLeft = x + (width - clientWidth) / 2;
     box.current.scrollTop = y + (height - clientHeight) / 2;
-  }, [chart, highlight.state, whole]);
+  }, [chart, highlight.state, isFitted]);
   if (chart === undefined) return null;
-  const why = highlight.state === null && debug.book !== null ? whyNoHighlight(name, debug.book.header, debug) : null;
-  const whose = name === 'raft-role' || name === 'node' ? debug.node : debug.task;
+  const explanation =
+    highlight.state === null && debug.trace !== null ? explainNoHighlight(name, debug.trace.header, debug) : null;
+  const subject = name === 'raft-role' || name === 'node' ? debug.node : debug.task;
   return (
     <section class="card machines" aria-label="Machines">
       <div class="tabs" role="tablist" aria-label="Machines">
@@ -57,24 +63,24 @@ export function Machines({ debug }: { readonly debug: Debugger }) {
       <div class="machine" id="machine" role="tabpanel" aria-labelledby={`tab-${name}`}>
         <div class="machine-said">
           <span>
-            {whose === null ? '' : `${whose}: `}
+            {subject === null ? '' : `${subject}: `}
             <strong>{highlight.state ?? 'unknown'}</strong>
             {highlight.move === null
               ? ''
               : ` after ${highlight.move.event}${highlight.refused ? ', which was refused' : ''}`}
           </span>
-          <Button kind="plain" pressed={whole} onClick={() => setWhole(!whole)}>
+          <Button kind="plain" pressed={isFitted} onClick={() => setFitted(!isFitted)}>
             Fit
           </Button>
         </div>
-        {why === null ? null : <p class="quiet small">{why}</p>}
+        {explanation === null ? null : <p class="quiet small">{explanation}</p>}
         <section
           ref={box}
-          class={whole ? 'chart-fit' : 'chart-free'}
-          // biome-ignore lint/a11y/noNoninteractiveTabindex: what scrolls is to be scrolled by keys as well
+          class={isFitted ? 'chart-fit' : 'chart-free'}
+          // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be keyboard accessible
           tabIndex={0}
           aria-label="Drawing"
-          {...dragging}
+          {...panHandlers}
         >
           <Chart chart={chart} highlight={highlight} />
         </section>
@@ -83,15 +89,15 @@ export function Machines({ debug }: { readonly debug: Debugger }) {
   );
 }
 
-function Chart({ chart, highlight }: { readonly chart: DrawnChart; readonly highlight: Highlight }) {
+function Chart({ chart, highlight }: { readonly chart: ChartLayout; readonly highlight: Highlight }) {
   const { move } = highlight;
-  const isTaken = (arrow: DrawnArrow): boolean =>
+  const isTaken = (arrow: ArrowLayout): boolean =>
     move !== null &&
     !highlight.refused &&
     arrow.to === move.to &&
     (arrow.from === move.from || (arrow.from === '' && !hasOwnArrow(chart, move.from, move.to))) &&
     move.from !== move.to;
-  const said = highlight.state === null ? 'unknown' : highlight.state;
+  const stateLabel = highlight.state === null ? 'unknown' : highlight.state;
   return (
     <figure class="chart">
       <svg
@@ -99,7 +105,7 @@ function Chart({ chart, highlight }: { readonly chart: DrawnChart; readonly high
         width={chart.width}
         height={chart.height}
         role="img"
-        aria-label={`Statechart of ${chart.name}: ${chart.states.map(({ title }) => title).join(', ')}. Current state: ${said}.`}
+        aria-label={`Statechart of ${chart.name}: ${chart.states.map(({ title }) => title).join(', ')}. Current state: ${stateLabel}.`}
       >
         <defs>
           <marker id="head" viewBox="0 0 10 10" refX="9" refY="5" markerWidth="8" markerHeight="8" orient="auto">
@@ -129,7 +135,7 @@ function Chart({ chart, highlight }: { readonly chart: DrawnChart; readonly high
   );
 }
 
-const hasOwnArrow = (chart: DrawnChart, from: string, to: string): boolean =>
+const hasOwnArrow = (chart: ChartLayout, from: string, to: string): boolean =>
   chart.arrows.some((arrow) => arrow.from === from && arrow.to === to);
 
 function Arrow({
@@ -137,7 +143,7 @@ function Arrow({
   taken,
   highlight,
 }: {
-  readonly arrow: DrawnArrow;
+  readonly arrow: ArrowLayout;
   readonly taken: boolean;
   readonly highlight: Highlight;
 }) {
@@ -152,7 +158,7 @@ function Arrow({
   );
 }
 
-function State({ state, highlight }: { readonly state: DrawnState; readonly highlight: Highlight }) {
+function State({ state, highlight }: { readonly state: StateLayout; readonly highlight: Highlight }) {
   const isHighlighted = state.id !== '' && state.id === highlight.state;
   const stays = highlight.move !== null && highlight.move.from === highlight.move.to && highlight.move.to === state.id;
   const kind = state.id === '' ? ' chart-any' : state.isFinal ? ' chart-final' : '';
@@ -173,7 +179,7 @@ function State({ state, highlight }: { readonly state: DrawnState; readonly high
 }
 
 interface LinesProps {
-  readonly lines: readonly DrawnLine[];
+  readonly lines: readonly LabelLayout[];
   /** The event whose line is highlighted. */
   readonly event: string | null;
   readonly refused?: boolean;
@@ -202,25 +208,25 @@ function Lines({ lines, event, refused = false }: LinesProps) {
   );
 }
 
-/** Lets the user move a large drawing by dragging it, like a map. */
-function useDragging() {
-  const held = useRef<{ x: number; y: number; left: number; top: number } | null>(null);
+/** Lets the user pan a large diagram by dragging it. */
+function useDragToPan() {
+  const dragStart = useRef<{ x: number; y: number; left: number; top: number } | null>(null);
   return {
     onPointerDown(event: PointerEvent & { readonly currentTarget: HTMLElement }) {
       if (event.pointerType !== 'mouse') return;
       const { scrollLeft, scrollTop } = event.currentTarget;
-      held.current = { x: event.clientX, y: event.clientY, left: scrollLeft, top: scrollTop };
+      dragStart.current = { x: event.clientX, y: event.clientY, left: scrollLeft, top: scrollTop };
     },
     onPointerMove(event: PointerEvent & { readonly currentTarget: HTMLElement }) {
-      if (held.current === null) return;
-      event.currentTarget.scrollLeft = held.current.left - event.clientX + held.current.x;
-      event.currentTarget.scrollTop = held.current.top - event.clientY + held.current.y;
+      if (dragStart.current === null) return;
+      event.currentTarget.scrollLeft = dragStart.current.left - event.clientX + dragStart.current.x;
+      event.currentTarget.scrollTop = dragStart.current.top - event.clientY + dragStart.current.y;
     },
     onPointerUp() {
-      held.current = null;
+      dragStart.current = null;
     },
     onPointerLeave() {
-      held.current = null;
+      dragStart.current = null;
     },
   };
 }

@@ -1,21 +1,24 @@
-import { RUN, TASK_ID } from '../route.ts';
+import { RUN_NUMBER_PATTERN, TASK_ID_PATTERN } from '../route.ts';
 
-/** The part of the debugger's address that opens a time in the past, or the time of one run. */
-export type PastLink =
+/** The debugger's URL fragment that selects a historical time range or a single run. */
+export type ReplayLink =
   | { readonly about: 'time'; readonly fromMs: number; readonly toMs: number }
   | { readonly about: 'run'; readonly taskId: string; readonly run: number }
   | { readonly about: 'nothing' };
 
-/** An election takes about a second, and whoever was not heard before it had been silent for some seconds. */
+/**
+ * The replay window before an event. An election takes about a second, and the failed node was unresponsive for several
+ * seconds before it.
+ */
 const BEFORE_MS = 10_000;
 const AFTER_MS = 5_000;
 
-/** Null if the address names no time, so that the debugger opens as usual. */
-export function readPastLink(hash: string): PastLink | null {
+/** Parses the URL fragment. Returns null if it has no replay parameters, so that the debugger opens normally. */
+export function parseReplayLink(hash: string): ReplayLink | null {
   const fields = new URLSearchParams(hash.replace(/^#/, ''));
   const [taskId, run, from, to] = ['task', 'run', 'from', 'to'].map((name) => fields.get(name));
   if (taskId != null || run != null)
-    return TASK_ID.test(taskId ?? '') && RUN.test(run ?? '')
+    return TASK_ID_PATTERN.test(taskId ?? '') && RUN_NUMBER_PATTERN.test(run ?? '')
       ? { about: 'run', taskId: taskId ?? '', run: Number(run) }
       : { about: 'nothing' };
   if (from == null && to == null) return null;
@@ -23,8 +26,8 @@ export function readPastLink(hash: string): PastLink | null {
   return fromMs <= toMs ? { about: 'time', fromMs, toMs } : { about: 'nothing' };
 }
 
-const instant = (atMs: number): string => new Date(atMs).toISOString();
+const toIsoString = (atMs: number): string => new Date(atMs).toISOString();
 
-/** Replays what happened around an instant. */
-export const replayAddress = (atMs: number): string =>
-  `./debug#from=${instant(atMs - BEFORE_MS)}&to=${instant(atMs + AFTER_MS)}`;
+/** Returns the debugger URL that replays the events around a point in time. */
+export const replayUrl = (atMs: number): string =>
+  `./debug#from=${toIsoString(atMs - BEFORE_MS)}&to=${toIsoString(atMs + AFTER_MS)}`;

@@ -1,151 +1,154 @@
 import type { RaftRole } from '../../raft/role.ts';
-import type { MoveLine, RoleSeen, StepLine, TraceLine } from '../../trace/format.ts';
-import { type Arrow, MessageArrows } from '../sandbox/message-arrows.ts';
-import type { NodeSeen } from '../sandbox/sandbox.ts';
-import { nodeOf, Teller } from '../sandbox/teller.ts';
-import { inOrderOfCause } from './cause-order.ts';
+import type { StepLine, TracedRole, TraceLine, TransitionLine } from '../../trace/format.ts';
+import { type MessageArrow, MessageArrows } from '../sandbox/message-arrows.ts';
+import type { NodeView } from '../sandbox/sandbox.ts';
+import { Narrator, nodeIdOf } from '../sandbox/teller.ts';
+import { sortCausally } from './cause-order.ts';
 
-/** What happened to the leaders of a real cluster, in sentences. A node that has ended since has taken its own lines with it. */
-export interface PastStory {
-  readonly moments: readonly PastMoment[];
-  readonly arrows: readonly Arrow[];
+/** The narrated leadership changes of a real cluster. The lines of a node that has exited since then are missing. */
+export interface ReplayNarration {
+  readonly moments: readonly ReplayMoment[];
+  readonly arrows: readonly MessageArrow[];
 }
 
-export interface PastMoment {
+export interface ReplayMoment {
   readonly atMs: number;
-  /** The node that it is about, or null if it is about all of them. */
+  /** The node that the moment concerns, or null if it concerns the whole cluster. */
   readonly node: string | null;
-  readonly says: string;
-  readonly nodes: readonly NodeSeen[];
-  /** The line of the trace that it tells. */
+  readonly sentence: string;
+  readonly nodes: readonly NodeView[];
+  /** The index of the trace line that the moment describes. */
   readonly line: number;
 }
 
-/** Between machines a message takes longer than in the sandbox. After this time it counts as lost. */
-const UNDERWAY_MS_MAX = 1_000;
+/** A message that has not arrived after this time counts as lost. Real networks are slower than the sandbox. */
+const IN_FLIGHT_MS_MAX = 1_000;
 
-export function tellPast(nodes: readonly string[], lines: readonly TraceLine[]): PastStory {
-  const teller = new Teller('leaders');
-  const arrows = new MessageArrows(UNDERWAY_MS_MAX);
-  const seen = new SeenNodes(nodes, lines);
-  const moments: PastMoment[] = [];
-  /** Nobody knows whether these have arrived. */
-  const unseen = new Set<Arrow>();
-  const say = (line: number, node: string | null, says: string): void => {
+export function narrateReplay(nodes: readonly string[], lines: readonly TraceLine[]): ReplayNarration {
+  const narrator = new Narrator('leaders');
+  const arrows = new MessageArrows(IN_FLIGHT_MS_MAX);
+  const tracker = new NodeStatusTracker(nodes, lines);
+  const moments: ReplayMoment[] = [];
+  /** Messages whose delivery is unknown, because the receiver's own trace is missing. */
+  const unconfirmed = new Set<MessageArrow>();
+  const addMoment = (line: number, node: string | null, sentence: string): void => {
     const atMs = Math.max(lines[line]?.atMs ?? 0, moments.at(-1)?.atMs ?? 0);
-    moments.push({ atMs, node, says, nodes: seen.all, line });
+    moments.push({ atMs, node, sentence, nodes: tracker.all, line });
   };
-  if (lines.length > 0) say(0, null, beginning(seen.all));
-  for (const at of inOrderOfCause(lines)) {
+  if (lines.length > 0) addMoment(0, null, describeInitialLeader(tracker.all));
+  for (const at of sortCausally(lines)) {
     const line = lines[at];
     if (line === undefined) continue;
-    arrows.look(line, moments.length);
-    seen.look(line);
-    const says = line.what === 'move' ? moveInWords(line) : teller.tell(line);
-    if (says === null) continue;
-    say(at, line.node ?? null, says);
+    arrows.trackDeliveries(line, moments.length);
+    tracker.apply(line);
+    const sentence = line.what === 'move' ? describeLifecycleEvent(line) : narrator.narrate(line);
+    if (sentence === null) continue;
+    addMoment(at, line.node ?? null, sentence);
     const before = arrows.all.length;
-    arrows.tell(line, moments.length - 1, (to) => !seen.isOff(to));
-    for (const arrow of arrows.all.slice(before)) if (seen.isSilent(arrow.to)) unseen.add(arrow);
+    arrows.addArrows(line, moments.length - 1, (to) => !tracker.isDown(to));
+    for (const arrow of arrows.all.slice(before)) if (tracker.isKnownOnlyFromPeers(arrow.to)) unconfirmed.add(arrow);
   }
-  return { moments, arrows: arrows.all.map((arrow) => (unseen.has(arrow) ? { ...arrow, isLost: false } : arrow)) };
+  return { moments, arrows: arrows.all.map((arrow) => (unconfirmed.has(arrow) ? { ...arrow, isLost: false } : arrow)) };
 }
 
-function beginning(nodes: readonly NodeSeen[]): string {
+function describeInitialLeader(nodes: readonly NodeView[]): string {
   const leader = nodes.find(({ role }) => role === 'leader')?.node;
   return leader === undefined ? 'At this time, no node is known to lead.' : `At this time, ${leader} leads.`;
 }
 
-function moveInWords({ machine, node, event }: MoveLine): string | null {
+function describeLifecycleEvent({ machine, node, event }: TransitionLine): string | null {
   if (machine !== 'node') return null;
-  return Object.hasOwn(MOVES, event) ? `${node} ${MOVES[event]}.` : null;
+  return Object.hasOwn(LIFECYCLE_LABELS, event) ? `${node} ${LIFECYCLE_LABELS[event]}.` : null;
 }
 
-const MOVES: Readonly<Record<string, string>> = {
+const LIFECYCLE_LABELS: Readonly<Record<string, string>> = {
   'xstate.init': 'is started. It knows what is on its disk, and nothing else',
   READY: 'has caught up, and takes requests',
   STOP: 'is being stopped',
   STORAGE_FAILED: 'cannot write to its disk any more',
 };
 
-interface Known {
+interface NodeStatus {
   readonly role: RaftRole | null;
   readonly leader: string | null;
-  /** Whether it told this itself, or only others did. */
-  readonly isOwn: boolean;
+  /** Whether the status comes from the node's own trace rather than from its peers. */
+  readonly isSelfReported: boolean;
 }
 
-/** What each node does at a moment, from its own lines and from those of the others. */
-class SeenNodes {
-  readonly #known = new Map<string, Known>();
-  /** The term in which a node was found to be gone. Who still follows it then has not noticed yet. */
-  readonly #gone = new Map<string, number>();
-  /** The highest term of which somebody knows the leader. */
+/** Tracks the role of each node, from the node's own trace lines and from those of its peers. */
+class NodeStatusTracker {
+  readonly #statuses = new Map<string, NodeStatus>();
+  /**
+   * The term in which each node was detected as missing. A follower that still names it as leader in that term is out
+   * of date.
+   */
+  readonly #missingInTerm = new Map<string, number>();
+  /** The highest term whose leader is known to any node. */
   #term = -1;
 
   constructor(nodes: readonly string[], lines: readonly TraceLine[]) {
-    for (const node of [...nodes].sort()) this.#known.set(node, UNKNOWN);
+    for (const node of [...nodes].sort()) this.#statuses.set(node, UNKNOWN);
     for (const node of nodes) {
       const first = lines.find((line) => line.node === node);
-      if (first?.what === 'step') this.#take(node, first.before ?? first);
+      if (first?.what === 'step') this.#recordRole(node, first.before ?? first);
     }
   }
 
-  get all(): readonly NodeSeen[] {
-    return [...this.#known].map(([node, { role, leader, isOwn }]) => ({
+  get all(): readonly NodeView[] {
+    return [...this.#statuses].map(([node, { role, leader, isSelfReported }]) => ({
       node,
       role,
       leader,
-      isUnknown: !isOwn && role === 'follower',
+      isUnknown: !isSelfReported && role === 'follower',
       isCutOff: false,
       isSlow: false,
       tasks: [],
     }));
   }
 
-  isOff(node: string): boolean {
-    return this.#known.get(node)?.role === null;
+  isDown(node: string): boolean {
+    return this.#statuses.get(node)?.role === null;
   }
 
-  /** It is not off, but only others tell about it. */
-  isSilent(node: string): boolean {
-    return this.#known.get(node)?.isOwn === false && !this.isOff(node);
+  /** Whether the node is not known to be down, but appears only in its peers' traces. */
+  isKnownOnlyFromPeers(node: string): boolean {
+    return this.#statuses.get(node)?.isSelfReported === false && !this.isDown(node);
   }
 
-  look(line: TraceLine): void {
-    if (line.what === 'step') this.#step(line);
+  apply(line: TraceLine): void {
+    if (line.what === 'step') this.#applyStep(line);
     else if (line.what === 'move' && line.event === 'xstate.init')
-      this.#known.set(line.node, { role: 'follower', leader: null, isOwn: true });
+      this.#statuses.set(line.node, { role: 'follower', leader: null, isSelfReported: true });
   }
 
-  #step(line: StepLine): void {
-    const former = line.role === 'preCandidate' ? (line.before?.leader ?? null) : null;
-    if (former !== null) this.#miss(nodeOf(former), line.term, UNKNOWN);
+  #applyStep(line: StepLine): void {
+    const formerLeader = line.role === 'preCandidate' ? (line.before?.leader ?? null) : null;
+    if (formerLeader !== null) this.#markMissing(nodeIdOf(formerLeader), line.term, UNKNOWN);
     for (const { type, peer } of line.also ?? [])
       if (type === 'absent' && typeof peer === 'string')
-        this.#miss(nodeOf(peer), line.term, { ...UNKNOWN, role: null });
-    this.#take(line.node, line);
+        this.#markMissing(nodeIdOf(peer), line.term, { ...UNKNOWN, role: null });
+    this.#recordRole(line.node, line);
   }
 
-  #take(node: string, { role, leader, term }: RoleSeen): void {
-    const follows = leader === null ? null : nodeOf(leader);
-    this.#known.set(node, { role, leader: follows, isOwn: true });
-    if (follows === null || term < this.#term || term <= (this.#gone.get(follows) ?? -1)) return;
+  #recordRole(node: string, { role, leader, term }: TracedRole): void {
+    const leaderId = leader === null ? null : nodeIdOf(leader);
+    this.#statuses.set(node, { role, leader: leaderId, isSelfReported: true });
+    if (leaderId === null || term < this.#term || term <= (this.#missingInTerm.get(leaderId) ?? -1)) return;
     if (term > this.#term)
-      for (const [other, { role: was }] of this.#known) if (was === 'leader') this.#hear(other, UNKNOWN);
+      for (const [other, { role: was }] of this.#statuses) if (was === 'leader') this.#recordPeerReport(other, UNKNOWN);
     this.#term = term;
-    this.#hear(follows, { role: 'leader', leader: follows, isOwn: false });
+    this.#recordPeerReport(leaderId, { role: 'leader', leader: leaderId, isSelfReported: false });
   }
 
-  #miss(node: string, term: number, known: Known): void {
-    if (this.#gone.get(node) !== term || known.role === null) this.#hear(node, known);
-    this.#gone.set(node, term);
+  #markMissing(node: string, term: number, status: NodeStatus): void {
+    if (this.#missingInTerm.get(node) !== term || status.role === null) this.#recordPeerReport(node, status);
+    this.#missingInTerm.set(node, term);
   }
 
-  /** What others say counts only if the node has not told anything itself. */
-  #hear(node: string, known: Known): void {
-    if (this.#known.get(node)?.isOwn !== true) this.#known.set(node, known);
+  /** A peer's report counts only if the node has no trace lines of its own so far. */
+  #recordPeerReport(node: string, status: NodeStatus): void {
+    if (this.#statuses.get(node)?.isSelfReported !== true) this.#statuses.set(node, status);
   }
 }
 
-const UNKNOWN: Known = { role: 'follower', leader: null, isOwn: false };
+const UNKNOWN: NodeStatus = { role: 'follower', leader: null, isSelfReported: false };

@@ -2,21 +2,23 @@ import { useState } from 'preact/hooks';
 import { taskHistoryOf } from '../../tasks/evolve.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import type { Change, FoldedEntry, TracedTasks } from '../../trace/traced-tasks.ts';
+import type { EntityChange, FoldedEntry, TracedTasks } from '../../trace/traced-tasks.ts';
 import { Button } from '../parts/button.tsx';
-import { isolated, legible } from '../parts/names.ts';
-import { counted } from '../parts/numbers.ts';
+import { escapeBidiOverrides, isolateBidi } from '../parts/names.ts';
+import { pluralize } from '../parts/numbers.ts';
 import type { Debugger } from './debugger.ts';
-import { Fact, Part } from './detail.tsx';
-import { differences } from './differences.ts';
-import { instant } from './instants.ts';
+import { DetailField, DetailSection } from './detail.tsx';
+import { diffFields } from './differences.ts';
+import { formatOptionalTimestamp } from './instants.ts';
 
-/** The state of all tasks at the selected log entry, the changes of that entry, and the history of one task. */
+/**
+ * Shows the state of all tasks at the selected log entry, the changes that the entry made, and the history of one task.
+ */
 
-const TASKS_SHOWN = 40;
-const RUNS_SHOWN = 6;
+const VISIBLE_TASKS_MAX = 40;
+const COLLAPSED_RUNS = 6;
 
-export function Projection({ debug }: { readonly debug: Debugger }) {
+export function ProjectionPanel({ debug }: { readonly debug: Debugger }) {
   const at = debug.folded;
   if (at === null) {
     return (
@@ -32,12 +34,12 @@ export function Projection({ debug }: { readonly debug: Debugger }) {
       <div class="trace-head">
         <h2>Projection at {entry.index}</h2>
         <span class="quiet small">
-          {counted(state.tasks.size, 'task', 'tasks')}, {counted(state.runs.size, 'execution', 'executions')}
+          {pluralize(state.tasks.size, 'task', 'tasks')}, {pluralize(state.runs.size, 'execution', 'executions')}
         </span>
       </div>
       <Entry folded={folded} kind={entry.kind} debug={debug} />
-      {debug.task === null ? null : <TaskLife debug={debug} taskId={debug.task as TaskId} state={state} />}
-      <Part title="Tasks">
+      {debug.task === null ? null : <TaskHistory debug={debug} taskId={debug.task as TaskId} state={state} />}
+      <DetailSection title="Tasks">
         {state.tasks.size === 0 ? <p class="quiet">This trace contains no tasks.</p> : null}
         {state.older.size === 0 ? null : (
           <p class="quiet small">
@@ -45,7 +47,7 @@ export function Projection({ debug }: { readonly debug: Debugger }) {
           </p>
         )}
         <ul class="folded">
-          {[...state.tasks.values()].slice(-TASKS_SHOWN).map((task) => (
+          {[...state.tasks.values()].slice(-VISIBLE_TASKS_MAX).map((task) => (
             <li key={task.taskId}>
               <button
                 type="button"
@@ -53,19 +55,21 @@ export function Projection({ debug }: { readonly debug: Debugger }) {
                 aria-pressed={task.taskId === debug.task}
                 onClick={() => debug.set({ task: task.taskId })}
               >
-                <span class="folded-name">{legible(task.definition.name ?? task.taskId)}</span>
-                <span class={`badge badge-${STATE_KIND[task.state]}`}>{task.state}</span>
+                <span class="folded-name">{escapeBidiOverrides(task.definition.name ?? task.taskId)}</span>
+                <span class={`badge badge-${BADGE_TONE_BY_STATE[task.state]}`}>{task.state}</span>
               </button>
             </li>
           ))}
         </ul>
-        {state.tasks.size > TASKS_SHOWN ? <p class="quiet small">Only the newest {TASKS_SHOWN} are listed.</p> : null}
-      </Part>
+        {state.tasks.size > VISIBLE_TASKS_MAX ? (
+          <p class="quiet small">Only the newest {VISIBLE_TASKS_MAX} are listed.</p>
+        ) : null}
+      </DetailSection>
     </section>
   );
 }
 
-const STATE_KIND: Readonly<Record<string, string>> = {
+const BADGE_TONE_BY_STATE: Readonly<Record<string, string>> = {
   scheduled: 'accent',
   paused: 'warn',
   completed: 'good',
@@ -89,21 +93,21 @@ function Entry({
   readonly debug: Debugger;
 }) {
   return (
-    <Part title={folded.atMs === null ? `Entry: ${kind}` : `Entry of ${instant(folded.atMs)}`}>
+    <DetailSection title={folded.atMs === null ? `Entry: ${kind}` : `Entry of ${formatOptionalTimestamp(folded.atMs)}`}>
       {folded.problem === null ? null : <p class="quiet">{folded.problem}.</p>}
       <ul class="plain">
         {folded.events.map(({ event, by, refused, older }, at) => {
-          const { type, ...about } = event;
+          const { type, ...payload } = event;
           return (
             <li key={at} class={refused === null ? undefined : 'move-no'}>
               <code>{type}</code> <span class="quiet small">by {by}</span>
-              {'taskId' in about ? (
+              {'taskId' in payload ? (
                 <Button
                   kind="plain"
-                  label={`Show task ${about.taskId}`}
-                  onClick={() => debug.set({ task: about.taskId as string })}
+                  label={`Show task ${payload.taskId}`}
+                  onClick={() => debug.set({ task: payload.taskId as string })}
                 >
-                  {about.taskId as string}
+                  {payload.taskId as string}
                 </Button>
               ) : null}
               {refused === null ? null : (
@@ -115,26 +119,26 @@ function Entry({
         })}
       </ul>
       <Changes changes={folded.changes} />
-    </Part>
+    </DetailSection>
   );
 }
 
-function Changes({ changes }: { readonly changes: readonly Change[] }) {
+function Changes({ changes }: { readonly changes: readonly EntityChange[] }) {
   return (
     <dl class="debug-facts">
       {changes.map((change) => (
-        <Fact key={`${change.kind} ${change.id}`} name={`${change.kind} ${change.id}`}>
-          <Changed change={change} />
-        </Fact>
+        <DetailField key={`${change.kind} ${change.id}`} name={`${change.kind} ${change.id}`}>
+          <EntityDiff change={change} />
+        </DetailField>
       ))}
     </dl>
   );
 }
 
-function Changed({ change: { before, after } }: { readonly change: Change }) {
+function EntityDiff({ change: { before, after } }: { readonly change: EntityChange }) {
   if (after === null) return <del>removed</del>;
   if (before === null) return <ins>new: {after.state}</ins>;
-  const all = differences(flat(before), flat(after));
+  const all = diffFields(flattenEntity(before), flattenEntity(after));
   return (
     <ul class="plain">
       {all.map(({ name, from, to }) => (
@@ -146,32 +150,33 @@ function Changed({ change: { before, after } }: { readonly change: Change }) {
   );
 }
 
-function flat(entity: Task | Execution): Readonly<Record<string, unknown>> {
+function flattenEntity(entity: Task | Execution): Readonly<Record<string, unknown>> {
   const shown: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(entity)) {
     if (name === 'definition' || name === 'records') continue;
     if (name === 'attempts') {
       const last = (value as Execution['attempts']).at(-1);
       shown.attempt = last === undefined ? 'none' : `${last.number} on ${last.nodeId}: ${last.result}`;
-    } else if (name.endsWith('AtMs')) shown[name.slice(0, -2)] = value === null ? 'none' : instant(value as number);
+    } else if (name.endsWith('AtMs'))
+      shown[name.slice(0, -2)] = value === null ? 'none' : formatOptionalTimestamp(value as number);
     else shown[name] = Array.isArray(value) ? value.join(' ') || 'none' : value;
   }
   return shown;
 }
 
-interface TaskLifeProps {
+interface TaskHistoryProps {
   readonly debug: Debugger;
   readonly taskId: TaskId;
   readonly state: TracedTasks;
 }
 
-function TaskLife({ debug, taskId, state }: TaskLifeProps) {
+function TaskHistory({ debug, taskId, state }: TaskHistoryProps) {
   const task = state.tasks.get(taskId);
   const all = [...state.runs.values()].filter((run) => run.taskId === taskId).sort((one, other) => other.run - one.run);
   const [more, setMore] = useState(false);
-  const runs = more ? all : all.slice(0, RUNS_SHOWN);
+  const runs = more ? all : all.slice(0, COLLAPSED_RUNS);
   return (
-    <Part title={`Task ${isolated(task?.definition.name ?? taskId)}`}>
+    <DetailSection title={`Task ${isolateBidi(task?.definition.name ?? taskId)}`}>
       <div class="buttons">
         <Button onClick={() => debug.set({ filter: { ...debug.filter, task: taskId } })}>Show only its lines</Button>
         {debug.source === 'live' ? (
@@ -190,16 +195,16 @@ function TaskLife({ debug, taskId, state }: TaskLifeProps) {
       ) : (
         <>
           <dl class="debug-facts">
-            <Fact name="id">{taskId}</Fact>
-            <Fact name="state">{task.state}</Fact>
-            <Fact name="version">{task.version}</Fact>
-            <Fact name="next">{instant(task.nextAtMs)}</Fact>
-            <Fact name="runs">{task.runCount}</Fact>
+            <DetailField name="id">{taskId}</DetailField>
+            <DetailField name="state">{task.state}</DetailField>
+            <DetailField name="version">{task.version}</DetailField>
+            <DetailField name="next">{formatOptionalTimestamp(task.nextAtMs)}</DetailField>
+            <DetailField name="runs">{task.runCount}</DetailField>
           </dl>
           <ol class="life">
             {taskHistoryOf(task).map(({ atMs, type, by }) => (
               <li key={`${atMs} ${type}`}>
-                <time>{instant(atMs)}</time> <code>{type}</code> <span class="quiet">by {by}</span>
+                <time>{formatOptionalTimestamp(atMs)}</time> <code>{type}</code> <span class="quiet">by {by}</span>
               </li>
             ))}
           </ol>
@@ -213,8 +218,9 @@ function TaskLife({ debug, taskId, state }: TaskLifeProps) {
       {runs.map((run) => (
         <div key={run.run} class="run">
           <div>
-            <strong>Execution {run.run}</strong> <span class={`badge badge-${STATE_KIND[run.state]}`}>{run.state}</span>{' '}
-            <span class="quiet small">due {instant(run.scheduledAtMs)}</span>
+            <strong>Execution {run.run}</strong>{' '}
+            <span class={`badge badge-${BADGE_TONE_BY_STATE[run.state]}`}>{run.state}</span>{' '}
+            <span class="quiet small">due {formatOptionalTimestamp(run.scheduledAtMs)}</span>
           </div>
           <ol class="plain small">
             {run.attempts.map((attempt) => (
@@ -222,12 +228,12 @@ function TaskLife({ debug, taskId, state }: TaskLifeProps) {
                 Attempt {attempt.number} on {attempt.nodeId}: {attempt.result}
                 {attempt.status === null ? '' : `, status ${attempt.status}`}
                 {attempt.error === null ? '' : `, ${attempt.error}`}
-                <span class="quiet"> claimed {instant(attempt.claimedAtMs)}</span>
+                <span class="quiet"> claimed {formatOptionalTimestamp(attempt.claimedAtMs)}</span>
               </li>
             ))}
           </ol>
         </div>
       ))}
-    </Part>
+    </DetailSection>
   );
 }

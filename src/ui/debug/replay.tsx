@@ -1,141 +1,152 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import type { Page } from '../page.ts';
-import { Notice } from '../parts/notice.tsx';
-import { counted } from '../parts/numbers.ts';
-import { exactInstant } from '../parts/relative-time.ts';
-import { Moments } from '../sandbox/moments.tsx';
-import { NodeHead } from '../sandbox/node-card.tsx';
-import { lookOf } from '../sandbox/node-words.ts';
-import { StorySteps } from '../sandbox/story-steps.tsx';
+import type { PageContext } from '../page.ts';
+import { Alert } from '../parts/notice.tsx';
+import { pluralize } from '../parts/numbers.ts';
+import { formatDateTime } from '../parts/relative-time.ts';
+import { SequenceDiagram } from '../sandbox/moments.tsx';
+import { NodeHeader } from '../sandbox/node-card.tsx';
+import { nodeStyleOf } from '../sandbox/node-words.ts';
+import { PlaybackControls } from '../sandbox/story-steps.tsx';
 import type { Debugger } from './debugger.ts';
-import { clockOf } from './instants.ts';
-import type { Leaving } from './leaving.ts';
-import { readPastLink } from './past-link.ts';
-import { tellPast } from './past-story.ts';
-import { type PastTrace, readPast, type Unread } from './past-trace.ts';
+import { formatTraceTime } from './instants.ts';
+import type { PendingNavigation } from './leaving.ts';
+import { parseReplayLink } from './past-link.ts';
+import { narrateReplay } from './past-story.ts';
+import { fetchHistoricalTrace, type HistoricalTrace, type TraceLoadError } from './past-trace.ts';
 
-/** What the address of the page asks for. Null if it names no time in the past. */
-export type Past = PastTrace | Unread | 'reading' | null;
+/** The loading state of the historical trace that the page URL selects, or null if the URL selects none. */
+export type ReplayState = HistoricalTrace | TraceLoadError | 'reading' | null;
 
-/** Opens the time that the address names, now and whenever the address changes. */
-export function usePast(page: Page, debug: Debugger, leave: (leaving: Leaving) => void): Past {
-  const [past, setPast] = useState<Past>(null);
+/** Opens the historical trace that the URL selects, on mount and whenever the URL changes. */
+export function useHistoricalTrace(
+  page: PageContext,
+  debug: Debugger,
+  confirmLeave: (navigation: PendingNavigation) => void,
+): ReplayState {
+  const [past, setPast] = useState<ReplayState>(null);
   useEffect(() => {
-    let newest = 0;
+    let latestRequest = 0;
     const read = async (): Promise<void> => {
-      const link = readPastLink(location.hash);
-      newest += 1;
-      const own = newest;
+      const link = parseReplayLink(location.hash);
+      latestRequest += 1;
+      const request = latestRequest;
       setPast(link === null ? null : 'reading');
       if (link === null) return;
-      const found = await readPast(page.client, link);
-      if (own !== newest) return;
+      const found = await fetchHistoricalTrace(page.client, link);
+      if (request !== latestRequest) return;
       if ('lines' in found && found.lines.length > 0)
-        debug.openPast(found.header, found.lines, spanInWords(found), found.run);
+        debug.openHistorical(found.header, found.lines, formatTimeRange(found), found.run);
       setPast(found);
     };
-    const changed = (): void => {
+    const onHashChange = (): void => {
       if (debug.unsavedLines === 0) void read();
-      else leave({ word: 'Open the replay', go: () => void read() });
+      else confirmLeave({ confirmLabel: 'Open the replay', proceed: () => void read() });
     };
     void read();
-    addEventListener('hashchange', changed);
-    const unwatch = page.session.watch(() => {
-      if (page.session.refusal() === null && debug.book === null) void read();
+    addEventListener('hashchange', onHashChange);
+    const unsubscribe = page.session.subscribe(() => {
+      if (page.session.refusal() === null && debug.trace === null) void read();
     });
     return () => {
-      newest += 1;
-      removeEventListener('hashchange', changed);
-      unwatch();
+      latestRequest += 1;
+      removeEventListener('hashchange', onHashChange);
+      unsubscribe();
     };
-  }, [page, debug, leave]);
+  }, [page, debug, confirmLeave]);
   return past;
 }
 
-const spanInWords = ({ fromMs, toMs }: Pick<PastTrace, 'fromMs' | 'toMs'>): string =>
-  `${exactInstant(fromMs)} to ${exactInstant(toMs).slice(11)}`;
+const formatTimeRange = ({ fromMs, toMs }: Pick<HistoricalTrace, 'fromMs' | 'toMs'>): string =>
+  `${formatDateTime(fromMs)} to ${formatDateTime(toMs).slice(11)}`;
 
 interface ReplayProps {
   readonly debug: Debugger;
-  readonly past: Exclude<Past, null>;
-  /** The machines and the trace. */
+  readonly past: Exclude<ReplayState, null>;
+  /** The state machine and trace panels. */
   readonly children: ComponentChildren;
 }
 
-/** A time in the past, as far as the nodes have kept it: told in sentences, with the machines and the trace below. */
+/** Replays a historical trace as a narration, with the state machines and trace lines below it. */
 export function Replay({ debug, past, children }: ReplayProps) {
   if (past === 'reading') return <p class="quiet">Asking the nodes what they have kept …</p>;
   if (!('lines' in past))
     return (
-      <Notice kind="bad" title={past.title}>
+      <Alert kind="bad" title={past.title}>
         {past.detail}
-      </Notice>
+      </Alert>
     );
-  const { silent, skipped, lines } = past;
-  const isOfRunKept = past.run === null || debug.matches.length > 0;
+  const { unreachableNodes, skipped, lines } = past;
+  const isRunRetained = past.run === null || debug.matches.length > 0;
   return (
     <>
-      {silent.length === 0 ? null : (
-        <Notice kind="warn" title={`${silent.join(', ')} ${silent.length === 1 ? 'does' : 'do'} not answer now`}>
-          What {silent.length === 1 ? 'it' : 'they'} did is known only from the others.
-        </Notice>
+      {unreachableNodes.length === 0 ? null : (
+        <Alert
+          kind="warn"
+          title={`${unreachableNodes.join(', ')} ${unreachableNodes.length === 1 ? 'does' : 'do'} not answer now`}
+        >
+          What {unreachableNodes.length === 1 ? 'it' : 'they'} did is known only from the others.
+        </Alert>
       )}
       {skipped === 0 ? null : (
-        <Notice kind="quiet" title={`${counted(skipped, 'line', 'lines')} did not fit`}>
+        <Alert kind="quiet" title={`${pluralize(skipped, 'line', 'lines')} did not fit`}>
           Elections and votes come first, so mostly ordinary steps are missing.
-        </Notice>
+        </Alert>
       )}
-      {lines.length > 0 && isOfRunKept ? null : (
-        <Notice kind="quiet" title={`Nothing is kept of ${past.run === null ? spanInWords(past) : 'this run'}`}>
+      {lines.length > 0 && isRunRetained ? null : (
+        <Alert kind="quiet" title={`Nothing is kept of ${past.run === null ? formatTimeRange(past) : 'this run'}`}>
           Nodes keep elections for a day, and all else for some minutes, until they are restarted.
-        </Notice>
+        </Alert>
       )}
       {lines.length === 0 ? null : (
-        <Told key={`${past.fromMs} ${past.toMs}`} debug={debug} past={past}>
+        <NarratedReplay key={`${past.fromMs} ${past.toMs}`} debug={debug} past={past}>
           {children}
-        </Told>
+        </NarratedReplay>
       )}
     </>
   );
 }
 
-function Told({ debug, past, children }: ReplayProps & { readonly past: PastTrace }) {
+function NarratedReplay({ debug, past, children }: ReplayProps & { readonly past: HistoricalTrace }) {
   const { header, lines, run } = past;
-  const { moments, arrows } = useMemo(() => tellPast(header.nodes, lines), [header, lines]);
+  const { moments, arrows } = useMemo(() => narrateReplay(header.nodes, lines), [header, lines]);
   const [shown, setShown] = useState(1);
-  const [runs, setRuns] = useState(false);
-  const hasStory = moments.length > 1;
-  const [isOpen, setOpen] = useState(run !== null || !hasStory);
-  const { book } = debug;
+  const [isPlaying, setPlaying] = useState(false);
+  const hasNarration = moments.length > 1;
+  const [isOpen, setOpen] = useState(run !== null || !hasNarration);
+  const { trace } = debug;
   const last = moments[shown - 1];
   const show = (count: number): void => {
     setShown(count);
     debug.goToLine(moments[count - 1]?.line ?? 0);
   };
-  if (book === null || last === undefined) return null;
+  if (trace === null || last === undefined) return null;
   return (
     <>
-      {run !== null && !hasStory ? null : (
+      {run !== null && !hasNarration ? null : (
         <div class="card world world-past" style={{ '--lanes': last.nodes.length }}>
           <div class="nodes">
             {last.nodes.map((seen) => (
-              <section key={seen.node} class={`node look-${lookOf(seen)}`} aria-labelledby={`node-${seen.node}`}>
-                <NodeHead seen={seen} />
+              <section key={seen.node} class={`node look-${nodeStyleOf(seen)}`} aria-labelledby={`node-${seen.node}`}>
+                <NodeHeader status={seen} />
               </section>
             ))}
           </div>
-          <Moments moments={moments.slice(0, shown)} arrows={arrows} clock={(atMs) => clockOf(book, atMs)} />
-          <StorySteps
-            says={last.says}
+          <SequenceDiagram
+            moments={moments.slice(0, shown)}
+            arrows={arrows}
+            clock={(atMs) => formatTraceTime(trace, atMs)}
+          />
+          <PlaybackControls
+            sentence={last.sentence}
             isAtStart={shown === 1}
             isAtEnd={shown === moments.length}
-            isOver={shown === moments.length}
-            runs={runs}
-            setRuns={setRuns}
+            isFinished={shown === moments.length}
+            isPlaying={isPlaying}
+            setPlaying={setPlaying}
             next={() => show(shown + 1)}
             back={() => show(shown - 1)}
-            again={() => show(1)}
+            restart={() => show(1)}
           />
         </div>
       )}

@@ -1,17 +1,17 @@
-/** Moves along a timeline with the keyboard, as in any slider (WAI-ARIA, slider pattern). */
+/** The number of arrow key steps across a timeline. The keys follow the WAI-ARIA slider pattern. */
 const STEPS = 60;
-const STEPS_OF_A_PAGE = 10;
+const STEPS_PER_PAGE = 10;
 
-/** The time that a key leads to; null for all other keys. */
-export function timeByKey(key: string, atMs: number, fromMs: number, toMs: number): number | null {
+/** Returns the time that a key press moves the timeline to, or null if the key does not move it. */
+export function timeAfterKeyPress(key: string, atMs: number, fromMs: number, toMs: number): number | null {
   const stepMs = (toMs - fromMs) / STEPS;
   const by: Readonly<Record<string, number>> = {
     ArrowLeft: -stepMs,
     ArrowDown: -stepMs,
     ArrowRight: stepMs,
     ArrowUp: stepMs,
-    PageDown: -STEPS_OF_A_PAGE * stepMs,
-    PageUp: STEPS_OF_A_PAGE * stepMs,
+    PageDown: -STEPS_PER_PAGE * stepMs,
+    PageUp: STEPS_PER_PAGE * stepMs,
     Home: fromMs - atMs,
     End: toMs - atMs,
   };

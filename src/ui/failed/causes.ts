@@ -1,10 +1,10 @@
 import { targetName } from '../cluster/target-words.ts';
-import { counted } from '../parts/numbers.ts';
-import { groupReasonInWords } from '../tasks/run-words.ts';
+import { pluralize } from '../parts/numbers.ts';
+import { describeFailureReason } from '../tasks/run-words.ts';
 
-/** Why runs failed for good, by target and reason, and how the pages say it. */
+/** One cause of permanently failed runs: a target and a failure reason. */
 
-export interface CauseAnswer {
+export interface FailureCauseResponse {
   readonly target: string;
   readonly reason: string;
   readonly runs: number;
@@ -13,64 +13,72 @@ export interface CauseAnswer {
   readonly last_at: string;
 }
 
-export interface RunsAndTasks {
+export interface RunAndTaskCounts {
   readonly runs: number;
   readonly tasks: number;
 }
 
-export interface CausesAnswer {
-  readonly items: readonly CauseAnswer[];
-  /** What can be retried of these runs. */
+export interface FailureCauseListResponse {
+  readonly items: readonly FailureCauseResponse[];
+  /** The number of these runs that can be retried, by delivery guarantee. */
   readonly retriable: {
-    readonly at_least_once: RunsAndTasks;
-    readonly at_most_once: RunsAndTasks;
+    readonly at_least_once: RunAndTaskCounts;
+    readonly at_most_once: RunAndTaskCounts;
   };
   readonly next_cursor: string | null;
 }
 
-/** No other cause has the same one. */
-export const causeId = ({ target, reason }: Pick<CauseAnswer, 'target' | 'reason'>): string => `${target} ${reason}`;
+/** Returns a key that uniquely identifies a failure cause. */
+export const causeId = ({ target, reason }: Pick<FailureCauseResponse, 'target' | 'reason'>): string =>
+  `${target} ${reason}`;
 
-/** Such as "api.example answers 500". */
-export function causeInWords({ target, reason }: Pick<CauseAnswer, 'target' | 'reason'>): string {
+/** Describes a failure cause, such as `api.example answers 500`. */
+export function describeFailureCause({ target, reason }: Pick<FailureCauseResponse, 'target' | 'reason'>): string {
   const isStatus = /^\d+$/.test(reason);
-  return `${targetName({ target })}${isStatus ? ' answers ' : ': '}${groupReasonInWords(reason)}`;
+  return `${targetName({ target })}${isStatus ? ' answers ' : ': '}${describeFailureReason(reason)}`;
 }
 
-/** The latest to begin comes first, so that no line changes its place while it grows. */
-export const byBeginning = (causes: readonly CauseAnswer[]): readonly CauseAnswer[] =>
+/** Sorts causes by first occurrence, newest first, so that a row keeps its position while its count grows. */
+export const sortByFirstFailure = (causes: readonly FailureCauseResponse[]): readonly FailureCauseResponse[] =>
   causes.toSorted((one, other) => Date.parse(other.first_at) - Date.parse(one.first_at));
 
-const runsAndTasks = ({ runs, tasks }: RunsAndTasks): string =>
-  `${counted(runs, 'run', 'runs')} of ${counted(tasks, 'task', 'tasks')}`;
+const formatRunAndTaskCounts = ({ runs, tasks }: RunAndTaskCounts): string =>
+  `${pluralize(runs, 'run', 'runs')} of ${pluralize(tasks, 'task', 'tasks')}`;
 
-/** What somebody is asked before runs are sent again. */
-export interface RetryQuestion {
+/** The content of the dialog that confirms a retry of failed runs. */
+export interface RetryConfirmation {
   readonly title: string;
-  /** How many runs are sent if the answer is yes. */
+  /** The number of runs that are sent if the user confirms. */
   readonly runs: number;
-  /** Says how many must not be sent twice. Null if there are none. */
-  readonly once: string | null;
-  /** Says how many cannot be sent. Null if there are none. */
-  readonly left: string | null;
+  /** The label of the checkbox that includes at-most-once runs, or null if there are no such runs. */
+  readonly atMostOnceLabel: string | null;
+  /** The message about runs that cannot be retried, or null if there are no such runs. */
+  readonly skippedLabel: string | null;
 }
 
-export function askToRetry({ items, retriable, next_cursor }: CausesAnswer, isOnceWanted: boolean): RetryQuestion {
-  const { at_least_once: often, at_most_once: once } = retriable;
-  // Each task has one delivery, so that none is counted twice.
-  const chosen = isOnceWanted ? { runs: often.runs + once.runs, tasks: often.tasks + once.tasks } : often;
-  const left = items.reduce((sum, { runs }) => sum + runs, 0) - often.runs - once.runs;
+export function buildRetryConfirmation(
+  { items, retriable, next_cursor }: FailureCauseListResponse,
+  includesAtMostOnce: boolean,
+): RetryConfirmation {
+  const { at_least_once: atLeastOnce, at_most_once: atMostOnce } = retriable;
+  // Each task has exactly one delivery guarantee, so the sum counts no task twice.
+  const chosen = includesAtMostOnce
+    ? { runs: atLeastOnce.runs + atMostOnce.runs, tasks: atLeastOnce.tasks + atMostOnce.tasks }
+    : atLeastOnce;
+  const skipped = items.reduce((sum, { runs }) => sum + runs, 0) - atLeastOnce.runs - atMostOnce.runs;
   return {
     title:
-      chosen.runs === 0 ? 'Retry no run?' : `Retry ${next_cursor === null ? '' : 'at least '}${runsAndTasks(chosen)}?`,
+      chosen.runs === 0
+        ? 'Retry no run?'
+        : `Retry ${next_cursor === null ? '' : 'at least '}${formatRunAndTaskCounts(chosen)}?`,
     runs: chosen.runs,
-    once:
-      once.runs === 0
+    atMostOnceLabel:
+      atMostOnce.runs === 0
         ? null
-        : `Also ${runsAndTasks(once)} that must not be sent twice. The target may have carried them out already.`,
-    left:
-      left === 0
+        : `Also ${formatRunAndTaskCounts(atMostOnce)} that must not be sent twice. The target may have carried them out already.`,
+    skippedLabel:
+      skipped === 0
         ? null
-        : `${counted(left, 'run stays as it is, because its task is', 'runs stay as they are, because their tasks are')} paused or cancelled.`,
+        : `${pluralize(skipped, 'run stays as it is, because its task is', 'runs stay as they are, because their tasks are')} paused or cancelled.`,
   };
 }

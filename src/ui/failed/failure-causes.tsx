@@ -1,58 +1,64 @@
 import { useEffect, useState } from 'preact/hooks';
-import { useAnswer } from '../api/use-answer.ts';
+import { useFetch } from '../api/use-answer.ts';
 import { LiveBadge } from '../live/live-badge.tsx';
 import { useReloadOn } from '../live/live-events.ts';
-import type { Page } from '../page.ts';
+import type { PageContext } from '../page.ts';
 import { Button } from '../parts/button.tsx';
-import { Instant, useNow } from '../parts/instant.tsx';
-import { ProblemNotice } from '../parts/notice.tsx';
-import { counted } from '../parts/numbers.ts';
-import { Pagination, placeIn } from '../parts/pagination.tsx';
+import { Timestamp, useNow } from '../parts/instant.tsx';
+import { ProblemAlert } from '../parts/notice.tsx';
+import { pluralize } from '../parts/numbers.ts';
+import { Pagination, pagePositionOf } from '../parts/pagination.tsx';
 import { useHasRole } from '../parts/permission.tsx';
 import { EmptyState, Skeleton } from '../parts/placeholders.tsx';
-import { startInWords } from '../parts/relative-time.ts';
-import { type Cursors, type FailureFilter, failuresAddress, pageAddress } from '../route.ts';
-import { byBeginning, type CauseAnswer, type CausesAnswer, causeId, causeInWords } from './causes.ts';
+import { formatStartTime } from '../parts/relative-time.ts';
+import { type FailureFilter, failuresUrl, type PageCursors, paginatedUrl } from '../route.ts';
+import {
+  causeId,
+  describeFailureCause,
+  type FailureCauseListResponse,
+  type FailureCauseResponse,
+  sortByFirstFailure,
+} from './causes.ts';
 import { FailureFilters } from './failure-filters.tsx';
 import { FailureGroups } from './failure-groups.tsx';
 import { FailureTabs } from './failure-tabs.tsx';
-import { RetryDialog, type WantedRetry } from './retry-dialog.tsx';
+import { RetryDialog, type RetrySelection } from './retry-dialog.tsx';
 import { startOfRange } from './time-ranges.ts';
 
-const PAGE_ITEMS = 50;
-/** A regular refresh in addition to the live events, because their connection may break. */
-const ASKED_ANYWAY_EVERY_MS = 15_000;
-const AT_MOST_EVERY_MS = 3_000;
+const PAGE_SIZE = 50;
+/** The list is also polled, because the live event stream may disconnect. */
+const FALLBACK_POLL_INTERVAL_MS = 15_000;
+const RELOAD_THROTTLE_MS = 3_000;
 
 interface FailureCausesProps {
-  readonly page: Page;
+  readonly page: PageContext;
   readonly filter: FailureFilter;
-  readonly cursors: Cursors;
+  readonly cursors: PageCursors;
 }
 
-/** Why runs failed for good: one line for each target and reason, which opens to its tasks. */
+/** Lists the causes of permanently failed runs: one row per target and reason, which expands to show its tasks. */
 export function FailureCauses({ page, filter, cursors }: FailureCausesProps) {
   const { client, events } = page;
   const nowMs = useNow();
-  const [wantedRetry, ask] = useState<WantedRetry | null>(null);
+  const [retrySelection, setRetrySelection] = useState<RetrySelection | null>(null);
   const { open: _, ...search } = filter;
   const { name, tag, target, to } = filter;
-  const wanted = withoutEmpty({ name, tag, target, to, from: startOfRange(filter, nowMs) });
-  const place = placeIn(failuresAddress(search), cursors);
-  const query = { ...wanted, limit: PAGE_ITEMS, cursor: place.cursor };
-  const { value, problem, current, reload } = useAnswer<CausesAnswer>(
+  const apiFilter = omitEmpty({ name, tag, target, to, from: startOfRange(filter, nowMs) });
+  const position = pagePositionOf(failuresUrl(search), cursors);
+  const query = { ...apiFilter, limit: PAGE_SIZE, cursor: position.cursor };
+  const { value, problem, current, reload } = useFetch<FailureCauseListResponse>(
     client,
     'v1/dead-letters/causes',
     query,
-    ASKED_ANYWAY_EVERY_MS,
+    FALLBACK_POLL_INTERVAL_MS,
   );
   useReloadOn(
     events,
     ({ kind }) => kind === 'ExecutionFailed' || kind === 'ExecutionRevived',
     reload,
-    AT_MOST_EVERY_MS,
+    RELOAD_THROTTLE_MS,
   );
-  const isFiltered = failuresAddress(search) !== '#/failed';
+  const isFiltered = failuresUrl(search) !== '#/failed';
   const mayRetry = useHasRole('editor') && value !== null && value.items.length > 0;
   return (
     <>
@@ -62,14 +68,14 @@ export function FailureCauses({ page, filter, cursors }: FailureCausesProps) {
           <LiveBadge events={events} />
         </div>
         {mayRetry ? (
-          <Button kind="main" onClick={() => ask({ filter: wanted, what: null })}>
+          <Button kind="main" onClick={() => setRetrySelection({ filter: apiFilter, description: null })}>
             Retry all …
           </Button>
         ) : null}
       </div>
       <FailureTabs current="failed" />
       <FailureFilters filter={filter} />
-      {problem === null ? null : <ProblemNotice problem={problem} />}
+      {problem === null ? null : <ProblemAlert problem={problem} />}
       {value === null ? (
         problem === null ? (
           <Skeleton lines={6} />
@@ -77,25 +83,37 @@ export function FailureCauses({ page, filter, cursors }: FailureCausesProps) {
       ) : (
         <div class="card" aria-busy={!current}>
           {value.items.length === 0 ? (
-            <Nothing isFiltered={isFiltered} mayFollow={value.next_cursor !== null} />
+            <NoFailures isFiltered={isFiltered} hasMore={value.next_cursor !== null} />
           ) : (
-            <Causes page={page} causes={value.items} filter={filter} cursors={cursors} wanted={wanted} ask={ask} />
+            <Causes
+              page={page}
+              causes={value.items}
+              filter={filter}
+              cursors={cursors}
+              apiFilter={apiFilter}
+              onRetry={setRetrySelection}
+            />
           )}
         </div>
       )}
-      <Pagination place={place} next={value?.next_cursor ?? null} busy={!current} />
-      {wantedRetry === null ? null : (
-        <RetryDialog client={client} wanted={wantedRetry} onClose={() => ask(null)} done={reload} />
+      <Pagination position={position} next={value?.next_cursor ?? null} busy={!current} />
+      {retrySelection === null ? null : (
+        <RetryDialog
+          client={client}
+          selection={retrySelection}
+          onClose={() => setRetrySelection(null)}
+          onDone={reload}
+        />
       )}
     </>
   );
 }
 
-const withoutEmpty = (filter: Readonly<Record<string, string>>): Readonly<Record<string, string>> =>
+const omitEmpty = (filter: Readonly<Record<string, string>>): Readonly<Record<string, string>> =>
   Object.fromEntries(Object.entries(filter).filter(([, value]) => value !== ''));
 
-function Nothing({ isFiltered, mayFollow }: { readonly isFiltered: boolean; readonly mayFollow: boolean }) {
-  const title = mayFollow
+function NoFailures({ isFiltered, hasMore }: { readonly isFiltered: boolean; readonly hasMore: boolean }) {
+  const title = hasMore
     ? 'No match among the newest failures'
     : isFiltered
       ? 'No matching failures'
@@ -115,16 +133,16 @@ function Nothing({ isFiltered, mayFollow }: { readonly isFiltered: boolean; read
   );
 }
 
-/** Nobody has to open the only line. */
+/** The value of `open` when the user has collapsed the row. An empty value would expand a lone row automatically. */
 const CLOSED = 'none';
 
 interface CausesProps extends FailureCausesProps {
-  readonly causes: readonly CauseAnswer[];
-  readonly wanted: Readonly<Record<string, string>>;
-  readonly ask: (wanted: WantedRetry) => void;
+  readonly causes: readonly FailureCauseResponse[];
+  readonly apiFilter: Readonly<Record<string, string>>;
+  readonly onRetry: (selection: RetrySelection) => void;
 }
 
-function Causes({ page, causes, filter, cursors, wanted, ask }: CausesProps) {
+function Causes({ page, causes, filter, cursors, apiFilter, onRetry }: CausesProps) {
   const [open, setOpen] = useState(filter.open);
   useEffect(() => setOpen(filter.open), [filter.open]);
   const [only] = causes.length === 1 ? causes : [];
@@ -132,57 +150,58 @@ function Causes({ page, causes, filter, cursors, wanted, ask }: CausesProps) {
   const toggle = (id: string): void => {
     const next = shown === id ? CLOSED : id;
     setOpen(next);
-    // The way back from a task leads to the same open line. To navigate there would scroll to the top.
-    history.replaceState(history.state, '', pageAddress(failuresAddress({ ...filter, open: next }), cursors));
+    // Stores the expanded row in the URL, so that back navigation restores it. A real navigation would scroll to the
+    // top.
+    history.replaceState(history.state, '', paginatedUrl(failuresUrl({ ...filter, open: next }), cursors));
   };
   return (
     <ul class="causes" aria-label="Failures">
-      {byBeginning(causes).map((cause) => (
+      {sortByFirstFailure(causes).map((cause) => (
         <Cause
           key={causeId(cause)}
           page={page}
           cause={cause}
           isOpen={shown === causeId(cause)}
           toggle={() => toggle(causeId(cause))}
-          wanted={{ ...wanted, origin: cause.target, reason: cause.reason }}
-          ask={ask}
+          apiFilter={{ ...apiFilter, origin: cause.target, reason: cause.reason }}
+          onRetry={onRetry}
         />
       ))}
     </ul>
   );
 }
 
-interface CauseProps extends Pick<CausesProps, 'page' | 'wanted' | 'ask'> {
-  readonly cause: CauseAnswer;
+interface CauseProps extends Pick<CausesProps, 'page' | 'apiFilter' | 'onRetry'> {
+  readonly cause: FailureCauseResponse;
   readonly isOpen: boolean;
   readonly toggle: () => void;
 }
 
-function Cause({ page, cause, isOpen, toggle, wanted, ask }: CauseProps) {
-  const what = causeInWords(cause);
+function Cause({ page, cause, isOpen, toggle, apiFilter, onRetry }: CauseProps) {
+  const description = describeFailureCause(cause);
   const { runs, tasks, first_at, last_at } = cause;
   return (
     <li class="cause">
       <div class="cause-head">
         <button type="button" class="cause-name" aria-expanded={isOpen} onClick={toggle}>
           <span class="cause-words">
-            <strong class="failed-word">{what}</strong>
+            <strong class="failed-word">{description}</strong>
             <span>
-              {counted(tasks, 'task', 'tasks')}, {counted(runs, 'run', 'runs')}, since{' '}
-              <Instant at={first_at} words={startInWords} />
+              {pluralize(tasks, 'task', 'tasks')}, {pluralize(runs, 'run', 'runs')}, since{' '}
+              <Timestamp at={first_at} format={formatStartTime} />
               <span class="quiet">
-                , last <Instant at={last_at} />
+                , last <Timestamp at={last_at} />
               </span>
             </span>
           </span>
         </button>
         {useHasRole('editor') ? (
-          <Button label={`Retry …: ${what}`} onClick={() => ask({ filter: wanted, what })}>
+          <Button label={`Retry …: ${description}`} onClick={() => onRetry({ filter: apiFilter, description })}>
             Retry …
           </Button>
         ) : null}
       </div>
-      {isOpen ? <FailureGroups page={page} filter={wanted} tasks={tasks} ask={ask} /> : null}
+      {isOpen ? <FailureGroups page={page} filter={apiFilter} tasks={tasks} onRetry={onRetry} /> : null}
     </li>
   );
 }

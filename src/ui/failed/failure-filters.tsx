@@ -1,30 +1,30 @@
 import { useLayoutEffect, useState } from 'preact/hooks';
 import { Button } from '../parts/button.tsx';
-import { Field } from '../parts/field.tsx';
-import { readTypedInstant, typedInstant } from '../parts/relative-time.ts';
-import { shownZone, zoneName } from '../parts/time-zone.ts';
-import { useTypedFilter } from '../parts/typed-filter.ts';
-import { type FailureFilter, failuresAddress } from '../route.ts';
-import { RANGES } from './time-ranges.ts';
+import { FormField } from '../parts/field.tsx';
+import { parseDateTimeInput, toDateTimeInput } from '../parts/relative-time.ts';
+import { getDisplayZone, zoneName } from '../parts/time-zone.ts';
+import { useDebouncedFilter } from '../parts/typed-filter.ts';
+import { type FailureFilter, failuresUrl } from '../route.ts';
+import { TIME_RANGE_PRESETS } from './time-ranges.ts';
 
-/** The filter of the failures. It is part of the address. */
+/** The filter controls of the failures page. The filter is stored in the URL. */
 export function FailureFilters({ filter }: { readonly filter: FailureFilter }) {
-  const [typed, setTyped] = useTypedFilter(filter, failuresAddress);
+  const [typed, setTyped] = useDebouncedFilter(filter, failuresUrl);
   const { from, to, since, target } = filter;
-  const isOwnRange = from !== '' || to !== '';
-  const [isRangeShown, showRange] = useState(isOwnRange);
+  const isCustomRange = from !== '' || to !== '';
+  const [isRangeShown, showRange] = useState(isCustomRange);
   const isReversed = typed.from !== '' && typed.to !== '' && typed.from >= typed.to;
   return (
     <>
       <nav class="views" aria-label="Time range">
-        {RANGES.map(([range, words]) => (
+        {TIME_RANGE_PRESETS.map(([range, label]) => (
           <a
             key={range}
             class="button button-chip"
-            href={failuresAddress({ ...filter, since: range, from: '', to: '' })}
-            aria-current={!isOwnRange && since === range ? 'page' : undefined}
+            href={failuresUrl({ ...filter, since: range, from: '', to: '' })}
+            aria-current={!isCustomRange && since === range ? 'page' : undefined}
           >
-            {words}
+            {label}
           </a>
         ))}
         <button
@@ -43,7 +43,7 @@ export function FailureFilters({ filter }: { readonly filter: FailureFilter }) {
             ['tag', 'Tag', 'is …'],
           ] as const
         ).map(([part, label, hint]) => (
-          <Field key={part} label={label}>
+          <FormField key={part} label={label}>
             {(control) => (
               <input
                 {...control}
@@ -53,12 +53,12 @@ export function FailureFilters({ filter }: { readonly filter: FailureFilter }) {
                 onInput={(event) => setTyped({ ...typed, [part]: event.currentTarget.value })}
               />
             )}
-          </Field>
+          </FormField>
         ))}
         {isRangeShown ? (
           <>
-            <InstantField label="From" at={typed.from} onPick={(at) => setTyped({ ...typed, since: '', from: at })} />
-            <InstantField
+            <DateTimeField label="From" at={typed.from} onPick={(at) => setTyped({ ...typed, since: '', from: at })} />
+            <DateTimeField
               label="Until"
               at={typed.to}
               problem={isReversed ? 'must be later than the beginning' : undefined}
@@ -72,52 +72,55 @@ export function FailureFilters({ filter }: { readonly filter: FailureFilter }) {
           <span>
             Only runs that call <span class="mono small">{target}</span>
           </span>
-          <Button onClick={() => location.replace(failuresAddress({ ...filter, target: '' }))}>Show all targets</Button>
+          <Button onClick={() => location.replace(failuresUrl({ ...filter, target: '' }))}>Show all targets</Button>
         </div>
       )}
     </>
   );
 }
 
-interface InstantFieldProps {
+interface DateTimeFieldProps {
   readonly label: string;
-  /** As the API writes it, or an empty text. */
+  /** An ISO 8601 timestamp as the API writes it, or an empty string. */
   readonly at: string;
   readonly problem?: string | undefined;
   readonly onPick: (at: string) => void;
 }
 
-/** A date and time in the zone that the pages show, which its label names. It may be empty. */
-function InstantField({ label, at, problem, onPick }: InstantFieldProps) {
-  const zone = shownZone();
-  // The text in the field stays as it is while the user types. It is only replaced if it means another instant.
-  const [typed, setTyped] = useState(() => textOf(at));
+/** An optional date and time input in the display time zone, which its label names. */
+function DateTimeField({ label, at, problem, onPick }: DateTimeFieldProps) {
+  const zone = getDisplayZone();
+  // The input text is left alone while the user types. It is replaced only if it denotes a different time than `at`.
+  const [typed, setTyped] = useState(() => toInputText(at));
   useLayoutEffect(() => {
-    if (instantOf(typed) !== at) setTyped(textOf(at));
+    if (parseInputText(typed) !== at) setTyped(toInputText(at));
   }, [at, zone]);
   const type = (next: string): void => {
     setTyped(next);
-    const picked = instantOf(next);
+    const picked = parseInputText(next);
     if (picked !== null) onPick(picked);
   };
   const atMs = Date.parse(at);
   return (
-    <Field label={`${label} (${zoneName(Number.isNaN(atMs) ? Date.now() : atMs)})`} problem={problem}>
+    <FormField label={`${label} (${zoneName(Number.isNaN(atMs) ? Date.now() : atMs)})`} problem={problem}>
       {(control) => (
         <input {...control} type="datetime-local" value={typed} onInput={(event) => type(event.currentTarget.value)} />
       )}
-    </Field>
+    </FormField>
   );
 }
 
-function textOf(at: string): string {
+function toInputText(at: string): string {
   const atMs = Date.parse(at);
-  return Number.isNaN(atMs) ? '' : typedInstant(atMs);
+  return Number.isNaN(atMs) ? '' : toDateTimeInput(atMs);
 }
 
-/** Null while the year is being typed: 2027 begins as the year 2. */
-function instantOf(typed: string): string | null {
-  const atMs = readTypedInstant(typed);
+/**
+ * Parses the input text to an ISO timestamp. Returns null while the year is incomplete: typing 2027 starts with the
+ * year 2.
+ */
+function parseInputText(typed: string): string | null {
+  const atMs = parseDateTimeInput(typed);
   if (Number.isNaN(atMs)) return '';
   return atMs < 0 ? null : new Date(atMs).toISOString();
 }

@@ -1,82 +1,83 @@
 import { useState } from 'preact/hooks';
-import type { FailureGroupAnswer, PageAnswer } from '../api/answers.ts';
-import { useAnswer } from '../api/use-answer.ts';
+import type { FailureGroupResponse, PaginatedResponse } from '../api/answers.ts';
+import { useFetch } from '../api/use-answer.ts';
 import { useReloadOn } from '../live/live-events.ts';
-import type { Page } from '../page.ts';
+import type { PageContext } from '../page.ts';
 import { StateBadge } from '../parts/badge.tsx';
 import { Button } from '../parts/button.tsx';
-import { AnswerText } from '../parts/copy-button.tsx';
-import { Instant } from '../parts/instant.tsx';
-import { isolated, taskLabel } from '../parts/names.ts';
-import { ProblemNotice } from '../parts/notice.tsx';
-import { counted } from '../parts/numbers.ts';
+import { ResponseExcerpt } from '../parts/copy-button.tsx';
+import { Timestamp } from '../parts/instant.tsx';
+import { isolateBidi, taskLabel } from '../parts/names.ts';
+import { ProblemAlert } from '../parts/notice.tsx';
+import { pluralize } from '../parts/numbers.ts';
 import { useHasRole } from '../parts/permission.tsx';
 import { SkeletonLines } from '../parts/placeholders.tsx';
-import { startInWords } from '../parts/relative-time.ts';
+import { formatStartTime } from '../parts/relative-time.ts';
 import { TaskName } from '../parts/task-name.tsx';
-import { groupReasonInWords } from '../tasks/run-words.ts';
-import type { WantedRetry } from './retry-dialog.tsx';
+import { describeFailureReason } from '../tasks/run-words.ts';
+import type { RetrySelection } from './retry-dialog.tsx';
 
-const TASKS_SHOWN = 10;
-/** As many as the node lists at once. */
+const COLLAPSED_TASKS = 10;
+/** The API's maximum page size. */
 const TASKS_MAX = 100;
-/** A regular refresh in addition to the live events, because their connection may break. */
-const ASKED_ANYWAY_EVERY_MS = 15_000;
-const AT_MOST_EVERY_MS = 2_000;
+/** The list is also polled, because the live event stream may disconnect. */
+const FALLBACK_POLL_INTERVAL_MS = 15_000;
+const RELOAD_THROTTLE_MS = 2_000;
 
 interface FailureGroupsProps {
-  readonly page: Page;
-  /** The runs of one cause. */
+  readonly page: PageContext;
+  /** The filter that selects the runs of one failure cause. */
   readonly filter: Readonly<Record<string, string>>;
   readonly tasks: number;
-  readonly ask: (wanted: WantedRetry) => void;
+  readonly onRetry: (selection: RetrySelection) => void;
 }
 
-/** The tasks that failed for one reason, each with its newest answer. */
-export function FailureGroups({ page: { client, events }, filter, tasks, ask }: FailureGroupsProps) {
-  const [limit, setLimit] = useState(TASKS_SHOWN);
-  const { value, problem, reload } = useAnswer<PageAnswer<FailureGroupAnswer>>(
+/** Lists the tasks that failed for one cause, each with its latest response. */
+export function FailureGroups({ page: { client, events }, filter, tasks, onRetry }: FailureGroupsProps) {
+  const [limit, setLimit] = useState(COLLAPSED_TASKS);
+  const { value, problem, reload } = useFetch<PaginatedResponse<FailureGroupResponse>>(
     client,
     'v1/dead-letters/groups',
     { ...filter, limit },
-    ASKED_ANYWAY_EVERY_MS,
+    FALLBACK_POLL_INTERVAL_MS,
   );
   useReloadOn(
     events,
     ({ kind }) => kind === 'ExecutionFailed' || kind === 'ExecutionRevived',
     reload,
-    AT_MOST_EVERY_MS,
+    RELOAD_THROTTLE_MS,
   );
-  if (value === null) return problem === null ? <SkeletonLines lines={2} /> : <ProblemNotice problem={problem} />;
-  const left = tasks - value.items.length;
+  if (value === null) return problem === null ? <SkeletonLines lines={2} /> : <ProblemAlert problem={problem} />;
+  const remaining = tasks - value.items.length;
   return (
     <>
       <ol class="timeline cause-tasks" aria-label="Tasks">
         {value.items.map((group) => (
-          <Group key={group.task.id} group={group} filter={filter} ask={ask} />
+          <Group key={group.task.id} group={group} filter={filter} onRetry={onRetry} />
         ))}
       </ol>
-      {left <= 0 || value.next_cursor === null ? null : limit < TASKS_MAX ? (
+      {remaining <= 0 || value.next_cursor === null ? null : limit < TASKS_MAX ? (
         <div class="card-foot">
           <Button onClick={() => setLimit(TASKS_MAX)}>Show more tasks</Button>
         </div>
       ) : (
         <p class="card-foot small quiet">
-          {counted(left, 'other task', 'other tasks')} failed for the same reason. Search for a name or a tag above.
+          {pluralize(remaining, 'other task', 'other tasks')} failed for the same reason. Search for a name or a tag
+          above.
         </p>
       )}
     </>
   );
 }
 
-interface GroupProps extends Pick<FailureGroupsProps, 'filter' | 'ask'> {
-  readonly group: FailureGroupAnswer;
+interface GroupProps extends Pick<FailureGroupsProps, 'filter' | 'onRetry'> {
+  readonly group: FailureGroupResponse;
 }
 
-function Group({ group, filter, ask }: GroupProps) {
+function Group({ group, filter, onRetry }: GroupProps) {
   const { task, reason, count, first_at, last_at, newest } = group;
   const last = newest?.attempts.at(-1);
-  const name = isolated(taskLabel(task));
+  const name = isolateBidi(taskLabel(task));
   const mayRetry = useHasRole('editor') && task.state !== 'cancelled';
   return (
     <li class="execution">
@@ -90,24 +91,24 @@ function Group({ group, filter, ask }: GroupProps) {
               ''
             ) : (
               <>
-                {counted(count, 'run', 'runs')} since <Instant at={first_at} words={startInWords} />, last{' '}
+                {pluralize(count, 'run', 'runs')} since <Timestamp at={first_at} format={formatStartTime} />, last{' '}
               </>
             )}
-            <Instant at={last_at} />
-            {last === undefined ? '' : `, after ${counted(last.number, 'attempt', 'attempts')}`}
+            <Timestamp at={last_at} />
+            {last === undefined ? '' : `, after ${pluralize(last.number, 'attempt', 'attempts')}`}
           </span>
           {task.state === 'scheduled' ? null : <StateBadge state={task.state} />}
         </div>
         {mayRetry ? (
           <Button
-            label={`Retry …: ${name}, ${groupReasonInWords(reason)}`}
-            onClick={() => ask({ filter: { ...filter, task_id: task.id }, what: name })}
+            label={`Retry …: ${name}, ${describeFailureReason(reason)}`}
+            onClick={() => onRetry({ filter: { ...filter, task_id: task.id }, description: name })}
           >
             Retry …
           </Button>
         ) : null}
       </div>
-      {last?.excerpt == null || last.excerpt === '' ? null : <AnswerText text={last.excerpt} />}
+      {last?.excerpt == null || last.excerpt === '' ? null : <ResponseExcerpt text={last.excerpt} />}
     </li>
   );
 }

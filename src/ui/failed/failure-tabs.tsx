@@ -1,7 +1,4 @@
-/**
- * Two lists of callbacks that did not get through: those that failed at their target, and those that were left out,
- * each with the reason.
- */
+/** The two tabs for undelivered callbacks: runs that failed at their target, and runs that were skipped. */
 const LISTS = [
   ['failed', 'Failed', '#/failed'],
   ['missed', 'Missed', '#/missed'],

@@ -1,38 +1,38 @@
 import { useState } from 'preact/hooks';
-import type { MissedAnswer, NamedTaskAnswer, PageAnswer, TaskAnswer } from '../api/answers.ts';
-import type { Client } from '../api/client.ts';
+import type { MissedRunsResponse, PaginatedResponse, TaskResponse, TaskSummaryResponse } from '../api/answers.ts';
+import type { ApiClient } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
-import { useAnswer } from '../api/use-answer.ts';
+import { useFetch } from '../api/use-answer.ts';
 import { LiveBadge } from '../live/live-badge.tsx';
 import { useReloadOn } from '../live/live-events.ts';
-import type { Page } from '../page.ts';
+import type { PageContext } from '../page.ts';
 import { StateBadge } from '../parts/badge.tsx';
 import { Button } from '../parts/button.tsx';
-import { Instant } from '../parts/instant.tsx';
-import { isolated, taskLabel } from '../parts/names.ts';
-import { ProblemNotice } from '../parts/notice.tsx';
-import { Pagination, placeIn } from '../parts/pagination.tsx';
+import { Timestamp } from '../parts/instant.tsx';
+import { isolateBidi, taskLabel } from '../parts/names.ts';
+import { ProblemAlert } from '../parts/notice.tsx';
+import { Pagination, pagePositionOf } from '../parts/pagination.tsx';
 import { useHasRole } from '../parts/permission.tsx';
 import { EmptyState, Skeleton } from '../parts/placeholders.tsx';
 import { TaskName } from '../parts/task-name.tsx';
-import type { Cursors } from '../route.ts';
-import { missedWords } from '../tasks/record-words.ts';
+import type { PageCursors } from '../route.ts';
+import { describeMissedRuns } from '../tasks/record-words.ts';
 import { FailureTabs } from './failure-tabs.tsx';
 
-const PAGE_ITEMS = 20;
-/** A regular refresh in addition to the live events, because their connection may break. */
-const ASKED_ANYWAY_EVERY_MS = 15_000;
+const PAGE_SIZE = 20;
+/** The list is also polled, because the live event stream may disconnect. */
+const FALLBACK_POLL_INTERVAL_MS = 15_000;
 
-/** Due times that were left out. */
-export function MissedList({ page, cursors }: { readonly page: Page; readonly cursors: Cursors }) {
+/** Lists the due times that were skipped. */
+export function MissedList({ page, cursors }: { readonly page: PageContext; readonly cursors: PageCursors }) {
   const { client, events } = page;
-  const place = placeIn('#/missed', cursors);
-  const query = { limit: PAGE_ITEMS, cursor: place.cursor };
-  const { value, problem, current, reload } = useAnswer<PageAnswer<MissedAnswer>>(
+  const position = pagePositionOf('#/missed', cursors);
+  const query = { limit: PAGE_SIZE, cursor: position.cursor };
+  const { value, problem, current, reload } = useFetch<PaginatedResponse<MissedRunsResponse>>(
     client,
     'v1/missed',
     query,
-    ASKED_ANYWAY_EVERY_MS,
+    FALLBACK_POLL_INTERVAL_MS,
   );
   useReloadOn(events, ({ kind }) => kind === 'DueTimesSkipped', reload);
   return (
@@ -46,7 +46,7 @@ export function MissedList({ page, cursors }: { readonly page: Page; readonly cu
         Runs that were due and were left out, as their task says, with the reason. The newest are first. They are kept
         until 50 newer things have happened to the task.
       </p>
-      {problem === null ? null : <ProblemNotice problem={problem} />}
+      {problem === null ? null : <ProblemAlert problem={problem} />}
       {value === null ? (
         problem === null ? (
           <Skeleton lines={6} />
@@ -60,18 +60,18 @@ export function MissedList({ page, cursors }: { readonly page: Page; readonly cu
           ) : (
             <ol class="timeline" aria-label="Missed due times">
               {value.items.map((missed) => (
-                <Missed key={`${missed.task.id} ${missed.at} ${missed.from}`} missed={missed} client={client} />
+                <MissedRow key={`${missed.task.id} ${missed.at} ${missed.from}`} missed={missed} client={client} />
               ))}
             </ol>
           )}
         </div>
       )}
-      <Pagination place={place} next={value?.next_cursor ?? null} busy={!current} />
+      <Pagination position={position} next={value?.next_cursor ?? null} busy={!current} />
     </>
   );
 }
 
-function Missed({ missed, client }: { readonly missed: MissedAnswer; readonly client: Client }) {
+function MissedRow({ missed, client }: { readonly missed: MissedRunsResponse; readonly client: ApiClient }) {
   const { task, at } = missed;
   return (
     <li class="execution">
@@ -80,23 +80,23 @@ function Missed({ missed, client }: { readonly missed: MissedAnswer; readonly cl
           <a class="strong" href={`#/tasks/${task.id}`}>
             <TaskName task={task} />
           </a>
-          <Instant at={at} full />
+          <Timestamp at={at} full />
           {task.state === 'scheduled' ? null : <StateBadge state={task.state} />}
         </div>
-        <RunNow task={task} client={client} />
+        <RunNowButton task={task} client={client} />
       </div>
-      <p class="small">{missedWords(missed)}</p>
+      <p class="small">{describeMissedRuns(missed)}</p>
     </li>
   );
 }
 
 /**
- * A manual run is a new execution with its own id. A cancelled task cannot run again, so the button offers a new task
- * like it.
+ * Starts a manual run, which is a new execution with its own ID. A cancelled task cannot run again, so the button
+ * offers to duplicate the task instead.
  */
-function RunNow({ task, client }: { readonly task: NamedTaskAnswer; readonly client: Client }) {
+function RunNowButton({ task, client }: { readonly task: TaskSummaryResponse; readonly client: ApiClient }) {
   const [busy, setBusy] = useState(false);
-  const [said, setSaid] = useState('');
+  const [statusText, setStatusText] = useState('');
   const [problem, setProblem] = useState<Problem | null>(null);
   if (!useHasRole('editor')) return null;
   if (task.state === 'paused') {
@@ -116,20 +116,20 @@ function RunNow({ task, client }: { readonly task: NamedTaskAnswer; readonly cli
   const run = async (): Promise<void> => {
     setBusy(true);
     setProblem(null);
-    const told = await client.send<TaskAnswer>('POST', `v1/tasks/${task.id}/run`);
+    const result = await client.send<TaskResponse>('POST', `v1/tasks/${task.id}/run`);
     setBusy(false);
-    setProblem(told.ok ? null : told.problem);
-    setSaid(told.ok ? `Run ${told.value.run_count} was started.` : '');
+    setProblem(result.ok ? null : result.problem);
+    setStatusText(result.ok ? `Run ${result.value.run_count} was started.` : '');
   };
   return (
     <div class="buttons">
       <span class="small quiet" role="status">
-        {said}
+        {statusText}
       </span>
-      <Button disabled={busy} onClick={() => void run()} label={`Run now: ${isolated(taskLabel(task))}`}>
+      <Button disabled={busy} onClick={() => void run()} label={`Run now: ${isolateBidi(taskLabel(task))}`}>
         Run now
       </Button>
-      {problem === null ? null : <ProblemNotice problem={problem} onDismiss={() => setProblem(null)} />}
+      {problem === null ? null : <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />}
     </div>
   );
 }

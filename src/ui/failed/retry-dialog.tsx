@@ -1,44 +1,44 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { ACTION_ITEMS, type Client, sendWithRetries } from '../api/client.ts';
+import { type ApiClient, BULK_BATCH_SIZE, sendWithRetries } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
-import { useAnswer } from '../api/use-answer.ts';
+import { useFetch } from '../api/use-answer.ts';
 import { Button } from '../parts/button.tsx';
 import { Dialog } from '../parts/dialog.tsx';
-import { ProblemNotice } from '../parts/notice.tsx';
-import { counted } from '../parts/numbers.ts';
+import { ProblemAlert } from '../parts/notice.tsx';
+import { pluralize } from '../parts/numbers.ts';
 import { SkeletonLines } from '../parts/placeholders.tsx';
-import { askToRetry, type CausesAnswer } from './causes.ts';
+import { buildRetryConfirmation, type FailureCauseListResponse } from './causes.ts';
 
-const CAUSES_COUNTED = 100;
+const CAUSES_MAX = 100;
 
-/** Which failures somebody wants to retry. */
-export interface WantedRetry {
-  /** As the lists of failures and `POST /v1/dead-letters/retry` take it. */
+/** The failed runs that the user has selected for a retry. */
+export interface RetrySelection {
+  /** The filter, in the form that the dead letter lists and `POST /v1/dead-letters/retry` accept. */
   readonly filter: Readonly<Record<string, string>>;
-  /** The same in words. Null if it is all that the page shows. */
-  readonly what: string | null;
+  /** A description of the filter, or null if the selection is everything on the page. */
+  readonly description: string | null;
 }
 
-interface RetryAnswer {
+interface RetryResponse {
   readonly matched: number;
   readonly done: number;
   readonly next_cursor: string | null;
 }
 
 interface RetryDialogProps {
-  readonly client: Client;
-  readonly wanted: WantedRetry;
+  readonly client: ApiClient;
+  readonly selection: RetrySelection;
   readonly onClose: () => void;
-  readonly done: () => void;
+  readonly onDone: () => void;
 }
 
-/** Says how many runs would be sent again, and sends them if the answer is yes. */
-export function RetryDialog({ client, wanted: { filter, what }, onClose, done }: RetryDialogProps) {
-  const query = { ...filter, limit: CAUSES_COUNTED };
-  const { value, problem: unread } = useAnswer<CausesAnswer>(client, 'v1/dead-letters/causes', query, 0);
-  const [isOnceWanted, setOnceWanted] = useState(false);
+/** Shows how many runs would be retried, and retries them after confirmation. */
+export function RetryDialog({ client, selection: { filter, description }, onClose, onDone }: RetryDialogProps) {
+  const query = { ...filter, limit: CAUSES_MAX };
+  const { value, problem: loadError } = useFetch<FailureCauseListResponse>(client, 'v1/dead-letters/causes', query, 0);
+  const [includesAtMostOnce, setIncludesAtMostOnce] = useState(false);
   const [state, setState] = useState<'asking' | 'busy' | 'done'>('asking');
-  const [said, setSaid] = useState('');
+  const [statusText, setStatusText] = useState('');
   const [problem, setProblem] = useState<Problem | null>(null);
   const isClosed = useRef(false);
   useEffect(
@@ -47,69 +47,73 @@ export function RetryDialog({ client, wanted: { filter, what }, onClose, done }:
     },
     [],
   );
-  const retry = async (causes: CausesAnswer): Promise<void> => {
+  const retry = async (causes: FailureCauseListResponse): Promise<void> => {
     setState('busy');
     setProblem(null);
-    // A run that fails again, or for the first time, was not asked about.
+    // Excludes failures that are newer than the ones the user confirmed, including retried runs that fail again.
     const newestMs = Math.max(...causes.items.map(({ last_at }) => Date.parse(last_at)));
     const chosen = {
       ...filter,
       to: new Date(newestMs + 1).toISOString(),
-      ...(isOnceWanted ? {} : { delivery: 'at_least_once' }),
+      ...(includesAtMostOnce ? {} : { delivery: 'at_least_once' }),
     };
     let cursor: string | null = null;
     let [matched, retried] = [0, 0];
     do {
-      const body: string = JSON.stringify({ filter: chosen, limit: ACTION_ITEMS, cursor });
-      const told = await sendWithRetries<RetryAnswer>(client, 'v1/dead-letters/retry', body);
-      if (!told.ok) {
-        setProblem(told.problem);
+      const body: string = JSON.stringify({ filter: chosen, limit: BULK_BATCH_SIZE, cursor });
+      const result = await sendWithRetries<RetryResponse>(client, 'v1/dead-letters/retry', body);
+      if (!result.ok) {
+        setProblem(result.problem);
         break;
       }
-      matched += told.value.matched;
-      retried += told.value.done;
-      cursor = told.value.next_cursor;
-      setSaid(`${counted(retried, 'run is', 'runs are')} retried${cursor === null ? '' : ' so far'}.`);
+      matched += result.value.matched;
+      retried += result.value.done;
+      cursor = result.value.next_cursor;
+      setStatusText(`${pluralize(retried, 'run is', 'runs are')} retried${cursor === null ? '' : ' so far'}.`);
     } while (cursor !== null && !isClosed.current);
-    const left = matched - retried;
-    if (left > 0)
-      setSaid(
-        (before) => `${before} ${counted(left, 'run was', 'runs were')} not: the task is paused, cancelled or busy.`,
+    const skipped = matched - retried;
+    if (skipped > 0)
+      setStatusText(
+        (before) =>
+          `${before} ${pluralize(skipped, 'run was', 'runs were')} not: the task is paused, cancelled or busy.`,
       );
     setState('done');
-    done();
+    onDone();
   };
-  const question = value === null ? null : askToRetry(value, isOnceWanted);
+  const confirmation = value === null ? null : buildRetryConfirmation(value, includesAtMostOnce);
   return (
-    <Dialog title={question === null || state !== 'asking' ? 'Retry failed runs' : question.title} onClose={onClose}>
-      {what === null ? null : <p class="strong">{what}</p>}
-      {unread === null ? null : <ProblemNotice problem={unread} />}
-      {problem === null ? null : <ProblemNotice problem={problem} />}
+    <Dialog
+      title={confirmation === null || state !== 'asking' ? 'Retry failed runs' : confirmation.title}
+      onClose={onClose}
+    >
+      {description === null ? null : <p class="strong">{description}</p>}
+      {loadError === null ? null : <ProblemAlert problem={loadError} />}
+      {problem === null ? null : <ProblemAlert problem={problem} />}
       {state !== 'asking' ? (
-        <p role="status">{state === 'busy' && said === '' ? 'Retrying …' : said}</p>
-      ) : question === null ? (
+        <p role="status">{state === 'busy' && statusText === '' ? 'Retrying …' : statusText}</p>
+      ) : confirmation === null ? (
         <SkeletonLines lines={2} />
       ) : (
         <div class="stack-small">
-          {question.runs === 0 ? null : <p>They are sent now, under the ids that they had.</p>}
-          {question.once === null ? null : (
+          {confirmation.runs === 0 ? null : <p>They are sent now, under the ids that they had.</p>}
+          {confirmation.atMostOnceLabel === null ? null : (
             <label class="check">
               <input
                 type="checkbox"
-                checked={isOnceWanted}
-                onChange={(event) => setOnceWanted(event.currentTarget.checked)}
+                checked={includesAtMostOnce}
+                onChange={(event) => setIncludesAtMostOnce(event.currentTarget.checked)}
               />
-              {question.once}
+              {confirmation.atMostOnceLabel}
             </label>
           )}
-          {question.left === null ? null : <p class="quiet">{question.left}</p>}
+          {confirmation.skippedLabel === null ? null : <p class="quiet">{confirmation.skippedLabel}</p>}
         </div>
       )}
       <div class="buttons">
         <Button onClick={onClose}>{state === 'asking' ? 'Cancel' : state === 'busy' ? 'Stop' : 'Close'}</Button>
-        {state !== 'asking' || value === null || question === null ? null : (
-          <Button kind="main" disabled={question.runs === 0} onClick={() => void retry(value)}>
-            {question.runs === 0 ? 'Retry' : `Retry ${counted(question.runs, 'run', 'runs')}`}
+        {state !== 'asking' || value === null || confirmation === null ? null : (
+          <Button kind="main" disabled={confirmation.runs === 0} onClick={() => void retry(value)}>
+            {confirmation.runs === 0 ? 'Retry' : `Retry ${pluralize(confirmation.runs, 'run', 'runs')}`}
           </Button>
         )}
       </div>

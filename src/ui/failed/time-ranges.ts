@@ -1,8 +1,8 @@
-import { shownZone } from '../parts/time-zone.ts';
+import { getDisplayZone } from '../parts/time-zone.ts';
 import type { FailureFilter } from '../route.ts';
 
-/** The ranges that are one click away. */
-export const RANGES: readonly (readonly [since: string, words: string])[] = [
+/** The preset time ranges of the failures page. */
+export const TIME_RANGE_PRESETS: readonly (readonly [since: string, words: string])[] = [
   ['', 'All'],
   ['week', '7 days'],
   ['yesterday', 'Since yesterday'],
@@ -10,17 +10,21 @@ export const RANGES: readonly (readonly [since: string, words: string])[] = [
 ];
 
 const HOUR_MS = 3_600_000;
-/** The address stays the same while time goes on, but the question for the node must not change all the time. */
-const STEP_MS = 60_000;
+/** Relative ranges are rounded to this step, so that the API query does not change on every render. */
+const ROUNDING_MS = 60_000;
 
-/** When a range begins, or an empty text if it has no beginning. "Yesterday" is a day of the zone that the pages show. */
+/**
+ * Returns the start of a time range, or an empty string if it is unbounded. "Yesterday" is computed in the display time
+ * zone.
+ */
 export function startOfRange({ since, from }: Pick<FailureFilter, 'since' | 'from'>, nowMs: number): string {
-  if (since === 'hour') return isoOf(nowMs - HOUR_MS);
-  if (since === 'week') return isoOf(nowMs - 7 * 24 * HOUR_MS);
+  if (since === 'hour') return toRoundedIso(nowMs - HOUR_MS);
+  if (since === 'week') return toRoundedIso(nowMs - 7 * 24 * HOUR_MS);
   if (since !== 'yesterday') return from;
   const day = new Date(nowMs);
-  if (shownZone() === 'utc') return isoOf(Date.UTC(day.getUTCFullYear(), day.getUTCMonth(), day.getUTCDate() - 1));
-  return isoOf(new Date(day.getFullYear(), day.getMonth(), day.getDate() - 1).getTime());
+  if (getDisplayZone() === 'utc')
+    return toRoundedIso(Date.UTC(day.getUTCFullYear(), day.getUTCMonth(), day.getUTCDate() - 1));
+  return toRoundedIso(new Date(day.getFullYear(), day.getMonth(), day.getDate() - 1).getTime());
 }
 
-const isoOf = (ms: number): string => new Date(Math.floor(ms / STEP_MS) * STEP_MS).toISOString();
+const toRoundedIso = (ms: number): string => new Date(Math.floor(ms / ROUNDING_MS) * ROUNDING_MS).toISOString();

@@ -1,22 +1,23 @@
 import { Badge } from '../parts/badge.tsx';
-import { isLeaderless, useOutlook } from '../parts/outlook.ts';
-import { type LiveEvents, type LiveState, useLiveState } from './live-events.ts';
+import { isLeaderless, useLastKnownStatus } from '../parts/outlook.ts';
+import { type LiveConnectionState, type LiveEvents, useLiveState } from './live-events.ts';
 
-const SHOWN: Readonly<Record<LiveState, readonly [tone: 'good' | 'warn' | 'idle', words: string]>> = {
-  off: ['idle', 'not live'],
-  connecting: ['idle', 'connecting'],
-  live: ['good', 'live'],
-  broken: ['warn', 'reconnecting'],
-};
+const BADGE_BY_STATE: Readonly<Record<LiveConnectionState, readonly [tone: 'good' | 'warn' | 'idle', words: string]>> =
+  {
+    off: ['idle', 'not live'],
+    connecting: ['idle', 'connecting'],
+    live: ['good', 'live'],
+    broken: ['warn', 'reconnecting'],
+  };
 
-/** Shows whether the page gets live updates. */
+/** Shows whether the page receives live updates. */
 export function LiveBadge({ events }: { readonly events: LiveEvents }) {
   const state = useLiveState(events);
-  const isOld = isLeaderless(useOutlook()) && state === 'live';
-  const [tone, words] = isOld ? (['warn', 'no leader'] as const) : SHOWN[state];
+  const isStale = isLeaderless(useLastKnownStatus()) && state === 'live';
+  const [tone, label] = isStale ? (['warn', 'no leader'] as const) : BADGE_BY_STATE[state];
   return (
     <span role="status">
-      <Badge tone={tone}>{words}</Badge>
+      <Badge tone={tone}>{label}</Badge>
     </span>
   );
 }

@@ -1,20 +1,20 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { createServerSentEventReader } from '../../server-sent-events.ts';
-import type { Client } from '../api/client.ts';
+import type { ApiClient } from '../api/client.ts';
 
 /**
- * The live events of the cluster. All parts of a page share one stream, which is open while at least one part listens.
- * After an interruption it continues after the last event id. The browser's EventSource could do the same, but it
- * cannot send the token.
+ * The cluster's live event stream (server-sent events). All components of a page share one connection, which is open
+ * while it has a listener. After a disconnect, it reconnects with exponential backoff and resumes after the last event
+ * ID. The browser's EventSource could do the same, but cannot send the token.
  */
 export interface LiveEvents {
-  readonly state: LiveState;
-  /** Returns a function that stops listening. */
+  readonly state: LiveConnectionState;
+  /** Adds a listener, and returns the unsubscribe function. */
   listen(listener: LiveListener): () => void;
 }
 
-/** `off` means that nothing on the page listens, or that the page is hidden. */
-export type LiveState = 'off' | 'connecting' | 'live' | 'broken';
+/** The connection state of the live event stream. `off` means that it has no listeners or that the page is hidden. */
+export type LiveConnectionState = 'off' | 'connecting' | 'live' | 'broken';
 
 export interface LiveEvent {
   readonly id: string;
@@ -27,81 +27,84 @@ export interface LiveEvent {
 
 interface LiveListener {
   event(event: LiveEvent): void;
-  state?(state: LiveState): void;
+  state?(state: LiveConnectionState): void;
 }
 
 interface LiveOptions {
-  readonly client: Pick<Client, 'stream'>;
-  /** Calls `run` after the delay. Returns a function that cancels this. */
-  readonly later: (delayMs: number, run: () => void) => () => void;
+  readonly client: Pick<ApiClient, 'stream'>;
+  /** Calls `run` after the delay, and returns a function that cancels the timer. */
+  readonly setTimer: (delayMs: number, run: () => void) => () => void;
   /** Whether the page is visible. */
-  readonly isSeen: () => boolean;
+  readonly isVisible: () => boolean;
 }
 
-export const RETRY_MS_MIN = 500;
-export const RETRY_MS_MAX = 15_000;
-/** Three heartbeats. A node that is silent for longer is considered lost, even if the connection still looks open. */
-export const SILENT_MS_MAX = 30_000;
+export const RECONNECT_DELAY_MS_MIN = 500;
+export const RECONNECT_DELAY_MS_MAX = 15_000;
+/**
+ * The idle timeout: three heartbeat intervals. After this time without data the connection counts as lost, even if it
+ * is still open.
+ */
+export const STREAM_IDLE_TIMEOUT_MS = 30_000;
 
 interface LiveStream extends LiveEvents {
-  /** Call this when the visibility of the page may have changed. */
-  look(): void;
+  /** Opens or closes the connection as needed. Call it when the page's visibility may have changed. */
+  updateConnection(): void;
 }
 
-export function createLiveEvents({ client, later, isSeen }: LiveOptions): LiveStream {
+export function createLiveEvents({ client, setTimer, isVisible }: LiveOptions): LiveStream {
   const listeners = new Set<LiveListener>();
-  let state: LiveState = 'off';
+  let state: LiveConnectionState = 'off';
   let lastId: string | null = null;
   let running: AbortController | null = null;
   let failures = 0;
 
-  function become(next: LiveState): void {
+  function transitionTo(next: LiveConnectionState): void {
     if (state === next) return;
     state = next;
     for (const listener of listeners) listener.state?.(next);
   }
 
-  function look(): void {
-    const wanted = listeners.size > 0 && isSeen();
-    if (wanted && running === null) {
+  function updateConnection(): void {
+    const shouldConnect = listeners.size > 0 && isVisible();
+    if (shouldConnect && running === null) {
       running = new AbortController();
       void run(running.signal);
-    } else if (!wanted && running !== null) {
+    } else if (!shouldConnect && running !== null) {
       running.abort();
       running = null;
-      become('off');
+      transitionTo('off');
     }
   }
 
   async function run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      become(failures === 0 ? 'connecting' : 'broken');
-      const told = await client.stream('v1/events', { after: lastId }, signal);
+      transitionTo(failures === 0 ? 'connecting' : 'broken');
+      const result = await client.stream('v1/events', { after: lastId }, signal);
       if (signal.aborted) return;
-      if (told.ok) await read(told.value, signal);
-      // The last id comes from another cluster, for example after a restore. So the stream starts with new events, and
-      // the page reloads its data.
-      else if (told.problem.code === 'event_id_refused') passedOver();
+      if (result.ok) await read(result.value, signal);
+      // The last event ID belongs to another cluster, for example after a restore. The stream restarts with new events,
+      // and the page reloads its data.
+      else if (result.problem.code === 'event_id_refused') restartAfterGap();
       if (signal.aborted) return;
       failures += 1;
-      become('broken');
-      const delayMs = Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** (failures - 1));
+      transitionTo('broken');
+      const delayMs = Math.min(RECONNECT_DELAY_MS_MAX, RECONNECT_DELAY_MS_MIN * 2 ** (failures - 1));
       await new Promise<void>((resolve) => {
-        const forget = later(delayMs, resolve);
+        const cancelTimer = setTimer(delayMs, resolve);
         signal.addEventListener('abort', () => {
-          forget();
+          cancelTimer();
           resolve();
         });
       });
     }
   }
 
-  function passedOver(): void {
+  function restartAfterGap(): void {
     lastId = null;
-    tell({ id: '', kind: 'gap' });
+    emit({ id: '', kind: 'gap' });
   }
 
-  function tell(event: LiveEvent): void {
+  function emit(event: LiveEvent): void {
     for (const listener of listeners) listener.event(event);
   }
 
@@ -111,24 +114,24 @@ export function createLiveEvents({ client, later, isSeen }: LiveOptions): LiveSt
     const decoder = new TextDecoder();
     const cancel = (): void => void chunks.cancel().catch(() => {});
     signal.addEventListener('abort', cancel);
-    let forget = later(SILENT_MS_MAX, cancel);
+    let cancelTimer = setTimer(STREAM_IDLE_TIMEOUT_MS, cancel);
     try {
       for (;;) {
         const { value, done } = await chunks.read();
         if (done || signal.aborted) return;
-        forget();
-        forget = later(SILENT_MS_MAX, cancel);
+        cancelTimer();
+        cancelTimer = setTimer(STREAM_IDLE_TIMEOUT_MS, cancel);
         failures = 0;
-        become('live');
+        transitionTo('live');
         for (const { event, data } of reader.push(decoder.decode(value, { stream: true }))) {
-          if (event !== 'end') tell(JSON.parse(data) as LiveEvent);
+          if (event !== 'end') emit(JSON.parse(data) as LiveEvent);
         }
         lastId = reader.lastId === '' ? lastId : reader.lastId;
       }
     } catch {
-      // The connection broke. It continues after the last complete event.
+      // The connection broke. The stream resumes after the last complete event.
     } finally {
-      forget();
+      cancelTimer();
       signal.removeEventListener('abort', cancel);
     }
   }
@@ -139,61 +142,62 @@ export function createLiveEvents({ client, later, isSeen }: LiveOptions): LiveSt
     },
     listen(listener) {
       listeners.add(listener);
-      look();
+      updateConnection();
       return () => {
         listeners.delete(listener);
-        look();
+        updateConnection();
       };
     },
-    look,
+    updateConnection,
   };
 }
 
 /**
- * Reloads the data of a page after events that affect it: soon after the first event, and then at most once every
- * `everyMs`. A gap in the events also causes a reload.
+ * Reloads a page's data after relevant events, throttled: soon after the first event, and then at most once per
+ * `throttleMs`. A gap in the stream also triggers a reload.
  */
 export function useReloadOn(
   events: LiveEvents,
-  matters: (event: LiveEvent) => boolean,
+  isRelevant: (event: LiveEvent) => boolean,
   reload: () => void,
-  everyMs = 1_000,
+  throttleMs = 1_000,
 ): void {
-  const latest = useRef({ matters, reload });
-  latest.current = { matters, reload };
+  const latest = useRef({ isRelevant, reload });
+  latest.current = { isRelevant, reload };
   useEffect(() => {
     let timer: ReturnType<typeof setTimeout> | undefined;
     let notBeforeMs = 0;
-    const soon = (): void => {
+    const scheduleReload = (): void => {
       timer ??= setTimeout(
         () => {
           timer = undefined;
-          notBeforeMs = performance.now() + everyMs;
+          notBeforeMs = performance.now() + throttleMs;
           latest.current.reload();
         },
-        Math.max(SOON_MS, notBeforeMs - performance.now()),
+        Math.max(DEBOUNCE_MS, notBeforeMs - performance.now()),
       );
     };
     const stop = events.listen({
       event(event) {
-        if (event.kind === 'gap' || latest.current.matters(event)) soon();
+        if (event.kind === 'gap' || latest.current.isRelevant(event)) scheduleReload();
       },
-      // When the stream starts, earlier events may have been missed. When it breaks, the new request shows the reason.
+      // Reloads on connect, because events may have been missed, and on disconnect, because the reload shows the
+      // reason.
       state(state) {
-        if (state === 'live' || state === 'broken') soon();
+        if (state === 'live' || state === 'broken') scheduleReload();
       },
     });
     return () => {
       stop();
       clearTimeout(timer);
     };
-  }, [events, everyMs]);
+  }, [events, throttleMs]);
 }
 
-/** A short delay, so that events that belong together cause only one reload. */
-const SOON_MS = 50;
+/** The debounce delay, so that a burst of related events causes only one reload. */
+const DEBOUNCE_MS = 50;
 
-export function useLiveState(events: LiveEvents): LiveState {
+export function useLiveState(events: LiveEvents): LiveConnectionState {
   const [state, setState] = useState(events.state);
   useEffect(() => {
     setState(events.state);

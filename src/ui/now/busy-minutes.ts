@@ -1,48 +1,53 @@
-import type { ForecastAnswer } from '../api/answers.ts';
+import type { ForecastResponse } from '../api/answers.ts';
 
 const MINUTE_MS = 60_000;
-const CROWDED_SHOWN = 5;
+const PEAK_MINUTES_MAX = 5;
 
-export interface Stretch {
+export interface ForecastBucket {
   readonly atMs: number;
-  /** The number of runs in its busiest minute, and when that is. */
-  readonly most: number;
+  /** The number of runs in the bucket's busiest minute, which starts at `busiestMs`. */
+  readonly peakRuns: number;
   readonly busiestMs: number;
   readonly runs: number;
 }
 
-/** Puts the minutes together to as many stretches as a chart has bars. The busiest minute of each decides its height. */
-export function stretchesOf({ from, minutes }: ForecastAnswer, minutesEach: number): readonly Stretch[] {
+/**
+ * Groups the forecast's minutes into one bucket per chart bar. The busiest minute of a bucket sets the bar's height.
+ */
+export function bucketForecast(
+  { from, minutes }: ForecastResponse,
+  minutesPerBucket: number,
+): readonly ForecastBucket[] {
   const fromMs = Date.parse(from);
-  return Array.from({ length: Math.ceil(minutes.length / minutesEach) }, (_, at) => {
-    const begin = at * minutesEach;
-    const own = minutes.slice(begin, begin + minutesEach);
-    const most = Math.max(...own);
+  return Array.from({ length: Math.ceil(minutes.length / minutesPerBucket) }, (_, at) => {
+    const start = at * minutesPerBucket;
+    const counts = minutes.slice(start, start + minutesPerBucket);
+    const peakRuns = Math.max(...counts);
     return {
-      atMs: fromMs + begin * MINUTE_MS,
-      most,
-      busiestMs: fromMs + (begin + own.indexOf(most)) * MINUTE_MS,
-      runs: own.reduce((sum, runs) => sum + runs, 0),
+      atMs: fromMs + start * MINUTE_MS,
+      peakRuns,
+      busiestMs: fromMs + (start + counts.indexOf(peakRuns)) * MINUTE_MS,
+      runs: counts.reduce((sum, runs) => sum + runs, 0),
     };
   });
 }
 
-/** How many of 100 minutes are usual. */
-const USUAL_PERCENT = 95;
-/** A minute with 70 runs does not stand out if others have 68. */
-const CROWDED_FROM = 1.25;
+/** The percentile of runs per minute that counts as normal load. */
+const BASELINE_PERCENTILE = 95;
+/** A peak must exceed the baseline by this factor: a minute with 70 runs is no peak if others have 68. */
+const PEAK_FACTOR = 1.25;
 
-/** The minutes that have clearly more runs than others, the busiest first. */
-export function crowdedMinutes({
+/** Returns the minutes with clearly more runs than the baseline, busiest first. */
+export function findPeakMinutes({
   from,
   minutes,
-}: ForecastAnswer): readonly { readonly atMs: number; readonly runs: number }[] {
+}: ForecastResponse): readonly { readonly atMs: number; readonly runs: number }[] {
   const sorted = minutes.toSorted((one, other) => one - other);
-  const usual = sorted[Math.floor((minutes.length * USUAL_PERCENT) / 100)] ?? 0;
+  const baseline = sorted[Math.floor((minutes.length * BASELINE_PERCENTILE) / 100)] ?? 0;
   const fromMs = Date.parse(from);
   return minutes
     .map((runs, minute) => ({ atMs: fromMs + minute * MINUTE_MS, runs }))
-    .filter(({ runs }) => runs > Math.max(1, usual * CROWDED_FROM))
+    .filter(({ runs }) => runs > Math.max(1, baseline * PEAK_FACTOR))
     .toSorted((one, other) => other.runs - one.runs || one.atMs - other.atMs)
-    .slice(0, CROWDED_SHOWN);
+    .slice(0, PEAK_MINUTES_MAX);
 }

@@ -1,31 +1,33 @@
-import type { RecentRunAnswer } from '../api/answers.ts';
-import { groupReasonInWords, type HeldUp, runInWords } from '../tasks/run-words.ts';
+import type { RecentRunResponse } from '../api/answers.ts';
+import { describeFailureReason, describeLatestRun, type RunBlockers } from '../tasks/run-words.ts';
 
-/** What the first page says about a task that is failing. It must speak of the run that fails, not of an older one. */
+/** Labels for failing tasks on the overview page. A label must describe the run that is failing, not an older one. */
 
-/** A run that failed, or whose earlier attempts did. Its status and error are those of the last attempt that ended. */
-const isFailing = ({ state, status, error, attempts }: RecentRunAnswer): boolean => {
+/**
+ * Whether a run or one of its earlier attempts failed. The run's status and error come from its last finished attempt.
+ */
+const isFailing = ({ state, status, error, attempts }: RecentRunResponse): boolean => {
   if (state === 'failed' || state === 'unknown') return true;
   if (state === 'waiting') return status !== null || error !== null || attempts > 0;
   return (state === 'attempting' || state === 'running') && attempts > 1;
 };
 
 /**
- * The run that says why the task is failing. Runs that have only begun, or were left out, say nothing about that. Null
- * if a run has succeeded since: the list of failing tasks may be a second behind.
+ * Returns the run that explains why a task is failing, ignoring runs that have only just started or were skipped.
+ * Returns null if a later run succeeded, because the list of failing tasks can lag by a second.
  */
-export function failingRun(runs: readonly RecentRunAnswer[]): RecentRunAnswer | null {
-  const telling = runs.find((run) => isFailing(run) || run.state === 'succeeded');
-  if (telling === undefined) return runs[0] ?? null;
-  return telling.state === 'succeeded' ? null : telling;
+export function findFailingRun(runs: readonly RecentRunResponse[]): RecentRunResponse | null {
+  const decisive = runs.find((run) => isFailing(run) || run.state === 'succeeded');
+  if (decisive === undefined) return runs[0] ?? null;
+  return decisive.state === 'succeeded' ? null : decisive;
 }
 
-/** Such as "attempt 2 is under way; attempt 1: there was no answer in time". */
-export function failingInWords(run: RecentRunAnswer, when: string, held: HeldUp): string {
+/** Describes a failing run. During a retry, the text names the current attempt and the result of the previous one. */
+export function describeFailingRun(run: RecentRunResponse, when: string, blockers: RunBlockers): string {
   const { state, status, error, attempts } = run;
-  if ((state !== 'attempting' && state !== 'running') || attempts < 2) return runInWords(run, when, held);
+  if ((state !== 'attempting' && state !== 'running') || attempts < 2) return describeLatestRun(run, when, blockers);
   const before = status === null ? error : String(status);
-  // The node of the attempt may have ended. Then nobody knows what the target did.
-  const result = before === null ? 'no answer was seen' : groupReasonInWords(before);
+  // If the node that made the attempt exited, the target's response is unknown.
+  const result = before === null ? 'no answer was seen' : describeFailureReason(before);
   return `attempt ${attempts} is under way; attempt ${attempts - 1}: ${result}`;
 }

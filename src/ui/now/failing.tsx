@@ -1,29 +1,29 @@
-import type { ListedTaskAnswer, PageAnswer } from '../api/answers.ts';
-import { type AwayTargetsKnown, isTargetAway } from '../cluster/away-targets.tsx';
-import { Instant, useNow } from '../parts/instant.tsx';
-import { counted } from '../parts/numbers.ts';
-import { labelledInstant, relativeTime, startInWords } from '../parts/relative-time.ts';
+import type { PaginatedResponse, TaskListItemResponse } from '../api/answers.ts';
+import { type DownTargetList, isTargetDown } from '../cluster/away-targets.tsx';
+import { Timestamp, useNow } from '../parts/instant.tsx';
+import { pluralize } from '../parts/numbers.ts';
+import { formatDateTimeWithZone, formatRelativeTime, formatStartTime } from '../parts/relative-time.ts';
 import { TaskName } from '../parts/task-name.tsx';
-import { listAddress } from '../route.ts';
+import { taskListUrl } from '../route.ts';
 import { RunMarks } from '../tasks/run-marks.tsx';
-import { failingInWords, failingRun } from './failing-words.ts';
+import { describeFailingRun, findFailingRun } from './failing-words.ts';
 
-export const FAILING_SHOWN = 10;
+export const FAILING_TASKS_MAX = 10;
 
-export interface FailingAnswer extends PageAnswer<ListedTaskAnswer> {
+export interface FailingTasksResponse extends PaginatedResponse<TaskListItemResponse> {
   readonly total: number;
-  /** Whether there may be more than these. */
+  /** Whether more tasks than `total` may be failing. */
   readonly more: boolean;
 }
 
-interface FailingProps {
-  readonly page: FailingAnswer;
-  readonly away: AwayTargetsKnown;
+interface FailingTasksProps {
+  readonly page: FailingTasksResponse;
+  readonly downTargets: DownTargetList;
 }
 
-/** The tasks whose newest run has failed, or is failing and will be tried again. */
-export function Failing({ page: { items: listed, total, more }, away }: FailingProps) {
-  const items = listed.filter((task) => failingRun(task.recent_runs) !== null);
+/** Lists the tasks whose latest run has failed, or is failing and will be retried. */
+export function FailingTasks({ page: { items: listed, total, more }, downTargets }: FailingTasksProps) {
+  const items = listed.filter((task) => findFailingRun(task.recent_runs) !== null);
   const count = total - listed.length + items.length;
   if (count === 0 && !more) {
     return (
@@ -40,10 +40,10 @@ export function Failing({ page: { items: listed, total, more }, away }: FailingP
       <div class="card-head title-row">
         <h2 id="failing">
           {more ? 'At least ' : ''}
-          {counted(count, 'task is', 'tasks are')} failing
+          {pluralize(count, 'task is', 'tasks are')} failing
         </h2>
         <div class="buttons">
-          <a class="button" href={listAddress({ state: 'failing' })}>
+          <a class="button" href={taskListUrl({ state: 'failing' })}>
             Show these tasks
           </a>
           <a class="button" href="#/failed?since=yesterday">
@@ -58,31 +58,31 @@ export function Failing({ page: { items: listed, total, more }, away }: FailingP
               <TaskName task={task} />
             </a>
             <RunMarks runs={task.recent_runs} />
-            <Reason task={task} isTargetAway={isTargetAway(task, away)} />
+            <Reason task={task} isTargetDown={isTargetDown(task, downTargets)} />
             <span class="small quiet">
-              since <Instant at={task.failing_since ?? null} words={startInWords} />
+              since <Timestamp at={task.failing_since ?? null} format={formatStartTime} />
             </span>
           </li>
         ))}
       </ul>
       {count === items.length && !more ? null : (
         <p class="card-foot small">
-          <a href={listAddress({ state: 'failing' })}>Show {more ? 'all of them' : `all ${count}`}</a>
+          <a href={taskListUrl({ state: 'failing' })}>Show {more ? 'all of them' : `all ${count}`}</a>
         </p>
       )}
     </section>
   );
 }
 
-function Reason({ task, isTargetAway }: { readonly task: ListedTaskAnswer; readonly isTargetAway: boolean }) {
+function Reason({ task, isTargetDown }: { readonly task: TaskListItemResponse; readonly isTargetDown: boolean }) {
   const nowMs = useNow();
-  const run = failingRun(task.recent_runs);
+  const run = findFailingRun(task.recent_runs);
   if (run === null) return <span />;
   const at = run.ended_at ?? run.scheduled_at;
   const atMs = Date.parse(at);
   return (
-    <time dateTime={at} title={labelledInstant(atMs)} class="run-words run-words-bad">
-      {failingInWords(run, relativeTime(atMs, nowMs), { isPaused: task.state === 'paused', isTargetAway })}
+    <time dateTime={at} title={formatDateTimeWithZone(atMs)} class="run-words run-words-bad">
+      {describeFailingRun(run, formatRelativeTime(atMs, nowMs), { isPaused: task.state === 'paused', isTargetDown })}
     </time>
   );
 }

@@ -1,42 +1,42 @@
-import type { ExecutionAnswer, ForecastAnswer, PageAnswer, RunningAnswer } from '../api/answers.ts';
-import { useAnswer } from '../api/use-answer.ts';
-import { AwayTargets, useAwayTargets } from '../cluster/away-targets.tsx';
+import type { ActiveRunsResponse, ExecutionResponse, ForecastResponse, PaginatedResponse } from '../api/answers.ts';
+import { useFetch } from '../api/use-answer.ts';
+import { DownTargetsCard, useDownTargets } from '../cluster/away-targets.tsx';
 import { LiveBadge } from '../live/live-badge.tsx';
 import { type LiveEvent, useReloadOn } from '../live/live-events.ts';
-import type { Page } from '../page.ts';
-import { Instant } from '../parts/instant.tsx';
-import { legible } from '../parts/names.ts';
-import { ProblemNotice } from '../parts/notice.tsx';
-import { count } from '../parts/numbers.ts';
+import type { PageContext } from '../page.ts';
+import { Timestamp } from '../parts/instant.tsx';
+import { escapeBidiOverrides } from '../parts/names.ts';
+import { ProblemAlert } from '../parts/notice.tsx';
+import { formatCount } from '../parts/numbers.ts';
 import { NewTaskLink } from '../parts/permission.tsx';
 import { NoTasks, Skeleton, SkeletonLines } from '../parts/placeholders.tsx';
-import { durationInWords, timeOfDay } from '../parts/relative-time.ts';
+import { formatDuration, formatTimeOfDay } from '../parts/relative-time.ts';
 import { TaskName } from '../parts/task-name.tsx';
 import { zoneName } from '../parts/time-zone.ts';
 import { Plot } from '../plots/plot.tsx';
-import { listAddress } from '../route.ts';
-import { crowdedMinutes, stretchesOf } from './busy-minutes.ts';
-import { FAILING_SHOWN, Failing, type FailingAnswer } from './failing.tsx';
-import { Statistics } from './statistics.tsx';
-import { Troubles } from './troubles.tsx';
+import { taskListUrl } from '../route.ts';
+import { bucketForecast, findPeakMinutes } from './busy-minutes.ts';
+import { FAILING_TASKS_MAX, FailingTasks, type FailingTasksResponse } from './failing.tsx';
+import { StatisticsPanel } from './statistics.tsx';
+import { ClusterWarnings } from './troubles.tsx';
 
-const REFRESHED_EVERY_MS = 10_000;
-/** A little longer than the node needs until its list of failing tasks has the newest ones. */
-const AT_MOST_EVERY_MS = 2_000;
+const REFRESH_INTERVAL_MS = 10_000;
+/** Slightly longer than the node takes to update its list of failing tasks. */
+const RELOAD_THROTTLE_MS = 2_000;
 
-/** The first page: what needs attention, what is running, and what comes next. */
-export function NowPage({ page }: { readonly page: Page }) {
+/** The overview page: current problems, runs in flight, and the forecast. */
+export function NowPage({ page }: { readonly page: PageContext }) {
   const { client, events } = page;
-  const failing = useAnswer<FailingAnswer>(
+  const failing = useFetch<FailingTasksResponse>(
     client,
     'v1/tasks',
-    { failing: 'true', runs: 10, limit: FAILING_SHOWN },
-    REFRESHED_EVERY_MS,
+    { failing: 'true', runs: 10, limit: FAILING_TASKS_MAX },
+    REFRESH_INTERVAL_MS,
   );
-  useReloadOn(events, concernsRuns, failing.reload, AT_MOST_EVERY_MS);
-  const any = useAnswer<PageAnswer<unknown>>(client, 'v1/tasks', { limit: 1 }, 0);
-  useReloadOn(events, ({ kind }) => kind === 'TaskCreated' && any.value?.items.length === 0, any.reload);
-  const away = useAwayTargets(page);
+  useReloadOn(events, isRunOutcomeEvent, failing.reload, RELOAD_THROTTLE_MS);
+  const firstTask = useFetch<PaginatedResponse<unknown>>(client, 'v1/tasks', { limit: 1 }, 0);
+  useReloadOn(events, ({ kind }) => kind === 'TaskCreated' && firstTask.value?.items.length === 0, firstTask.reload);
+  const downTargets = useDownTargets(page);
   return (
     <>
       <div class="title-row">
@@ -46,45 +46,45 @@ export function NowPage({ page }: { readonly page: Page }) {
         </div>
         <NewTaskLink>New task</NewTaskLink>
       </div>
-      {failing.problem === null ? null : <ProblemNotice problem={failing.problem} />}
-      <Troubles />
-      {any.value?.items.length === 0 ? (
+      {failing.problem === null ? null : <ProblemAlert problem={failing.problem} />}
+      <ClusterWarnings />
+      {firstTask.value?.items.length === 0 ? (
         <div class="card">
           <NoTasks />
         </div>
       ) : (
         <>
-          <AwayTargets page={page} known={away} />
+          <DownTargetsCard page={page} downTargets={downTargets} />
           {failing.value !== null ? (
-            <Failing page={failing.value} away={away} />
+            <FailingTasks page={failing.value} downTargets={downTargets} />
           ) : failing.problem === null ? (
             <Skeleton lines={4} />
           ) : null}
-          <Running page={page} />
-          <NextDay page={page} />
-          <Statistics page={page} />
+          <ActiveRuns page={page} />
+          <Forecast page={page} />
+          <StatisticsPanel page={page} />
         </>
       )}
     </>
   );
 }
 
-const concernsRuns = ({ kind }: LiveEvent): boolean =>
+const isRunOutcomeEvent = ({ kind }: LiveEvent): boolean =>
   kind === 'AttemptFailed' || (kind.startsWith('Execution') && kind !== 'ExecutionClaimed');
 
-const RUNNING_REFRESHED_EVERY_MS = 5_000;
-const RUNNING_SHOWN = 8;
+const RUNNING_REFRESH_INTERVAL_MS = 5_000;
+const RUNNING_ROWS_MAX = 8;
 
-/** The runs that are under way, the longest first. Short ones come and go. */
-function Running({ page }: { readonly page: Page }) {
+/** Lists the runs in flight, longest running first. */
+function ActiveRuns({ page }: { readonly page: PageContext }) {
   const { client, events } = page;
-  const { value, reload } = useAnswer<RunningAnswer>(
+  const { value, reload } = useFetch<ActiveRunsResponse>(
     client,
     'v1/running',
-    { limit: RUNNING_SHOWN },
-    RUNNING_REFRESHED_EVERY_MS,
+    { limit: RUNNING_ROWS_MAX },
+    RUNNING_REFRESH_INTERVAL_MS,
   );
-  useReloadOn(events, isRunEvent, reload, AT_MOST_EVERY_MS);
+  useReloadOn(events, isRunEvent, reload, RELOAD_THROTTLE_MS);
   return (
     <section class="card" aria-labelledby="running">
       <div class="card-head">
@@ -101,10 +101,13 @@ function Running({ page }: { readonly page: Page }) {
               <a class="strong" href={`#/tasks/${task.id}`}>
                 <TaskName task={task} />
               </a>
-              <span class="small quiet">{stepInWords(execution)}</span>
+              <span class="small quiet">{describeProgress(execution)}</span>
               <span class="number">
                 for{' '}
-                <Instant at={begunAt(execution)} words={(atMs, nowMs) => durationInWords(Math.max(0, nowMs - atMs))} />
+                <Timestamp
+                  at={startTimeOf(execution)}
+                  format={(atMs, nowMs) => formatDuration(Math.max(0, nowMs - atMs))}
+                />
               </span>
             </li>
           ))}
@@ -115,68 +118,71 @@ function Running({ page }: { readonly page: Page }) {
   );
 }
 
-/** Such as "run 3, attempt 2, 40 %: copying files". The target reports the last parts. */
-function stepInWords({ run, attempts }: ExecutionAnswer): string {
+/**
+ * Describes a run's progress, such as "run 3, attempt 2, 40 %: copying files". The target reports the percentage and
+ * the message.
+ */
+function describeProgress({ run, attempts }: ExecutionResponse): string {
   const last = attempts.at(-1);
   const { progress = null, message = null } = last?.report ?? {};
   const parts = [
     `run ${run}`,
     last === undefined || last.number < 2 ? null : `attempt ${last.number}`,
-    progress === null ? null : `${count(progress)} %`,
+    progress === null ? null : `${formatCount(progress)} %`,
   ];
-  return `${parts.filter((part) => part !== null).join(', ')}${message === null ? '' : `: ${legible(message)}`}`;
+  return `${parts.filter((part) => part !== null).join(', ')}${message === null ? '' : `: ${escapeBidiOverrides(message)}`}`;
 }
 
-const begunAt = ({ attempts, created_at }: ExecutionAnswer): string => {
+const startTimeOf = ({ attempts, created_at }: ExecutionResponse): string => {
   const last = attempts.at(-1);
   return last?.started_at ?? last?.claimed_at ?? created_at;
 };
 
 const isRunEvent = ({ kind }: LiveEvent): boolean => kind.startsWith('Execution') || kind.startsWith('Attempt');
 
-const MINUTES_EACH = 15;
+const MINUTES_PER_BUCKET = 15;
 
-/** When the tasks fire in the next 24 hours, and which minutes are crowded. */
-function NextDay({ page }: { readonly page: Page }) {
-  const { value, problem } = useAnswer<ForecastAnswer>(page.client, 'v1/schedule/forecast', {}, REFRESHED_EVERY_MS);
+/** Charts the runs that are due in the next 24 hours, and names the peak minutes. */
+function Forecast({ page }: { readonly page: PageContext }) {
+  const { value, problem } = useFetch<ForecastResponse>(page.client, 'v1/schedule/forecast', {}, REFRESH_INTERVAL_MS);
   if (value === null) return problem === null ? <Skeleton lines={6} /> : null;
-  const stretches = stretchesOf(value, MINUTES_EACH);
-  const crowded = crowdedMinutes(value);
+  const buckets = bucketForecast(value, MINUTES_PER_BUCKET);
+  const peaks = findPeakMinutes(value);
   const runs = value.minutes.reduce((sum, one) => sum + one, 0);
-  const due = `${count(runs)} ${runs === 1 ? 'run is' : 'runs are'} due`;
+  const due = `${formatCount(runs)} ${runs === 1 ? 'run is' : 'runs are'} due`;
   const zone = zoneName(Date.parse(value.from));
   return (
     <section class="stack" aria-labelledby="next-day">
       <div class="title-row">
         <h2 id="next-day">The next 24 hours</h2>
-        <a class="button" href={listAddress({ order: 'next' })}>
+        <a class="button" href={taskListUrl({ order: 'next' })}>
           Tasks by next run
         </a>
       </div>
       <Plot
         title="Runs per minute"
-        summary={`${due} in the next 24 hours. ${crowdedWords(crowded)}`}
+        summary={`${due} in the next 24 hours. ${describePeaks(peaks)}`}
         kind="bars"
         series={[
           {
             name: `in the busiest minute of each quarter of an hour, ${zone}`,
             tone: 'accent',
-            values: stretches.map(({ most }) => most),
+            values: buckets.map(({ peakRuns }) => peakRuns),
           },
         ]}
-        times={stretches.map(({ atMs }) => timeOfDay(atMs))}
-        end={timeOfDay(Date.parse(value.from))}
-        format={count}
+        times={buckets.map(({ atMs }) => formatTimeOfDay(atMs))}
+        end={formatTimeOfDay(Date.parse(value.from))}
+        format={formatCount}
       />
       <p class="small quiet">
         {value.complete ? '' : 'At least '}
-        {due}. {crowdedWords(crowded)}
+        {due}. {describePeaks(peaks)}
       </p>
     </section>
   );
 }
 
-const crowdedWords = (crowded: ReturnType<typeof crowdedMinutes>): string =>
-  crowded.length === 0
+const describePeaks = (peaks: ReturnType<typeof findPeakMinutes>): string =>
+  peaks.length === 0
     ? 'No minute stands out.'
-    : `Most at once: ${crowded.map(({ atMs, runs }) => `${timeOfDay(atMs)} (${count(runs)})`).join(', ')}.`;
+    : `Most at once: ${peaks.map(({ atMs, runs }) => `${formatTimeOfDay(atMs)} (${formatCount(runs)})`).join(', ')}.`;

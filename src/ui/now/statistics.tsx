@@ -1,34 +1,34 @@
 import { useState } from 'preact/hooks';
-import type { BucketAnswer, SlowTargetAnswer, StatisticsAnswer } from '../api/answers.ts';
-import { useAnswer } from '../api/use-answer.ts';
+import type { SlowTargetResponse, StatisticsBucketResponse, StatisticsResponse } from '../api/answers.ts';
+import { useFetch } from '../api/use-answer.ts';
 import { type LiveEvent, useReloadOn } from '../live/live-events.ts';
-import type { Page } from '../page.ts';
+import type { PageContext } from '../page.ts';
 import { Button } from '../parts/button.tsx';
-import { ProblemNotice } from '../parts/notice.tsx';
-import { count, milliseconds } from '../parts/numbers.ts';
+import { ProblemAlert } from '../parts/notice.tsx';
+import { formatCount, formatMilliseconds } from '../parts/numbers.ts';
 import { Skeleton } from '../parts/placeholders.tsx';
-import { exactInstant, labelledInstant, relativeTime, timeOfDay } from '../parts/relative-time.ts';
+import { formatDateTime, formatDateTimeWithZone, formatRelativeTime, formatTimeOfDay } from '../parts/relative-time.ts';
 import { type Column, Table } from '../parts/table.tsx';
 import { zoneName } from '../parts/time-zone.ts';
 import { Plot } from '../plots/plot.tsx';
-import { failuresAddress } from '../route.ts';
+import { failuresUrl } from '../route.ts';
 
-const REFRESHED_EVERY_MS = 10_000;
-/** The shortest time between two refreshes, no matter how many events arrive. */
-const AT_MOST_EVERY_MS = 2_000;
-const BUCKETS_DRAWN_MIN = 30;
+const REFRESH_INTERVAL_MS = 10_000;
+/** The minimum time between event-triggered reloads. */
+const RELOAD_THROTTLE_MS = 2_000;
+const VISIBLE_BUCKETS_MIN = 30;
 
-/** Statistics of the last hour or day. */
-export function Statistics({ page }: { readonly page: Page }) {
+/** Shows the run statistics of the last hour or day. */
+export function StatisticsPanel({ page }: { readonly page: PageContext }) {
   const [window, setWindow] = useState<'hour' | 'day'>('hour');
-  const { value, problem, reload } = useAnswer<StatisticsAnswer>(
+  const { value, problem, reload } = useFetch<StatisticsResponse>(
     page.client,
     'v1/stats',
     { window },
-    REFRESHED_EVERY_MS,
+    REFRESH_INTERVAL_MS,
   );
-  useReloadOn(page.events, isCounted, reload, AT_MOST_EVERY_MS);
-  // A token that is restricted to tags may not see figures of all tasks.
+  useReloadOn(page.events, affectsStatistics, reload, RELOAD_THROTTLE_MS);
+  // A token that is scoped to tags may not read cluster-wide statistics.
   if (problem?.code === 'forbidden') return null;
   return (
     <section class="stack" aria-labelledby="overview">
@@ -43,72 +43,78 @@ export function Statistics({ page }: { readonly page: Page }) {
           </Button>
         </div>
       </div>
-      {/* The page itself already says if the node does not answer. */}
-      {problem === null || problem.kind === 'unreachable' ? null : <ProblemNotice problem={problem} />}
-      {value !== null ? <Figures figures={value} /> : problem === null ? <Skeleton lines={6} /> : null}
+      {/* The page already shows an alert if the node is unreachable. */}
+      {problem === null || problem.kind === 'unreachable' ? null : <ProblemAlert problem={problem} />}
+      {value !== null ? <StatisticsCharts stats={value} /> : problem === null ? <Skeleton lines={6} /> : null}
     </section>
   );
 }
 
 const WINDOW_MS = { hour: 3_600_000, day: 86_400_000 } as const;
 
-/** After a restart, a node has not counted for that long. Zeros of "the last hour" would then be wrong. */
-function titleOf(window: 'hour' | 'day', figures: StatisticsAnswer | null): string {
-  const sinceMs = figures === null ? 0 : Date.parse(figures.since);
-  if (Date.now() - sinceMs < WINDOW_MS[window]) return `Since this node started, ${relativeTime(sinceMs, Date.now())}`;
+/**
+ * A recently restarted node has no data for the full window, so the title "The last hour" would make its zeros
+ * misleading.
+ */
+function titleOf(window: 'hour' | 'day', stats: StatisticsResponse | null): string {
+  const sinceMs = stats === null ? 0 : Date.parse(stats.since);
+  if (Date.now() - sinceMs < WINDOW_MS[window])
+    return `Since this node started, ${formatRelativeTime(sinceMs, Date.now())}`;
   return window === 'hour' ? 'The last hour' : 'The last day';
 }
 
-const isCounted = ({ kind }: LiveEvent): boolean =>
+const affectsStatistics = ({ kind }: LiveEvent): boolean =>
   kind === 'TaskCreated' || kind.startsWith('Execution') || kind.startsWith('Attempt') || kind === 'DueTimesSkipped';
 
-/** Leaves out the time before the node started to count. Otherwise it would look as if nothing had happened then. */
-function knownOf({ buckets, since }: StatisticsAnswer): readonly BucketAnswer[] {
+/**
+ * Drops the buckets from before the node started counting, which would otherwise look like a period without activity.
+ */
+function bucketsSinceStart({ buckets, since }: StatisticsResponse): readonly StatisticsBucketResponse[] {
   const sinceMs = Date.parse(since);
   const first = buckets.findIndex(({ at }) => Date.parse(at) >= sinceMs);
   const known = first === -1 ? 1 : buckets.length - first + 1;
-  return buckets.slice(-Math.max(BUCKETS_DRAWN_MIN, known));
+  return buckets.slice(-Math.max(VISIBLE_BUCKETS_MIN, known));
 }
 
-const notSent = ({
+const lostOrSkippedCount = ({
   unknown,
   lost_attempts,
   skips,
-}: Pick<BucketAnswer, 'unknown' | 'lost_attempts' | 'skips'>): number => unknown + lost_attempts + skips;
+}: Pick<StatisticsBucketResponse, 'unknown' | 'lost_attempts' | 'skips'>): number => unknown + lost_attempts + skips;
 
-/** The failures of one bucket. */
-const failuresAt = ({ at }: BucketAnswer, bucketMs: number): string =>
-  failuresAddress({ from: at, to: new Date(Date.parse(at) + bucketMs).toISOString() });
+/** Returns the URL of the failures page, filtered to one bucket. */
+const failuresUrlOf = ({ at }: StatisticsBucketResponse, bucketMs: number): string =>
+  failuresUrl({ from: at, to: new Date(Date.parse(at) + bucketMs).toISOString() });
 
-const BUCKET_MS: Readonly<Record<StatisticsAnswer['window'], number>> = { hour: 30_000, day: 600_000 };
+const BUCKET_MS: Readonly<Record<StatisticsResponse['window'], number>> = { hour: 30_000, day: 600_000 };
 
-function Figures({ figures }: { readonly figures: StatisticsAnswer }) {
-  const { total } = figures;
-  const buckets = knownOf(figures);
-  const times = buckets.map(({ at }) => timeOfDay(Date.parse(at)));
+function StatisticsCharts({ stats }: { readonly stats: StatisticsResponse }) {
+  const { total } = stats;
+  const buckets = bucketsSinceStart(stats);
+  const times = buckets.map(({ at }) => formatTimeOfDay(Date.parse(at)));
   const ended = total.succeeded + total.dead_letters + total.unknown;
   const { lateness } = total;
-  const bucketMs = BUCKET_MS[figures.window];
+  const bucketMs = BUCKET_MS[stats.window];
   const pick = (at: number): void => {
     const bucket = buckets[at];
-    if (bucket !== undefined) location.hash = failuresAt(bucket, bucketMs);
+    if (bucket !== undefined) location.hash = failuresUrlOf(bucket, bucketMs);
   };
   return (
     <>
       <dl class="tiles">
-        <Tile name="Runs" value={count(total.fires)} />
-        <Tile name="Succeeded" value={ended === 0 ? '–' : `${count((100 * total.succeeded) / ended)} %`} />
-        <Tile name="99 % start within" value={lateness === null ? '–' : milliseconds(lateness.p99_ms)} />
-        <Tile name="Failed for good" value={count(total.dead_letters)} bad={total.dead_letters > 0} />
+        <Tile name="Runs" value={formatCount(total.fires)} />
+        <Tile name="Succeeded" value={ended === 0 ? '–' : `${formatCount((100 * total.succeeded) / ended)} %`} />
+        <Tile name="99 % start within" value={lateness === null ? '–' : formatMilliseconds(lateness.p99_ms)} />
+        <Tile name="Failed for good" value={formatCount(total.dead_letters)} bad={total.dead_letters > 0} />
       </dl>
       <div class="plots">
         <Plot
           title="Runs"
-          summary={`${count(total.fires)} runs. The table below has the numbers.`}
+          summary={`${formatCount(total.fires)} runs. The table below has the numbers.`}
           kind="bars"
           series={[{ name: 'runs', tone: 'accent', values: buckets.map(({ fires }) => fires) }]}
           times={times}
-          format={count}
+          format={formatCount}
           onPick={pick}
         />
         <Plot
@@ -116,7 +122,7 @@ function Figures({ figures }: { readonly figures: StatisticsAnswer }) {
           summary={
             lateness === null
               ? 'No attempts were sent.'
-              : `Half within ${milliseconds(lateness.p50_ms)}, 99 % within ${milliseconds(lateness.p99_ms)}, the slowest after ${milliseconds(lateness.max_ms)}. The table below has the numbers.`
+              : `Half within ${formatMilliseconds(lateness.p50_ms)}, 99 % within ${formatMilliseconds(lateness.p99_ms)}, the slowest after ${formatMilliseconds(lateness.max_ms)}. The table below has the numbers.`
           }
           kind="lines"
           series={[
@@ -124,11 +130,11 @@ function Figures({ figures }: { readonly figures: StatisticsAnswer }) {
             { name: '99 % within', tone: 'warn', values: buckets.map((one) => one.lateness?.p99_ms ?? null) },
           ]}
           times={times}
-          format={milliseconds}
+          format={formatMilliseconds}
         />
         <Plot
           title="Failures"
-          summary={`${count(total.failed_attempts)} attempts failed, ${count(total.dead_letters)} runs failed for good, ${count(notSent(total))} were lost, unknown or skipped. The table below has the numbers.`}
+          summary={`${formatCount(total.failed_attempts)} attempts failed, ${formatCount(total.dead_letters)} runs failed for good, ${formatCount(lostOrSkippedCount(total))} were lost, unknown or skipped. The table below has the numbers.`}
           kind="bars"
           series={[
             {
@@ -137,14 +143,14 @@ function Figures({ figures }: { readonly figures: StatisticsAnswer }) {
               values: buckets.map((one) => one.failed_attempts - one.dead_letters),
             },
             { name: 'failed for good', tone: 'bad', values: buckets.map((one) => one.dead_letters) },
-            { name: 'lost or skipped', tone: 'idle', values: buckets.map(notSent) },
+            { name: 'lost or skipped', tone: 'idle', values: buckets.map(lostOrSkippedCount) },
           ]}
           times={times}
-          format={count}
+          format={formatCount}
           onPick={pick}
         />
       </div>
-      <SlowTargets targets={figures.slow_targets ?? []} />
+      <SlowTargets targets={stats.slow_targets ?? []} />
       <details class="small">
         <summary>Show as a table</summary>
         <div class="card">
@@ -152,8 +158,8 @@ function Figures({ figures }: { readonly figures: StatisticsAnswer }) {
         </div>
       </details>
       <p class="small quiet">
-        Click a moment in a chart to see what failed then. For the whole cluster, in steps of {figures.bucket}, counted
-        by this node since {labelledInstant(Date.parse(figures.since))}.
+        Click a moment in a chart to see what failed then. For the whole cluster, in steps of {stats.bucket}, counted by
+        this node since {formatDateTimeWithZone(Date.parse(stats.since))}.
       </p>
     </>
   );
@@ -168,7 +174,7 @@ function Tile({ name, value, bad = false }: { readonly name: string; readonly va
   );
 }
 
-function SlowTargets({ targets }: { readonly targets: readonly SlowTargetAnswer[] }) {
+function SlowTargets({ targets }: { readonly targets: readonly SlowTargetResponse[] }) {
   if (targets.length === 0) return null;
   return (
     <section class="card" aria-labelledby="slow-targets">
@@ -180,44 +186,50 @@ function SlowTargets({ targets }: { readonly targets: readonly SlowTargetAnswer[
   );
 }
 
-const SLOW_COLUMNS: readonly Column<SlowTargetAnswer>[] = [
+const SLOW_COLUMNS: readonly Column<SlowTargetResponse>[] = [
   { title: 'Target', cell: ({ target }) => <span class="strong">{target}</span> },
-  { title: 'Answers after a second or more', cell: ({ answers }) => <span class="number">{count(answers)}</span> },
-  { title: 'On average', cell: ({ mean_ms }) => <span class="number">{milliseconds(mean_ms)}</span> },
-  { title: 'Slowest', cell: ({ max_ms }) => <span class="number">{milliseconds(max_ms)}</span> },
+  {
+    title: 'Answers after a second or more',
+    cell: ({ answers }) => <span class="number">{formatCount(answers)}</span>,
+  },
+  { title: 'On average', cell: ({ mean_ms }) => <span class="number">{formatMilliseconds(mean_ms)}</span> },
+  { title: 'Slowest', cell: ({ max_ms }) => <span class="number">{formatMilliseconds(max_ms)}</span> },
 ];
 
-/** Newest first. Periods without any activity are left out. */
-const rowsOf = (buckets: readonly BucketAnswer[]): readonly BucketAnswer[] =>
+/** Returns the table rows, newest first, without the buckets that have no activity. */
+const rowsOf = (buckets: readonly StatisticsBucketResponse[]): readonly StatisticsBucketResponse[] =>
   buckets
-    .filter((one) => one.fires + one.created + one.succeeded + one.failed_attempts + notSent(one) > 0)
+    .filter((one) => one.fires + one.created + one.succeeded + one.failed_attempts + lostOrSkippedCount(one) > 0)
     .toReversed();
 
-const number = (title: string, value: (bucket: BucketAnswer) => string): Column<BucketAnswer> => ({
+const numberColumn = (
+  title: string,
+  value: (bucket: StatisticsBucketResponse) => string,
+): Column<StatisticsBucketResponse> => ({
   title,
   cell: (bucket) => <span class="number">{value(bucket)}</span>,
 });
 
-const columnsOf = (bucketMs: number): readonly Column<BucketAnswer>[] => [
+const columnsOf = (bucketMs: number): readonly Column<StatisticsBucketResponse>[] => [
   {
     title: `From (${zoneName(Date.now())})`,
-    cell: ({ at }) => <time dateTime={at}>{exactInstant(Date.parse(at))}</time>,
+    cell: ({ at }) => <time dateTime={at}>{formatDateTime(Date.parse(at))}</time>,
   },
-  number('Runs', ({ fires }) => count(fires)),
-  number('Succeeded', ({ succeeded }) => count(succeeded)),
-  number('Failed attempts', ({ failed_attempts }) => count(failed_attempts)),
+  numberColumn('Runs', ({ fires }) => formatCount(fires)),
+  numberColumn('Succeeded', ({ succeeded }) => formatCount(succeeded)),
+  numberColumn('Failed attempts', ({ failed_attempts }) => formatCount(failed_attempts)),
   {
     title: 'Failed for good',
     cell: (bucket) =>
       bucket.dead_letters === 0 ? (
         <span class="number">0</span>
       ) : (
-        <a class="number" href={failuresAt(bucket, bucketMs)}>
-          {count(bucket.dead_letters)}
+        <a class="number" href={failuresUrlOf(bucket, bucketMs)}>
+          {formatCount(bucket.dead_letters)}
         </a>
       ),
   },
-  number('Lost or skipped', (one) => count(notSent(one))),
-  number('Half within', ({ lateness }) => (lateness === null ? '–' : milliseconds(lateness.p50_ms))),
-  number('99 % within', ({ lateness }) => (lateness === null ? '–' : milliseconds(lateness.p99_ms))),
+  numberColumn('Lost or skipped', (one) => formatCount(lostOrSkippedCount(one))),
+  numberColumn('Half within', ({ lateness }) => (lateness === null ? '–' : formatMilliseconds(lateness.p50_ms))),
+  numberColumn('99 % within', ({ lateness }) => (lateness === null ? '–' : formatMilliseconds(lateness.p99_ms))),
 ];

@@ -1,23 +1,23 @@
-import { silentIn } from '../cluster/cluster-words.ts';
-import { SchedulingPaused } from '../cluster/scheduling-paused.tsx';
-import { Notice } from '../parts/notice.tsx';
-import { isLeaderless, useOutlook } from '../parts/outlook.ts';
+import { unresponsiveNodeIds } from '../cluster/cluster-words.ts';
+import { SchedulingPausedAlert } from '../cluster/scheduling-paused.tsx';
+import { Alert } from '../parts/notice.tsx';
+import { isLeaderless, useLastKnownStatus } from '../parts/outlook.ts';
 
-/** The problems of the cluster, in one line each. Its page has the details. */
-export function Troubles() {
-  const outlook = useOutlook();
-  if (outlook === null) return null;
-  const { members, leader_id, scheduling } = outlook.cluster;
-  const lost = silentIn(members);
+/** Shows each cluster problem in one line, with a link to the cluster page for details. */
+export function ClusterWarnings() {
+  const status = useLastKnownStatus();
+  if (status === null) return null;
+  const { members, leader_id, scheduling } = status.cluster;
+  const unresponsive = unresponsiveNodeIds(members);
   return (
     <>
-      {!isLeaderless(outlook) && lost.length > 0 ? (
-        <Notice kind="warn" title={`${lost.join(', ')} ${lost.length === 1 ? 'does' : 'do'} not answer`}>
+      {!isLeaderless(status) && unresponsive.length > 0 ? (
+        <Alert kind="warn" title={`${unresponsive.join(', ')} ${unresponsive.length === 1 ? 'does' : 'do'} not answer`}>
           {leader_id === null ? '' : 'The other nodes send its callbacks. '}
           <a href="#/cluster">Cluster page</a>
-        </Notice>
+        </Alert>
       ) : null}
-      {scheduling === 'paused' ? <SchedulingPaused /> : null}
+      {scheduling === 'paused' ? <SchedulingPausedAlert /> : null}
     </>
   );
 }

@@ -2,7 +2,7 @@ import type { ExecutionState, TaskState } from '../api/answers.ts';
 
 type Tone = 'good' | 'bad' | 'warn' | 'accent' | 'idle';
 
-const TONE: Readonly<Record<TaskState | ExecutionState, Tone>> = {
+const TONE_BY_STATE: Readonly<Record<TaskState | ExecutionState, Tone>> = {
   scheduled: 'accent',
   paused: 'warn',
   completed: 'idle',
@@ -16,21 +16,21 @@ const TONE: Readonly<Record<TaskState | ExecutionState, Tone>> = {
   unknown: 'bad',
 };
 
-const WORD: Partial<Record<TaskState | ExecutionState, string>> = {
+const LABEL_BY_STATE: Partial<Record<TaskState | ExecutionState, string>> = {
   attempting: 'sending',
   waiting: 'waiting to retry',
 };
 
 export interface StateBadgeProps {
   readonly state: TaskState | ExecutionState;
-  /** How many attempts a run has had. If there were none, it does not wait for a retry. */
+  /** The number of attempts of the run. A waiting run with no attempts is not labelled as a retry. */
   readonly attempts?: number;
 }
 
-/** A state as a word. The colour only repeats what the word says. */
+/** Shows the state of a task or run. The colour only repeats what the label says. */
 export function StateBadge({ state, attempts }: StateBadgeProps) {
   if (state === 'waiting' && attempts === 0) return <Badge tone="idle">waiting</Badge>;
-  return <Badge tone={TONE[state]}>{WORD[state] ?? state}</Badge>;
+  return <Badge tone={TONE_BY_STATE[state]}>{LABEL_BY_STATE[state] ?? state}</Badge>;
 }
 
 export function Badge({ tone, children }: { readonly tone: Tone; readonly children: string }) {

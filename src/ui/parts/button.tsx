@@ -3,11 +3,11 @@ import type { ComponentChildren } from 'preact';
 export interface ButtonProps {
   readonly children: ComponentChildren;
   readonly onClick?: () => void;
-  /** `main` is the most likely action; `danger` cannot be undone. */
+  /** `main` marks the primary action; `danger` marks an action that cannot be undone. */
   readonly kind?: 'main' | 'danger' | 'plain' | 'chip';
   readonly disabled?: boolean;
   readonly submits?: boolean;
-  /** A description for screen readers, if the text of the button is not clear enough. */
+  /** The accessible name, for a button whose text is not descriptive enough. */
   readonly label?: string | undefined;
   readonly pressed?: boolean;
 }

@@ -1,43 +1,43 @@
 import { useEffect, useState } from 'preact/hooks';
 import { Button } from './button.tsx';
 
-const SAID_MS = 2_000;
+const FEEDBACK_MS = 2_000;
 
 interface CopyButtonProps {
   readonly text: string;
-  /** Completes "Copy" for screen readers. */
-  readonly what: string;
-  /** Whether everybody sees it, because the text does not stand beside the button. */
-  readonly isNamed?: boolean;
+  /** What the button copies. Screen readers announce it after "Copy". */
+  readonly subject: string;
+  /** Whether the visible label includes the subject, for a button that is not next to the text it copies. */
+  readonly showsSubject?: boolean;
 }
 
-export function CopyButton({ text, what, isNamed = false }: CopyButtonProps) {
-  const [said, setSaid] = useState<string | null>(null);
+export function CopyButton({ text, subject, showsSubject = false }: CopyButtonProps) {
+  const [feedback, setFeedback] = useState<string | null>(null);
   useEffect(() => {
-    if (said === null) return;
-    const timer = setTimeout(() => setSaid(null), SAID_MS);
+    if (feedback === null) return;
+    const timer = setTimeout(() => setFeedback(null), FEEDBACK_MS);
     return () => clearTimeout(timer);
-  }, [said]);
+  }, [feedback]);
   const copy = async (): Promise<void> => {
     try {
       await navigator.clipboard.writeText(text);
-      setSaid('Copied');
+      setFeedback('Copied');
     } catch {
-      // Browsers only allow this on loopback and over https.
-      setSaid('Not allowed by the browser: please copy by hand');
+      // Browsers allow clipboard access only on loopback and over HTTPS.
+      setFeedback('Not allowed by the browser: please copy by hand');
     }
   };
   return (
-    <Button kind="plain" onClick={() => void copy()} label={said === null ? `Copy ${what}` : undefined}>
-      <span aria-live="polite">{said ?? (isNamed ? `Copy ${what}` : 'Copy')}</span>
+    <Button kind="plain" onClick={() => void copy()} label={feedback === null ? `Copy ${subject}` : undefined}>
+      <span aria-live="polite">{feedback ?? (showsSubject ? `Copy ${subject}` : 'Copy')}</span>
     </Button>
   );
 }
 
-/** The unchanged answer of a target. People send it to those who run the target. */
-export const AnswerText = ({ text }: { readonly text: string }) => (
+/** Shows a target's response verbatim, with a copy button so that users can forward it to the target's operators. */
+export const ResponseExcerpt = ({ text }: { readonly text: string }) => (
   <div class="answer-text">
     <pre class="code">{text}</pre>
-    <CopyButton text={text} what="the answer" />
+    <CopyButton text={text} subject="the answer" />
   </div>
 );

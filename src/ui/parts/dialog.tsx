@@ -7,11 +7,14 @@ export interface DialogProps {
   readonly children: ComponentChildren;
 }
 
-/** The browser's own dialog. It keeps the focus inside, closes on Escape, and returns the focus afterwards. */
+/**
+ * A modal built on the native dialog element, which traps the focus, closes on Escape, and restores the focus
+ * afterwards.
+ */
 export function Dialog({ title, onClose, children }: DialogProps) {
   const element = useRef<HTMLDialogElement>(null);
   const id = useId();
-  // Opened immediately and not after the next paint, because the user may already press Escape.
+  // Opens before the next paint, because the user may press Escape right away.
   useLayoutEffect(() => {
     const dialog = element.current;
     dialog?.showModal();

@@ -1,11 +1,11 @@
 import type { ComponentChildren } from 'preact';
 import { useId } from 'preact/hooks';
 
-export interface FieldProps {
+export interface FormFieldProps {
   readonly label: string;
   readonly hint?: ComponentChildren;
   readonly problem?: string | undefined;
-  /** Receives the attributes that connect the control with its label, hint and problem. */
+  /** Renders the control, given the attributes that link it to its label, hint and error message. */
   readonly children: (control: ControlProps) => ComponentChildren;
 }
 
@@ -16,21 +16,21 @@ export interface ControlProps {
   readonly 'aria-invalid': boolean;
 }
 
-export function Field({ label, hint, problem, children }: FieldProps) {
+export function FormField({ label, hint, problem, children }: FormFieldProps) {
   const id = useId();
-  const said = `${id}-said`;
-  const isSaid = hint !== undefined || problem !== undefined;
+  const descriptionId = `${id}-said`;
+  const hasDescription = hint !== undefined || problem !== undefined;
   return (
     <div class="field">
       <label for={id}>{label}</label>
       {children({
         id,
         class: 'input',
-        'aria-describedby': isSaid ? said : undefined,
+        'aria-describedby': hasDescription ? descriptionId : undefined,
         'aria-invalid': problem !== undefined,
       })}
-      {isSaid ? (
-        <div id={said}>
+      {hasDescription ? (
+        <div id={descriptionId}>
           {problem === undefined ? null : <div class="field-problem">{problem}</div>}
           {hint === undefined ? null : <div class="field-hint">{hint}</div>}
         </div>

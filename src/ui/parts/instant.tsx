@@ -1,22 +1,22 @@
 import { useEffect, useState } from 'preact/hooks';
-import { labelledInstant, relativeTime } from './relative-time.ts';
+import { formatDateTimeWithZone, formatRelativeTime } from './relative-time.ts';
 
 const TICK_MS = 1_000;
-const ticking = new Set<(nowMs: number) => void>();
+const listeners = new Set<(nowMs: number) => void>();
 let timer: ReturnType<typeof setInterval> | undefined;
 
-/** One timer updates all times on the page. */
+/** Returns the current time, updated once per second. All components share one timer. */
 export function useNow(): number {
   const [nowMs, setNow] = useState(() => Date.now());
   useEffect(() => {
-    ticking.add(setNow);
+    listeners.add(setNow);
     timer ??= setInterval(() => {
       const at = Date.now();
-      for (const tick of ticking) tick(at);
+      for (const tick of listeners) tick(at);
     }, TICK_MS);
     return () => {
-      ticking.delete(setNow);
-      if (ticking.size > 0) return;
+      listeners.delete(setNow);
+      if (listeners.size > 0) return;
       clearInterval(timer);
       timer = undefined;
     };
@@ -24,31 +24,31 @@ export function useNow(): number {
   return nowMs;
 }
 
-export interface InstantProps {
+export interface TimestampProps {
   readonly at: string | null;
-  /** Shows the relative time and below it the exact time. */
+  /** Also shows the exact time below the relative time. */
   readonly full?: boolean;
   readonly none?: string;
   /** Formats the relative time. */
-  readonly words?: typeof relativeTime;
+  readonly format?: typeof formatRelativeTime;
 }
 
-/** Shows a time relative to now, and the exact time in the time zone that the user has chosen. */
-export function Instant({ at, full = false, none = '–', words = relativeTime }: InstantProps) {
+/** Shows a time relative to now, and the exact time in the display time zone. */
+export function Timestamp({ at, full = false, none = '–', format = formatRelativeTime }: TimestampProps) {
   const nowMs = useNow();
   if (at === null) return <span class="quiet">{none}</span>;
   const atMs = Date.parse(at);
-  const exact = labelledInstant(atMs);
+  const exact = formatDateTimeWithZone(atMs);
   if (!full) {
     return (
       <time dateTime={at} title={exact}>
-        {words(atMs, nowMs)}
+        {format(atMs, nowMs)}
       </time>
     );
   }
   return (
     <time dateTime={at} title={at} class="instant">
-      {words(atMs, nowMs)}
+      {format(atMs, nowMs)}
       <span class="quiet small">{exact}</span>
     </time>
   );

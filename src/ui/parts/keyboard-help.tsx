@@ -1,45 +1,45 @@
 import { useEffect, useState } from 'preact/hooks';
 import { Button } from './button.tsx';
 import { Dialog } from './dialog.tsx';
-import { createKeyReader, SHORTCUTS } from './shortcuts.ts';
-import { chooseZone, shownZone } from './time-zone.ts';
+import { createShortcutMatcher, SHORTCUTS } from './shortcuts.ts';
+import { getDisplayZone, setDisplayZone } from './time-zone.ts';
 
-const NAME = 'xcron-shortcuts';
+const STORAGE_KEY = 'xcron-shortcuts';
 
 export const areShortcutsOn = (): boolean => {
   try {
-    return localStorage.getItem(NAME) !== 'off';
+    return localStorage.getItem(STORAGE_KEY) !== 'off';
   } catch {
     return true;
   }
 };
 
-/** Listens for the shortcuts, and lists them. */
+/** Handles the keyboard shortcuts, and offers a dialog that lists them. */
 export function KeyboardHelp() {
   const [isOpen, setOpen] = useState(false);
   const [isOn, setOn] = useState(areShortcutsOn);
   useEffect(() => {
     if (!isOn) return;
-    const read = createKeyReader();
-    const press = (event: KeyboardEvent): void => {
+    const read = createShortcutMatcher();
+    const onKeyDown = (event: KeyboardEvent): void => {
       if (event.ctrlKey || event.metaKey || event.altKey || isTyping(event.target)) return;
       if (document.querySelector('dialog[open]') !== null) return;
       const shortcut = read(event.key, event.timeStamp);
-      // The search listens to its key itself, because it is on more pages.
+      // The search component handles its own key, because it is also on pages without the other shortcuts.
       if (shortcut === null || shortcut.keys === '/') return;
       event.preventDefault();
-      if (shortcut.address !== undefined) location.hash = shortcut.address;
-      else if (shortcut.keys === 'u') chooseZone(shownZone() === 'utc' ? 'local' : 'utc');
+      if (shortcut.url !== undefined) location.hash = shortcut.url;
+      else if (shortcut.keys === 'u') setDisplayZone(getDisplayZone() === 'utc' ? 'local' : 'utc');
       else setOpen(true);
     };
-    document.addEventListener('keydown', press);
-    return () => document.removeEventListener('keydown', press);
+    document.addEventListener('keydown', onKeyDown);
+    return () => document.removeEventListener('keydown', onKeyDown);
   }, [isOn]);
-  const turn = (on: boolean): void => {
+  const setEnabled = (on: boolean): void => {
     try {
-      localStorage.setItem(NAME, on ? 'on' : 'off');
+      localStorage.setItem(STORAGE_KEY, on ? 'on' : 'off');
     } catch {
-      // If the browser forbids storage, this is only kept for this page.
+      // If the browser blocks storage, the setting lasts only while the page is open.
     }
     setOn(on);
   };
@@ -51,19 +51,19 @@ export function KeyboardHelp() {
       {isOpen ? (
         <Dialog title="Keyboard shortcuts" onClose={() => setOpen(false)}>
           <dl class="shortcuts">
-            {SHORTCUTS.map(({ keys, does }) => (
+            {SHORTCUTS.map(({ keys, description }) => (
               <div key={keys}>
                 <dt>
                   {keys.split(' ').map((key) => (
                     <kbd key={key}>{key}</kbd>
                   ))}
                 </dt>
-                <dd>{does}</dd>
+                <dd>{description}</dd>
               </div>
             ))}
           </dl>
           <div class="buttons">
-            <Button onClick={() => turn(!isOn)}>{isOn ? 'Switch shortcuts off' : 'Switch shortcuts on'}</Button>
+            <Button onClick={() => setEnabled(!isOn)}>{isOn ? 'Switch shortcuts off' : 'Switch shortcuts on'}</Button>
             <Button kind="main" onClick={() => setOpen(false)}>
               Close
             </Button>

@@ -1,28 +1,33 @@
 export interface LabelledTask {
   readonly id: string;
-  /** Null outside of all namespaces, and left out by nodes of older versions. */
+  /** Null if the task has no namespace. Older nodes omit this field. */
   readonly namespace?: string | null;
   readonly key: string | null;
   readonly name: string | null;
 }
 
-/** The name of a task, or its key: programs often give their tasks no name. Two namespaces may have the same ones. */
+/**
+ * Returns a task's display name, falling back to its key, because programs often create tasks without a name. The
+ * namespace is prefixed, because names and keys can repeat across namespaces.
+ */
 export const taskLabel = ({ id, namespace, key, name }: LabelledTask): string =>
   `${namespace == null ? '' : `${namespace}/`}${name ?? key ?? id}`;
 
-/** Direction marks, and letters of scripts that are written from right to left (Unicode Standard Annex #9). */
-const MAY_TURN =
+/** Matches bidi control characters and letters of right-to-left scripts (Unicode Standard Annex #9). */
+const RTL_OR_BIDI_CONTROL =
   /[\p{Bidi_Control}\p{Script=Hebrew}\p{Script=Arabic}\p{Script=Syriac}\p{Script=Thaana}\p{Script=Nko}]/u;
 const FIRST_STRONG_ISOLATE = '\u2068';
 const POP_DIRECTIONAL_ISOLATE = '\u2069';
 
-/** Characters that change the direction of the following text. They could make a name look like another one. */
-const TURNS = /[\u202a-\u202e\u2066-\u2069]/gu;
+/** Matches the characters that override the direction of the following text. They could be used to spoof a name. */
+const BIDI_OVERRIDES = /[\u202a-\u202e\u2066-\u2069]/gu;
 
-/** Makes such characters in foreign text visible. */
-export const legible = (given: string): string =>
-  given.replace(TURNS, (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`);
+/** Replaces bidi overrides in untrusted text with visible escape sequences. */
+export const escapeBidiOverrides = (text: string): string =>
+  text.replace(BIDI_OVERRIDES, (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`);
 
-/** Does the same as `<bdi>`, but for plain text such as a title or a label. */
-export const isolated = (given: string): string =>
-  MAY_TURN.test(given) ? `${FIRST_STRONG_ISOLATE}${legible(given)}${POP_DIRECTIONAL_ISOLATE}` : given;
+/** The equivalent of `<bdi>` for plain text, such as a title or a label. */
+export const isolateBidi = (text: string): string =>
+  RTL_OR_BIDI_CONTROL.test(text)
+    ? `${FIRST_STRONG_ISOLATE}${escapeBidiOverrides(text)}${POP_DIRECTIONAL_ISOLATE}`
+    : text;

@@ -1,19 +1,22 @@
 import type { ComponentChildren } from 'preact';
 import type { Problem } from '../api/problem.ts';
 import { Button } from './button.tsx';
-import { useOutlook } from './outlook.ts';
-import { startInWords } from './relative-time.ts';
+import { useLastKnownStatus } from './outlook.ts';
+import { formatStartTime } from './relative-time.ts';
 
-export interface NoticeProps {
+export interface AlertProps {
   readonly kind: 'bad' | 'warn' | 'good' | 'quiet';
   readonly title: string;
   readonly children?: ComponentChildren;
-  /** For messages about a single event, which the user can close. Messages about a state disappear by themselves. */
+  /**
+   * Adds a Dismiss button, for an alert about a one-off event. An alert about a condition disappears when the condition
+   * ends.
+   */
   readonly onDismiss?: () => void;
 }
 
-/** Screen readers read errors immediately, and other messages when they get to them. */
-export function Notice({ kind, title, children, onDismiss }: NoticeProps) {
+/** An inline alert. Screen readers announce errors immediately, and other alerts when they are idle. */
+export function Alert({ kind, title, children, onDismiss }: AlertProps) {
   return (
     <div class={`notice notice-${kind}`} role={kind === 'bad' ? 'alert' : 'status'}>
       <div class="notice-title">{title}</div>
@@ -27,33 +30,33 @@ export function Notice({ kind, title, children, onDismiss }: NoticeProps) {
   );
 }
 
-interface ProblemNoticeProps {
+interface ProblemAlertProps {
   readonly problem: Problem;
   readonly onDismiss?: () => void;
 }
 
-export function ProblemNotice({ problem, onDismiss }: ProblemNoticeProps) {
+export function ProblemAlert({ problem, onDismiss }: ProblemAlertProps) {
   return (
-    <Notice kind="bad" title={problem.title} {...(onDismiss === undefined ? {} : { onDismiss })}>
+    <Alert kind="bad" title={problem.title} {...(onDismiss === undefined ? {} : { onDismiss })}>
       {problem.kind === 'unreachable' && onDismiss === undefined ? (
         <>
-          {problem.detail} <SameElsewhere />
+          {problem.detail} <OtherNodeLinks />
         </>
       ) : problem.detail === '' ? undefined : (
         problem.detail
       )}
-    </Notice>
+    </Alert>
   );
 }
 
-/** A page can only talk to the node that served it, so the others are links. */
-function SameElsewhere() {
-  const outlook = useOutlook();
-  if (outlook === null) return null;
-  const { nodeId, answeredAtMs, others } = outlook;
+/** Links to the same page on the other nodes, because a page can call only the node that served it. */
+function OtherNodeLinks() {
+  const status = useLastKnownStatus();
+  if (status === null) return null;
+  const { nodeId, respondedAtMs, others } = status;
   return (
     <>
-      It shows what {nodeId} said at {startInWords(answeredAtMs, Date.now())}.
+      It shows what {nodeId} said at {formatStartTime(respondedAtMs, Date.now())}.
       {others.length === 0 ? null : ' The same page at another node: '}
       {others.map((other, at) => (
         <>

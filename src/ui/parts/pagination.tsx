@@ -1,43 +1,45 @@
-import { type Cursors, pageAddress } from '../route.ts';
+import { type PageCursors, paginatedUrl } from '../route.ts';
 import { Button } from './button.tsx';
 
-/** The current page of a list. */
-export interface Place {
+/** The current page of a paginated list, with the functions that move to its neighbours. */
+export interface PagePosition {
   readonly cursor: string | null;
   readonly back: () => void;
-  readonly on: (cursor: string) => void;
+  readonly forward: (cursor: string) => void;
 }
 
-/** The address of the page contains the cursors. */
-export function placeIn(list: string, cursors: Cursors): Place {
-  const go = (to: Cursors): void => {
-    location.hash = pageAddress(list, to);
+/** Returns the position in a list whose cursors are stored in the page URL. */
+export function pagePositionOf(listUrl: string, cursors: PageCursors): PagePosition {
+  const navigate = (to: PageCursors): void => {
+    location.hash = paginatedUrl(listUrl, to);
   };
   return {
     cursor: cursors.at(-1) ?? null,
-    back: () => go(cursors.slice(0, -1)),
-    on: (cursor) => go([...cursors, cursor]),
+    back: () => navigate(cursors.slice(0, -1)),
+    forward: (cursor) => navigate([...cursors, cursor]),
   };
 }
 
 export interface PaginationProps {
-  readonly place: Place;
-  /** Null on the last page, and while the next page is loading. */
+  readonly position: PagePosition;
+  /** The cursor of the next page. Null on the last page, and while the next page is loading. */
   readonly next: string | null;
   readonly busy: boolean;
-  /** The list is sorted by something else than age. */
+  /** Whether the list is sorted by something other than age. */
   readonly sorted?: boolean;
 }
 
-/** Pages use cursors, so the millionth item loads as fast as the first. */
-export function Pagination({ place, next, busy, sorted = false }: PaginationProps) {
-  if (place.cursor === null && next === null) return null;
+/**
+ * The previous and next buttons of a list. Pagination uses cursors, so the millionth item loads as fast as the first.
+ */
+export function Pagination({ position, next, busy, sorted = false }: PaginationProps) {
+  if (position.cursor === null && next === null) return null;
   return (
     <nav class="buttons" aria-label="Pages of the list">
-      <Button disabled={place.cursor === null} onClick={place.back}>
+      <Button disabled={position.cursor === null} onClick={position.back}>
         {sorted ? '← Back' : '← Newer'}
       </Button>
-      <Button disabled={busy || next === null} onClick={() => (next === null ? undefined : place.on(next))}>
+      <Button disabled={busy || next === null} onClick={() => (next === null ? undefined : position.forward(next))}>
         {sorted ? 'Next →' : 'Older →'}
       </Button>
     </nav>

@@ -1,39 +1,45 @@
 import { type ComponentChildren, createContext } from 'preact';
 import { useContext } from 'preact/hooks';
 import { hasRole, type Role } from '../../tasks/grant.ts';
-import type { Client } from '../api/client.ts';
-import { useAnswer } from '../api/use-answer.ts';
-import { Notice } from './notice.tsx';
+import type { ApiClient } from '../api/client.ts';
+import { useFetch } from '../api/use-answer.ts';
+import { Alert } from './notice.tsx';
 
-/** What the token of the user may do, so that pages only offer that. The node checks it anyway. */
+/** The permissions of the user's token. Pages use them to hide actions; the node enforces them regardless. */
 interface WhoAmI {
   readonly role: Role;
-  /** Null if the token belongs to no namespace. */
+  /** The token's namespace, or null if it has none. */
   readonly namespace?: string | null;
 }
 
-const User = createContext<WhoAmI | null>(null);
-const ASKED_AGAIN_MS = 60_000;
+const UserContext = createContext<WhoAmI | null>(null);
+const REFRESH_INTERVAL_MS = 60_000;
 
-/** Asks the node once for all parts of a page. Nothing is offered before the answer. */
-export function RoleProvider({ client, children }: { readonly client: Client; readonly children: ComponentChildren }) {
-  const { value } = useAnswer<WhoAmI>(client, 'v1/whoami', {}, ASKED_AGAIN_MS);
-  return <User.Provider value={value}>{children}</User.Provider>;
+/** Fetches the user's role once for all components of a page. No actions are offered until the response arrives. */
+export function RoleProvider({
+  client,
+  children,
+}: {
+  readonly client: ApiClient;
+  readonly children: ComponentChildren;
+}) {
+  const { value } = useFetch<WhoAmI>(client, 'v1/whoami', {}, REFRESH_INTERVAL_MS);
+  return <UserContext.Provider value={value}>{children}</UserContext.Provider>;
 }
 
 /** Whether the user has at least this role: `editor` to change tasks, `operator` to change the cluster. */
 export function useHasRole(needed: Role): boolean {
-  const user = useContext(User);
+  const user = useContext(UserContext);
   return user !== null && hasRole(user.role, needed);
 }
 
-/** Null until the node has said it. */
-export const useRole = (): Role | null => useContext(User)?.role ?? null;
+/** Returns the user's role, or null until it has been fetched. */
+export const useRole = (): Role | null => useContext(UserContext)?.role ?? null;
 
 /** The namespace in which the user creates tasks. */
-export const useNamespace = (): string | null => useContext(User)?.namespace ?? null;
+export const useNamespace = (): string | null => useContext(UserContext)?.namespace ?? null;
 
-/** The way to a new task, for those who may create one. */
+/** A link to the new task form, shown only to users who may create tasks. */
 export function NewTaskLink({ children }: { readonly children: string }) {
   if (!useHasRole('editor')) return null;
   return (
@@ -43,13 +49,13 @@ export function NewTaskLink({ children }: { readonly children: string }) {
   );
 }
 
-/** A form that only editors can send. Addresses and keys lead there, too. */
-export function ForEditors({ children }: { readonly children: ComponentChildren }) {
-  const user = useContext(User);
+/** Guards a form that only editors may submit. Other users can still reach it by URL or keyboard shortcut. */
+export function RequireEditor({ children }: { readonly children: ComponentChildren }) {
+  const user = useContext(UserContext);
   if (user === null || hasRole(user.role, 'editor')) return <>{children}</>;
   return (
-    <Notice kind="warn" title="Your token may not change tasks">
+    <Alert kind="warn" title="Your token may not change tasks">
       An admin of the cluster can give you one with the role editor.
-    </Notice>
+    </Alert>
   );
 }

@@ -1,14 +1,14 @@
 import type { ComponentChildren } from 'preact';
 import { NewTaskLink } from './permission.tsx';
 
-/** Grey lines in the place of something that is still loading. They appear only if it takes a moment. */
+/** A card of grey placeholder lines for content that is loading. It appears only if loading is slow. */
 export const Skeleton = ({ lines }: { readonly lines: number }) => (
   <div class="card">
     <SkeletonLines lines={lines} />
   </div>
 );
 
-/** A page whose title is not known yet. */
+/** The placeholder for a page whose real title is not known yet. */
 export const LoadingPage = ({ title }: { readonly title: string }) => (
   <>
     <h1 class="unseen">{title}</h1>
@@ -16,7 +16,7 @@ export const LoadingPage = ({ title }: { readonly title: string }) => (
   </>
 );
 
-/** The same inside of a card that is there already. */
+/** Placeholder lines for use inside an existing card. */
 export const SkeletonLines = ({ lines }: { readonly lines: number }) => (
   <div class="card-body skeleton" role="status" aria-label="Loading">
     {Array.from({ length: lines }, (_, line) => (
@@ -25,7 +25,7 @@ export const SkeletonLines = ({ lines }: { readonly lines: number }) => (
   </div>
 );
 
-/** Shown if there is no data. It says why, and what the user can do. */
+/** Explains why a list has no data, and what the user can do. */
 export function EmptyState({ title, children }: { readonly title: string; readonly children?: ComponentChildren }) {
   return (
     <div class="empty">
@@ -35,7 +35,7 @@ export function EmptyState({ title, children }: { readonly title: string; readon
   );
 }
 
-/** The first page of a new user. */
+/** The empty state that a new user sees first. */
 export const NoTasks = () => (
   <EmptyState title="No tasks yet">
     <p>A task calls a URL at the right time: every night, each weekday at nine, or once in ten minutes from now.</p>

@@ -1,6 +1,6 @@
-import { shownZone, zoneName } from './time-zone.ts';
+import { getDisplayZone, zoneName } from './time-zone.ts';
 
-/** Times as the pages show them: relative to now, with the exact time available. */
+/** The units of a relative time, each with the number of them that make up the next unit. */
 
 const UNITS: readonly (readonly [ms: number, perNext: number, one: string, many: string])[] = [
   [1_000, 60, 's', 's'],
@@ -11,74 +11,82 @@ const UNITS: readonly (readonly [ms: number, perNext: number, one: string, many:
 
 const DAY_MS = 86_400_000;
 
-/** Rounds to the nearest unit, so that two minutes less a second are not said to be one minute. */
-export function relativeTime(atMs: number, nowMs: number): string {
-  const awayMs = Math.abs(atMs - nowMs);
-  if (awayMs < 1_000) return 'now';
+/**
+ * Formats a time as "in 5 min" or "5 min ago". Rounds to the nearest unit, so that 119 seconds is not shown as one
+ * minute.
+ */
+export function formatRelativeTime(atMs: number, nowMs: number): string {
+  const distanceMs = Math.abs(atMs - nowMs);
+  if (distanceMs < 1_000) return 'now';
   for (const [ms, perNext, one, many] of UNITS) {
-    const count = Math.round(awayMs / ms);
+    const count = Math.round(distanceMs / ms);
     if (count >= perNext) continue;
-    const words = `${count} ${count === 1 ? one : many}`;
-    return atMs > nowMs ? `in ${words}` : `${words} ago`;
+    const text = `${count} ${count === 1 ? one : many}`;
+    return atMs > nowMs ? `in ${text}` : `${text} ago`;
   }
   return 'now';
 }
 
-const SPANS: readonly (readonly [letter: string, ms: number])[] = [
+const DURATION_UNITS: readonly (readonly [letter: string, ms: number])[] = [
   ['d', 86_400_000],
   ['h', 3_600_000],
   ['min', 60_000],
   ['s', 1_000],
 ];
 
-/** Uses the two largest units. The smaller one is left out if it is zero. */
-export function durationInWords(ms: number): string {
-  const at = SPANS.findIndex(([, unitMs]) => ms >= unitMs);
-  const [name, unitMs] = SPANS[at] ?? ['s', 1_000];
-  const whole = `${Math.floor(ms / unitMs)} ${name}`;
-  const smaller = at < 0 ? undefined : SPANS[at + 1];
+/** Formats a duration with its two largest units, omitting the smaller one if it is zero. */
+export function formatDuration(ms: number): string {
+  const at = DURATION_UNITS.findIndex(([, unitMs]) => ms >= unitMs);
+  const [name, unitMs] = DURATION_UNITS[at] ?? ['s', 1_000];
+  const major = `${Math.floor(ms / unitMs)} ${name}`;
+  const smaller = at < 0 ? undefined : DURATION_UNITS[at + 1];
   const rest = smaller === undefined ? 0 : Math.floor((ms % unitMs) / smaller[1]);
-  return rest === 0 || smaller === undefined ? whole : `${whole} ${rest} ${smaller[0]}`;
+  return rest === 0 || smaller === undefined ? major : `${major} ${rest} ${smaller[0]}`;
 }
 
-/** Date and time in the zone that the user has chosen, without its name. */
-export function exactInstant(atMs: number): string {
+/** Formats a date and time in the display time zone, without the zone's name. */
+export function formatDateTime(atMs: number): string {
   const at = new Date(atMs);
-  if (shownZone() === 'utc') return at.toISOString().slice(0, 19).replace('T', ' ');
-  const two = (value: number): string => String(value).padStart(2, '0');
-  return `${at.getFullYear()}-${two(at.getMonth() + 1)}-${two(at.getDate())} ${two(at.getHours())}:${two(at.getMinutes())}:${two(at.getSeconds())}`;
+  if (getDisplayZone() === 'utc') return at.toISOString().slice(0, 19).replace('T', ' ');
+  const pad = (value: number): string => String(value).padStart(2, '0');
+  return `${at.getFullYear()}-${pad(at.getMonth() + 1)}-${pad(at.getDate())} ${pad(at.getHours())}:${pad(at.getMinutes())}:${pad(at.getSeconds())}`;
 }
 
-/** The same with the name of the zone. */
-export const labelledInstant = (atMs: number): string => `${exactInstant(atMs)} ${zoneName(atMs)}`;
+/** Formats a date and time in the display time zone, followed by the zone's name. */
+export const formatDateTimeWithZone = (atMs: number): string => `${formatDateTime(atMs)} ${zoneName(atMs)}`;
 
-/** Hours and minutes, for places that name the zone elsewhere. */
-export const timeOfDay = (atMs: number): string => exactInstant(atMs).slice(11, 16);
+/** Formats hours and minutes, for views that show the time zone separately. */
+export const formatTimeOfDay = (atMs: number): string => formatDateTime(atMs).slice(11, 16);
 
-/** The next due time while something holds the task up. A time that has passed is shown with that, not as "now". */
+/**
+ * Creates a formatter for the next due time of a blocked task. A time that has passed is shown as the reason for
+ * waiting, not as "now".
+ */
 const relativeTimeWhile =
-  (why: string): typeof relativeTime =>
+  (reason: string): typeof formatRelativeTime =>
   (atMs, nowMs) => {
-    const said = relativeTime(atMs, nowMs);
-    return atMs > nowMs && said !== 'now' ? said : `waiting: ${why}`;
+    const text = formatRelativeTime(atMs, nowMs);
+    return atMs > nowMs && text !== 'now' ? text : `waiting: ${reason}`;
   };
 const relativeTimeWhilePaused = relativeTimeWhile('all scheduling is paused');
-const relativeTimeWhileAway = relativeTimeWhile('its target does not answer');
+const relativeTimeWhileTargetDown = relativeTimeWhile('its target does not answer');
 
-export const nextWords = (isHeld: boolean, isTargetAway: boolean): typeof relativeTime =>
-  isHeld ? relativeTimeWhilePaused : isTargetAway ? relativeTimeWhileAway : relativeTime;
+export const nextRunFormatter = (isSchedulingPaused: boolean, isTargetDown: boolean): typeof formatRelativeTime =>
+  isSchedulingPaused ? relativeTimeWhilePaused : isTargetDown ? relativeTimeWhileTargetDown : formatRelativeTime;
 
-/** Since when something has been so: the time of day, with the day if that was not today. */
-export function startInWords(atMs: number, nowMs: number): string {
-  const [day = '', time = ''] = exactInstant(atMs).split(' ');
-  const isOn = (otherMs: number): boolean => exactInstant(otherMs).startsWith(day);
-  const which = isOn(nowMs) ? '' : isOn(nowMs - DAY_MS) ? 'yesterday ' : `${day} `;
-  return which + time.slice(0, 5);
+/** Formats the start of a condition as a time of day, with the day if it was not today. */
+export function formatStartTime(atMs: number, nowMs: number): string {
+  const [day = '', time = ''] = formatDateTime(atMs).split(' ');
+  const isSameDay = (otherMs: number): boolean => formatDateTime(otherMs).startsWith(day);
+  const dayPrefix = isSameDay(nowMs) ? '' : isSameDay(nowMs - DAY_MS) ? 'yesterday ' : `${day} `;
+  return dayPrefix + time.slice(0, 5);
 }
 
-/** Fields for date and time know no time zone. What stands in them is in the zone that the page shows. */
-export const typedInstant = (atMs: number): string => exactInstant(atMs).slice(0, 16).replace(' ', 'T');
+/**
+ * Formats a value for a datetime-local input. Such inputs have no time zone, so the value is in the display time zone.
+ */
+export const toDateTimeInput = (atMs: number): string => formatDateTime(atMs).slice(0, 16).replace(' ', 'T');
 
-/** `NaN` if it is not complete. */
-export const readTypedInstant = (typed: string): number =>
-  new Date(shownZone() === 'utc' ? `${typed}Z` : typed).getTime();
+/** Parses the value of a datetime-local input in the display time zone. Returns `NaN` if the value is incomplete. */
+export const parseDateTimeInput = (typed: string): number =>
+  new Date(getDisplayZone() === 'utc' ? `${typed}Z` : typed).getTime();

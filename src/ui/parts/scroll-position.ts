@@ -1,55 +1,60 @@
 /**
- * Remembers where the user was on each page of this visit, so that "back" leads to the same place. The browser itself
- * cannot do this, because the content of a page arrives later than its address.
+ * Scroll restoration: saves the scroll position of each history entry, so that back navigation returns to it. The
+ * browser's own restoration does not work, because a page's content loads after its URL changes.
  */
-const PAGES_KEPT = 50;
-const places = new Map<string, number>();
+
+const POSITIONS_MAX = 50;
+const positions = new Map<string, number>();
 let visits = 0;
 let current = '';
 let isBack = false;
-/** Where the page should be, until it is long enough for that. */
-let wanted: { readonly top: number; readonly untilMs: number } | null = null;
-/** A list that arrives later than this would move the page under the user's eyes. */
-const WANTED_MS = 3_000;
+/** The scroll position to restore once the page is tall enough. */
+let pending: { readonly top: number; readonly untilMs: number } | null = null;
+/** Restoring the position later than this would move the page while the user is reading it. */
+const RESTORE_TIMEOUT_MS = 3_000;
 
-/** Whether the present page was reached with the buttons "back" or "forward". */
+/** Whether the current page was reached with the browser's back or forward button. */
 export const isBackNavigation = (): boolean => isBack;
 
 const idOf = (state: unknown): string | null =>
   typeof state === 'object' && state !== null && 'visit' in state ? String(state.visit) : null;
 
-export function rememberScrollPositions(): void {
+export function trackScrollPositions(): void {
   history.scrollRestoration = 'manual';
-  // Until the page is where it should be, it only moves because its content changes.
-  addEventListener('scroll', () => wanted === null && places.set(current, scrollY), { passive: true });
-  for (const own of ['wheel', 'touchmove', 'pointerdown', 'keydown']) addEventListener(own, letGo, { passive: true });
+  // While a restore is pending, scroll events come from content changes and are not saved.
+  addEventListener('scroll', () => pending === null && positions.set(current, scrollY), { passive: true });
+  for (const type of ['wheel', 'touchmove', 'pointerdown', 'keydown'])
+    addEventListener(type, cancelRestore, { passive: true });
   new ResizeObserver(restoreScrollPosition).observe(document.body);
-  addressChanged();
+  handleUrlChange();
 }
 
-function letGo(): void {
-  wanted = null;
+function cancelRestore(): void {
+  pending = null;
 }
 
-/** Call this when the address has changed, before the new page is drawn. */
-export function addressChanged(): void {
-  const known = idOf(history.state);
-  isBack = known !== null;
-  wanted = { top: known === null ? 0 : (places.get(known) ?? 0), untilMs: performance.now() + WANTED_MS };
-  if (known !== null) {
-    current = known;
+/** Call this after the URL has changed and before the new page renders. */
+export function handleUrlChange(): void {
+  const visitId = idOf(history.state);
+  isBack = visitId !== null;
+  pending = {
+    top: visitId === null ? 0 : (positions.get(visitId) ?? 0),
+    untilMs: performance.now() + RESTORE_TIMEOUT_MS,
+  };
+  if (visitId !== null) {
+    current = visitId;
     return;
   }
   visits += 1;
   current = `${Date.now()}-${visits}`;
   history.replaceState({ visit: current }, '');
-  const [oldest] = places.keys();
-  if (places.size > PAGES_KEPT && oldest !== undefined) places.delete(oldest);
+  const [oldest] = positions.keys();
+  if (positions.size > POSITIONS_MAX && oldest !== undefined) positions.delete(oldest);
 }
 
-/** Call this when the new page is drawn. Its content may follow. */
+/** Call this after the new page has rendered. Its content may still be loading. */
 export function restoreScrollPosition(): void {
-  if (wanted === null) return;
-  scrollTo(0, wanted.top);
-  if (scrollY >= Math.floor(wanted.top) || performance.now() > wanted.untilMs) wanted = null;
+  if (pending === null) return;
+  scrollTo(0, pending.top);
+  if (scrollY >= Math.floor(pending.top) || performance.now() > pending.untilMs) pending = null;
 }

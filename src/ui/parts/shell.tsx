@@ -5,27 +5,27 @@ import type { Session } from '../api/session.ts';
 import { isSingleFile } from '../page.ts';
 import { openSearch } from '../search/opening.ts';
 import { Button } from './button.tsx';
-import { Field } from './field.tsx';
+import { FormField } from './field.tsx';
 import { KeyboardHelp } from './keyboard-help.tsx';
-import { nextTheme, readTheme, type Theme } from './theme.ts';
-import { chooseZone, useShownZone, zoneName } from './time-zone.ts';
+import { nextTheme, parseTheme, type Theme } from './theme.ts';
+import { setDisplayZone, useDisplayZone, zoneName } from './time-zone.ts';
 
-interface ShellProps {
+interface PageLayoutProps {
   readonly session: Session;
-  readonly section: Section | null;
+  readonly section: NavSection | null;
   /** For pages that need the full width of the window. */
   readonly wide?: boolean;
   readonly children: ComponentChildren;
 }
 
-/** The frame of every page: the header, and the sign-in form if the node asks for a token. */
-export function Shell({ session, section, wide = false, children }: ShellProps) {
+/** The layout of every page: the header, and the sign-in form if the node requires a token. */
+export function PageLayout({ session, section, wide = false, children }: PageLayoutProps) {
   const [, redraw] = useState(0);
-  useEffect(() => session.watch(() => redraw((times) => times + 1)), [session]);
+  useEffect(() => session.subscribe(() => redraw((times) => times + 1)), [session]);
   const refusal = session.refusal();
   return (
     <div class={wide ? 'wide' : undefined}>
-      <button type="button" class="skip button" onClick={skip}>
+      <button type="button" class="skip button" onClick={skipToContent}>
         Skip to the content
       </button>
       <Header section={section} session={session} />
@@ -36,14 +36,14 @@ export function Shell({ session, section, wide = false, children }: ShellProps) 
   );
 }
 
-/** This is a button and not a link, because a link would change the part after `#`, which selects the page. */
-function skip(): void {
+/** The skip link is a button, because a real link would change the URL fragment, which selects the page. */
+function skipToContent(): void {
   document.getElementById('content')?.focus();
 }
 
-export type Section = 'now' | 'tasks' | 'failed' | 'cluster' | 'debugger' | 'sandbox';
+export type NavSection = 'now' | 'tasks' | 'failed' | 'cluster' | 'debugger' | 'sandbox';
 
-const LINKS: readonly (readonly [section: Section, name: string, href: string])[] = [
+const LINKS: readonly (readonly [section: NavSection, name: string, href: string])[] = [
   ['now', 'Now', './#/'],
   ['tasks', 'Tasks', './#/tasks'],
   ['failed', 'Failures', './#/failed'],
@@ -51,7 +51,7 @@ const LINKS: readonly (readonly [section: Section, name: string, href: string])[
   ['debugger', 'Debugger', './debug'],
 ];
 
-function Header({ section, session }: { readonly section: Section | null; readonly session: Session }) {
+function Header({ section, session }: { readonly section: NavSection | null; readonly session: Session }) {
   return (
     <header class="header">
       <div class="header-row">
@@ -90,28 +90,28 @@ function Header({ section, session }: { readonly section: Section | null; readon
   );
 }
 
-/** Switches all pages between local time and UTC. It names the zone that is shown. */
+/** Shows the display time zone, and toggles all pages between local time and UTC. */
 function ZoneSwitch() {
-  const zone = useShownZone();
+  const zone = useDisplayZone();
   const name = zoneName(Date.now());
   const other = zone === 'utc' ? 'local' : 'utc';
-  const words = zone === 'utc' ? 'UTC' : `Local time (${name})`;
+  const label = zone === 'utc' ? 'UTC' : `Local time (${name})`;
   return (
     <Button
       kind="plain"
-      onClick={() => chooseZone(other)}
-      label={`${words}: show ${other === 'utc' ? 'UTC' : 'local time'}`}
+      onClick={() => setDisplayZone(other)}
+      label={`${label}: show ${other === 'utc' ? 'UTC' : 'local time'}`}
     >
-      <span class="small">{words}</span>
+      <span class="small">{label}</span>
     </Button>
   );
 }
 
-const THEME_SIGN: Readonly<Record<Theme, string>> = { system: '◐', light: '☀', dark: '☾' };
+const THEME_ICONS: Readonly<Record<Theme, string>> = { system: '◐', light: '☀', dark: '☾' };
 const THEME_KEY = 'xcron-theme';
 
 function ThemeSwitch() {
-  const [theme, setTheme] = useState(() => readTheme(document.documentElement.dataset.theme));
+  const [theme, setTheme] = useState(() => parseTheme(document.documentElement.dataset.theme));
   const choose = (): void => {
     const next = nextTheme(theme);
     if (next === 'system') delete document.documentElement.dataset.theme;
@@ -120,13 +120,13 @@ function ThemeSwitch() {
       if (next === 'system') localStorage.removeItem(THEME_KEY);
       else localStorage.setItem(THEME_KEY, next);
     } catch {
-      // If the browser forbids storage, the theme is only kept for this page.
+      // If the browser blocks storage, the theme lasts only while the page is open.
     }
     setTheme(next);
   };
   return (
     <Button kind="plain" onClick={choose} label={`Theme: ${theme}. Choose ${nextTheme(theme)}`}>
-      <span aria-hidden="true">{THEME_SIGN[theme]}</span>
+      <span aria-hidden="true">{THEME_ICONS[theme]}</span>
     </Button>
   );
 }
@@ -146,7 +146,7 @@ function SignIn({ session, refusal }: { readonly session: Session; readonly refu
         <p role="alert">
           <strong>{refusal.title}.</strong> {refusal.detail}
         </p>
-        <Field label="API token" hint="It is only kept in the open tabs of this browser, until you close them.">
+        <FormField label="API token" hint="It is only kept in the open tabs of this browser, until you close them.">
           {(control) => (
             <input
               {...control}
@@ -157,7 +157,7 @@ function SignIn({ session, refusal }: { readonly session: Session; readonly refu
               onInput={(event) => setToken(event.currentTarget.value)}
             />
           )}
-        </Field>
+        </FormField>
         <Button kind="main" submits disabled={token.trim() === ''}>
           Sign in
         </Button>

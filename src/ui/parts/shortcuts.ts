@@ -1,29 +1,34 @@
-/** Keyboard shortcuts. They are single keys, so the user can switch them off, and they do nothing while one types. */
+/**
+ * A keyboard shortcut. Shortcuts use no modifier keys, so the user can disable them, and they are ignored while the
+ * user types.
+ */
 export interface Shortcut {
-  /** One key, or two that are pressed one after the other. */
+  /** One key, or a sequence of two keys separated by a space. */
   readonly keys: string;
-  readonly does: string;
-  readonly address?: string;
+  readonly description: string;
+  readonly url?: string;
 }
 
 export const SHORTCUTS: readonly Shortcut[] = [
-  { keys: 'g n', does: 'Now', address: '#/' },
-  { keys: 'g t', does: 'Tasks', address: '#/tasks' },
-  { keys: 'g f', does: 'Failures', address: '#/failed' },
-  { keys: 'g c', does: 'Cluster', address: '#/cluster' },
-  { keys: 'n', does: 'New task', address: '#/new' },
-  { keys: '/', does: 'Search for tasks, runs and actions (Ctrl K or ⌘K, too)' },
-  { keys: 'u', does: 'Switch between local time and UTC' },
-  { keys: '?', does: 'Show this list' },
+  { keys: 'g n', description: 'Now', url: '#/' },
+  { keys: 'g t', description: 'Tasks', url: '#/tasks' },
+  { keys: 'g f', description: 'Failures', url: '#/failed' },
+  { keys: 'g c', description: 'Cluster', url: '#/cluster' },
+  { keys: 'n', description: 'New task', url: '#/new' },
+  { keys: '/', description: 'Search for tasks, runs and actions (Ctrl K or ⌘K, too)' },
+  { keys: 'u', description: 'Switch between local time and UTC' },
+  { keys: '?', description: 'Show this list' },
 ];
 
-const SECOND_KEY_MS = 1_500;
+const SEQUENCE_TIMEOUT_MS = 1_500;
 
-/** Puts keys together to shortcuts. `nowMs` decides whether two keys belong together. */
-export function createKeyReader(): (key: string, nowMs: number) => Shortcut | null {
+/**
+ * Creates a function that matches key presses to shortcuts. It uses `nowMs` to decide whether two keys form a sequence.
+ */
+export function createShortcutMatcher(): (key: string, nowMs: number) => Shortcut | null {
   let first: { readonly key: string; readonly atMs: number } | null = null;
   return (key, nowMs) => {
-    const isSecond = first !== null && nowMs - first.atMs < SECOND_KEY_MS;
+    const isSecond = first !== null && nowMs - first.atMs < SEQUENCE_TIMEOUT_MS;
     const keys = isSecond ? `${first?.key} ${key}` : key;
     const found = SHORTCUTS.find((shortcut) => shortcut.keys === keys) ?? null;
     first =

@@ -2,7 +2,7 @@ import type { ComponentChildren } from 'preact';
 
 export interface Column<Row> {
   readonly title: string;
-  /** Shown in place of the title. */
+  /** The header content, if it differs from the title. */
   readonly head?: ComponentChildren;
   readonly cell: (row: Row) => ComponentChildren;
 }

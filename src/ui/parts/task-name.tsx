@@ -1,4 +1,6 @@
-import { type LabelledTask, legible, taskLabel } from './names.ts';
+import { escapeBidiOverrides, type LabelledTask, taskLabel } from './names.ts';
 
-/** A task's name. `<bdi>` gives it the writing direction of its own letters, which does not affect the text around it. */
-export const TaskName = ({ task }: { readonly task: LabelledTask }) => <bdi>{legible(taskLabel(task))}</bdi>;
+/** Shows a task's name inside `<bdi>`, so that its writing direction does not affect the surrounding text. */
+export const TaskName = ({ task }: { readonly task: LabelledTask }) => (
+  <bdi>{escapeBidiOverrides(taskLabel(task))}</bdi>
+);

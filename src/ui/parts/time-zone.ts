@@ -1,40 +1,40 @@
 import { useEffect, useState } from 'preact/hooks';
 
-/** Whether the pages show times in the time zone of the browser or in UTC. It is kept in this browser. */
-export type ShownZone = 'local' | 'utc';
+/** The time zone in which the dashboard shows times: the browser's zone or UTC. The choice is stored in the browser. */
+export type DisplayZone = 'local' | 'utc';
 
-const NAME = 'xcron-time-zone';
-const watching = new Set<(zone: ShownZone) => void>();
-let shown: ShownZone = 'local';
+const STORAGE_KEY = 'xcron-time-zone';
+const listeners = new Set<(zone: DisplayZone) => void>();
+let current: DisplayZone = 'local';
 
-/** Call this before anything is drawn. */
-export function restoreZone(): void {
+/** Loads the stored display time zone. Call this before the first render. */
+export function restoreDisplayZone(): void {
   try {
-    shown = localStorage.getItem(NAME) === 'utc' ? 'utc' : 'local';
+    current = localStorage.getItem(STORAGE_KEY) === 'utc' ? 'utc' : 'local';
   } catch {
-    // If the browser forbids storage, the choice is only kept for this page.
+    // If the browser blocks storage, the default applies.
   }
 }
 
-export const shownZone = (): ShownZone => shown;
+export const getDisplayZone = (): DisplayZone => current;
 
-export function chooseZone(zone: ShownZone): void {
-  shown = zone;
+export function setDisplayZone(zone: DisplayZone): void {
+  current = zone;
   try {
-    localStorage.setItem(NAME, zone);
+    localStorage.setItem(STORAGE_KEY, zone);
   } catch {
-    // As above.
+    // If the browser blocks storage, the choice lasts only while the page is open.
   }
-  for (const tell of watching) tell(zone);
+  for (const listener of listeners) listener(zone);
 }
 
-/** The component is drawn again when the user chooses the other one. */
-export function useShownZone(): ShownZone {
-  const [zone, setZone] = useState(shown);
+/** Returns the display time zone, and re-renders the component when it changes. */
+export function useDisplayZone(): DisplayZone {
+  const [zone, setZone] = useState(current);
   useEffect(() => {
-    watching.add(setZone);
+    listeners.add(setZone);
     return () => {
-      watching.delete(setZone);
+      listeners.delete(setZone);
     };
   }, []);
   return zone;
@@ -42,8 +42,11 @@ export function useShownZone(): ShownZone {
 
 const localName = new Intl.DateTimeFormat('en', { timeZoneName: 'short' });
 
-/** The short name of the zone at this time, such as `GMT+2`. Summer and winter differ. */
+/**
+ * Returns the short name of the display time zone at the given time, such as `GMT+2`. It changes with daylight saving
+ * time.
+ */
 export const zoneName = (atMs: number): string =>
-  shown === 'utc'
+  current === 'utc'
     ? 'UTC'
     : (localName.formatToParts(atMs).find(({ type }) => type === 'timeZoneName')?.value ?? 'local time');

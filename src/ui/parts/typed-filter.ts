@@ -1,35 +1,35 @@
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 
-/** Long enough to wait for the next letter. */
-const TYPING_MS = 250;
+/** Long enough to span the pause between two keystrokes. */
+const DEBOUNCE_MS = 250;
 
 /**
- * A filter that stands in the address. What the user types is shown at once, and goes into the address after a short
- * pause.
+ * Manages a filter that is stored in the URL. Typed input is shown immediately, and written to the URL after a debounce
+ * delay.
  */
-export function useTypedFilter<Filter>(
+export function useDebouncedFilter<Filter>(
   filter: Filter,
-  addressOf: (filter: Filter) => string,
+  urlOf: (filter: Filter) => string,
 ): readonly [typed: Filter, type: (next: Filter) => void] {
   const [typed, setTyped] = useState(filter);
   const timer = useRef<ReturnType<typeof setTimeout> | undefined>(undefined);
-  const sent = useRef('');
-  const address = addressOf(filter);
+  const pushedUrl = useRef('');
+  const url = urlOf(filter);
   useLayoutEffect(() => {
-    // The user may have typed on since this address was sent.
-    if (address === sent.current) return;
-    sent.current = '';
+    // Ignores the hook's own URL update, because the user may have typed more since.
+    if (url === pushedUrl.current) return;
+    pushedUrl.current = '';
     clearTimeout(timer.current);
     setTyped(filter);
-  }, [address]);
+  }, [url]);
   useEffect(() => () => clearTimeout(timer.current), []);
   const type = (next: Filter): void => {
     setTyped(next);
     clearTimeout(timer.current);
     timer.current = setTimeout(() => {
-      sent.current = addressOf(next);
-      location.replace(sent.current);
-    }, TYPING_MS);
+      pushedUrl.current = urlOf(next);
+      location.replace(pushedUrl.current);
+    }, DEBOUNCE_MS);
   };
   return [typed, type];
 }

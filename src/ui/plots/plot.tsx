@@ -1,5 +1,5 @@
 import { useEffect, useId, useRef } from 'preact/hooks';
-import { linePath, roundMax } from './scale.ts';
+import { linePath, niceAxisMax } from './scale.ts';
 
 /** One series of a plot. All series have the same number of values. */
 export interface PlotSeries {
@@ -10,9 +10,9 @@ export interface PlotSeries {
 
 export interface PlotProps {
   readonly title: string;
-  /** By default it stands below another heading. */
+  /** The heading level. The default, `h3`, assumes a section heading above the plot. */
   readonly heading?: 'h2' | 'h3';
-  /** A description of the plot in words, for screen readers. */
+  /** A text description of the plot for screen readers. */
   readonly summary: string;
   /** `bars` are stacked, `lines` are not. */
   readonly kind: 'bars' | 'lines';
@@ -20,15 +20,15 @@ export interface PlotProps {
   /** The time of each bucket, oldest first. */
   readonly times: readonly string[];
   readonly format: (value: number) => string;
-  /** The labels below the drawing, from left to right. By default these are the times. */
+  /** The x-axis labels, from left to right. Defaults to the bucket times. */
   readonly marks?: readonly string[];
-  /** The label below the right end. */
+  /** The label at the right end of the x-axis. */
   readonly end?: string;
-  /** Called with the bucket that was clicked. The table beside the plots has links that do the same. */
+  /** Called with the index of the clicked bucket. The table beside the plots has equivalent links. */
   readonly onPick?: (at: number) => void;
 }
 
-/** Units of the drawing, not of the screen. The drawing is stretched to its frame, so all text is outside of it. */
+/** The SVG viewBox size, not pixels. The SVG is stretched to its container, so all text is rendered outside it. */
 const WIDTH = 600;
 const HEIGHT = 100;
 
@@ -45,10 +45,10 @@ export function Plot({
   onPick,
 }: PlotProps) {
   const id = useId();
-  const drawing = useRef<SVGSVGElement>(null);
+  const svg = useRef<SVGSVGElement>(null);
   const buckets = times.length;
   useEffect(() => {
-    const { current } = drawing;
+    const { current } = svg;
     if (current === null || onPick === undefined) return;
     const pick = (event: MouseEvent): void => {
       const { left, width } = current.getBoundingClientRect();
@@ -57,7 +57,7 @@ export function Plot({
     current.addEventListener('click', pick);
     return () => current.removeEventListener('click', pick);
   }, [onPick, buckets]);
-  const max = roundMax(kind === 'bars' ? highestStack(series, times.length) : highest(series));
+  const max = niceAxisMax(kind === 'bars' ? highestStack(series, times.length) : highest(series));
   return (
     <figure class="plot card">
       <figcaption class="plot-head">
@@ -80,7 +80,7 @@ export function Plot({
           <span>{format(0)}</span>
         </div>
         <svg
-          ref={drawing}
+          ref={svg}
           class="plot-drawing"
           viewBox={`0 0 ${WIDTH} ${HEIGHT}`}
           preserveAspectRatio="none"
@@ -105,7 +105,7 @@ export function Plot({
               width={WIDTH / times.length}
               height={HEIGHT}
             >
-              <title>{tipOf(time, at, series, format)}</title>
+              <title>{tooltipOf(time, at, series, format)}</title>
             </rect>
           ))}
         </svg>
@@ -143,7 +143,7 @@ function Bars({
   });
 }
 
-function tipOf(time: string, at: number, series: readonly PlotSeries[], format: PlotProps['format']): string {
+function tooltipOf(time: string, at: number, series: readonly PlotSeries[], format: PlotProps['format']): string {
   const values = series.map(({ name, values: all }) => {
     const value = all[at] ?? null;
     return `${name}: ${value === null ? '–' : format(value)}`;

@@ -1,7 +1,7 @@
-// Before anything is painted: the theme that was chosen in this browser, if one was.
+// Applies the theme that is stored in this browser, if any, before the first paint.
 try {
   const chosen = localStorage.getItem('xcron-theme');
   if (chosen === 'light' || chosen === 'dark') document.documentElement.dataset.theme = chosen;
 } catch {
-  // Storage may be forbidden: then it is the system's theme.
+  // If the browser blocks storage, the system theme applies.
 }

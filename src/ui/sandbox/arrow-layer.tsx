@@ -1,43 +1,43 @@
 import type { RefObject } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
-import type { Arrow } from './message-arrows.ts';
+import type { MessageArrow } from './message-arrows.ts';
 
-/** Where the moments and the lanes are drawn, in pixels from the corner of the list. */
-interface Places {
+/** The positions of the moments and lanes, in pixels from the top left corner of the list. */
+interface DiagramLayout {
   readonly width: number;
   readonly height: number;
-  /** The upper and the lower edge of the text of each moment. */
+  /** The top and bottom edges of each moment's text. */
   readonly texts: readonly (readonly [top: number, bottom: number])[];
   readonly lanes: readonly number[];
 }
 
-/** A message that is lost or still under way ends after this part of the way. */
-const PART_OF_THE_WAY = 0.65;
-/** How far down a message gets that has not arrived. */
-const FALL_PX = 14;
+/** The arrow of a lost or in-flight message ends at this fraction of the distance. */
+const UNDELIVERED_FRACTION = 0.65;
+/** The vertical extent of the arrow of a message that has not arrived. */
+const UNDELIVERED_DROP_PX = 14;
 
-/** The messages that the sentences speak of, drawn from lane to lane behind the texts. */
+/** Draws the narrated messages as arrows between the lanes, behind the text. */
 export function ArrowLayer({
   list,
   arrows,
   nodes,
 }: {
   readonly list: RefObject<HTMLElement | null>;
-  readonly arrows: readonly Arrow[];
-  /** In the order of their lanes. */
+  readonly arrows: readonly MessageArrow[];
+  /** The node IDs, in lane order. */
   readonly nodes: readonly string[];
 }) {
-  const [places, setPlaces] = useState<Places | null>(null);
+  const [layout, setLayout] = useState<DiagramLayout | null>(null);
   useLayoutEffect(() => {
     const element = list.current;
     if (element === null) return;
-    const observer = new ResizeObserver(() => setPlaces(measured(element)));
+    const observer = new ResizeObserver(() => setLayout(measureLayout(element)));
     observer.observe(element);
     return () => observer.disconnect();
   }, [list]);
-  if (places === null) return null;
+  if (layout === null) return null;
   return (
-    <svg class="arrows" width={places.width} height={places.height} aria-hidden="true">
+    <svg class="arrows" width={layout.width} height={layout.height} aria-hidden="true">
       <defs>
         {['vote', 'task', 'lost'].map((about) => (
           <marker
@@ -55,33 +55,33 @@ export function ArrowLayer({
         ))}
       </defs>
       {arrows.map((arrow, at) => (
-        <Line key={at} arrow={arrow} places={places} nodes={nodes} />
+        <Line key={at} arrow={arrow} layout={layout} nodes={nodes} />
       ))}
     </svg>
   );
 }
 
 interface LineProps {
-  readonly arrow: Arrow;
-  readonly places: Places;
+  readonly arrow: MessageArrow;
+  readonly layout: DiagramLayout;
   readonly nodes: readonly string[];
 }
 
-function Line({ arrow, places, nodes }: LineProps) {
-  const { from, to, about, sentAt, arrivedAt, isLost } = arrow;
-  const fromX = places.lanes[nodes.indexOf(from)];
-  const toX = places.lanes[nodes.indexOf(to)];
-  const fromY = places.texts[sentAt]?.[1];
+function Line({ arrow, layout, nodes }: LineProps) {
+  const { from, to, category, sentAt, arrivedAt, isLost } = arrow;
+  const fromX = layout.lanes[nodes.indexOf(from)];
+  const toX = layout.lanes[nodes.indexOf(to)];
+  const fromY = layout.texts[sentAt]?.[1];
   if (fromX === undefined || toX === undefined || fromY === undefined) return null;
-  const kind = isLost ? 'lost' : about;
-  const isThere = arrivedAt !== null;
-  const x = isThere ? toX : fromX + (toX - fromX) * PART_OF_THE_WAY;
-  const y = isThere ? (places.texts[arrivedAt]?.[0] ?? places.height) : fromY + FALL_PX;
-  const head = isThere || isLost ? `url(#arrow-${kind})` : undefined;
+  const kind = isLost ? 'lost' : category;
+  const hasArrived = arrivedAt !== null;
+  const x = hasArrived ? toX : fromX + (toX - fromX) * UNDELIVERED_FRACTION;
+  const y = hasArrived ? (layout.texts[arrivedAt]?.[0] ?? layout.height) : fromY + UNDELIVERED_DROP_PX;
+  const head = hasArrived || isLost ? `url(#arrow-${kind})` : undefined;
   return <path class={`arrow arrow-${kind}`} d={`M${fromX} ${fromY}L${x} ${y}`} marker-end={head} />;
 }
 
-function measured(list: HTMLElement): Places {
+function measureLayout(list: HTMLElement): DiagramLayout {
   const { left, top, width, height } = list.getBoundingClientRect();
   const texts = [...list.querySelectorAll('.moment-says')].map((text) => {
     const box = text.getBoundingClientRect();

@@ -1,70 +1,86 @@
-import type { MessageSeen, TraceLine } from '../../trace/format.ts';
+import type { TracedMessage, TraceLine } from '../../trace/format.ts';
 
-/** A message that belongs to a moment of the story. */
-export interface Arrow {
+/** A message in the sequence diagram, attached to a narrated moment. */
+export interface MessageArrow {
   readonly from: string;
   readonly to: string;
-  /** `task` carries tasks or the news that they are on a disk, `vote` is about who leads. */
-  readonly about: 'vote' | 'task';
-  /** The moment whose node sent it. */
+  /** `task` messages replicate tasks or acknowledge that they are on disk; `vote` messages belong to an election. */
+  readonly category: 'vote' | 'task';
+  /** The index of the moment in which the message was sent. */
   readonly sentAt: number;
   readonly sentMs: number;
-  /** The first moment after its arrival, which may not have come yet. Null if it has not arrived. */
+  /**
+   * The index of the first moment after the arrival (that moment may not exist yet), or null if the message has not
+   * arrived.
+   */
   arrivedAt: number | null;
   isLost: boolean;
 }
 
-/** A message in the sandbox never takes longer than this, so a later one that looks the same is another one. */
-const SANDBOX_MS_MAX = 5;
+/** The maximum message latency in the sandbox. An identical message that arrives later is a different message. */
+const SANDBOX_LATENCY_MS_MAX = 5;
 
 /**
- * Follows the messages that a sentence speaks of. Messages have no number in a trace, but those between two nodes stay
- * in order.
+ * Matches the narrated messages with their deliveries. Messages have no IDs in a trace, so matching relies on FIFO
+ * order between two nodes.
  */
 export class MessageArrows {
-  readonly all: Arrow[] = [];
-  readonly #underway = new Map<Arrow, MessageSeen>();
-  readonly #underwayMsMax: number;
+  readonly all: MessageArrow[] = [];
+  readonly #inFlight = new Map<MessageArrow, TracedMessage>();
+  readonly #inFlightMsMax: number;
 
-  constructor(underwayMsMax = SANDBOX_MS_MAX) {
-    this.#underwayMsMax = underwayMsMax;
+  constructor(inFlightMsMax = SANDBOX_LATENCY_MS_MAX) {
+    this.#inFlightMsMax = inFlightMsMax;
   }
 
-  /** `moment` is the number of the next moment. */
-  look(line: TraceLine, moment: number): void {
-    for (const arrow of this.#underway.keys()) {
-      if (line.atMs - arrow.sentMs <= this.#underwayMsMax) continue;
+  /**
+   * Marks the in-flight messages that arrived in this line or have timed out. `moment` is the index of the next moment.
+   */
+  trackDeliveries(line: TraceLine, moment: number): void {
+    for (const arrow of this.#inFlight.keys()) {
+      if (line.atMs - arrow.sentMs <= this.#inFlightMsMax) continue;
       arrow.isLost = true;
-      this.#underway.delete(arrow);
+      this.#inFlight.delete(arrow);
     }
     if (line.what !== 'step') return;
     for (const message of line.got ?? []) {
-      const found = [...this.#underway].find(
+      const found = [...this.#inFlight].find(
         ([{ from, to }, sent]) => from === message.peer && to === line.node && isSame(sent, message),
       )?.[0];
       if (found === undefined) continue;
       found.arrivedAt = moment;
       found.isLost = false;
-      this.#underway.delete(found);
+      this.#inFlight.delete(found);
     }
   }
 
-  /** This line has become the moment with this number. `reaches` tells whether there is a way to another node now. */
-  tell(line: TraceLine, moment: number, reaches: (node: string) => boolean): void {
+  /**
+   * Adds arrows for the messages sent by a line that was narrated as `moment`. `canReach` returns whether a node is
+   * currently reachable.
+   */
+  addArrows(line: TraceLine, moment: number, canReach: (node: string) => boolean): void {
     if (line.what !== 'step') return;
     for (const message of line.sent ?? []) {
-      const about = ABOUT[message.kind];
-      if (about === undefined || message.says.entries === 0) continue;
+      const category = CATEGORY_BY_KIND[message.kind];
+      if (category === undefined || message.says.entries === 0) continue;
       const { node: from, atMs: sentMs } = line;
       const { peer: to } = message;
-      const arrow: Arrow = { from, to, about, sentAt: moment, sentMs, arrivedAt: null, isLost: !reaches(to) };
+      const arrow: MessageArrow = {
+        from,
+        to,
+        category,
+        sentAt: moment,
+        sentMs,
+        arrivedAt: null,
+        isLost: !canReach(to),
+      };
       this.all.push(arrow);
-      this.#underway.set(arrow, message);
+      this.#inFlight.set(arrow, message);
     }
   }
 }
 
-const ABOUT: Readonly<Record<string, Arrow['about']>> = {
+const CATEGORY_BY_KIND: Readonly<Record<string, MessageArrow['category']>> = {
   'pre-vote': 'vote',
   'pre-vote-answer': 'vote',
   vote: 'vote',
@@ -73,5 +89,5 @@ const ABOUT: Readonly<Record<string, Arrow['about']>> = {
   appended: 'task',
 };
 
-const isSame = (one: MessageSeen, other: MessageSeen): boolean =>
+const isSame = (one: TracedMessage, other: TracedMessage): boolean =>
   one.kind === other.kind && one.term === other.term && JSON.stringify(one.says) === JSON.stringify(other.says);

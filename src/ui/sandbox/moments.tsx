@@ -1,21 +1,21 @@
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { ArrowLayer } from './arrow-layer.tsx';
-import type { Arrow } from './message-arrows.ts';
-import { lookOf } from './node-words.ts';
-import type { Moment } from './sandbox.ts';
+import type { MessageArrow } from './message-arrows.ts';
+import { nodeStyleOf } from './node-words.ts';
+import type { ScenarioMoment } from './sandbox.ts';
 
-type Told = Pick<Moment, 'atMs' | 'node' | 'says' | 'nodes'>;
+type NarratedMoment = Pick<ScenarioMoment, 'atMs' | 'node' | 'sentence' | 'nodes'>;
 
-interface MomentsProps {
-  readonly moments: readonly Told[];
-  readonly arrows: readonly Arrow[];
-  /** What to try next. It stands below the last sentence. */
+interface SequenceDiagramProps {
+  readonly moments: readonly NarratedMoment[];
+  readonly arrows: readonly MessageArrow[];
+  /** A suggestion for what to try next, shown below the last sentence. */
   readonly hint?: string | null;
   readonly clock: (atMs: number) => string;
 }
 
-/** What happened to some nodes, told in sentences: time goes down, and each sentence stands on the lane of its node. */
-export function Moments({ moments, arrows, hint = null, clock }: MomentsProps) {
+/** Shows the narration as a sequence diagram: time runs downward, and each sentence is placed on its node's lane. */
+export function SequenceDiagram({ moments, arrows, hint = null, clock }: SequenceDiagramProps) {
   const list = useRef<HTMLOListElement | null>(null);
   const newest = moments.length;
   const nodes = (moments[0]?.nodes ?? []).map(({ node }) => node);
@@ -35,29 +35,29 @@ export function Moments({ moments, arrows, hint = null, clock }: MomentsProps) {
 }
 
 interface MomentRowProps {
-  readonly moment: Told;
+  readonly moment: NarratedMoment;
   readonly time: string;
   readonly hint: string | null;
 }
 
 function MomentRow({ moment, time, hint }: MomentRowProps) {
-  const { node, says, nodes } = moment;
-  const own = nodes.findIndex((one) => one.node === node);
-  const seen = nodes[own];
+  const { node, sentence, nodes } = moment;
+  const laneIndex = nodes.findIndex((one) => one.node === node);
+  const status = nodes[laneIndex];
   return (
-    <li class={`moment${seen === undefined ? ' at-all' : ''}`} style={{ '--own': own }}>
+    <li class={`moment${status === undefined ? ' at-all' : ''}`} style={{ '--own': laneIndex }}>
       {nodes.map((one, nth) => (
         <span
           key={one.node}
-          class={`lane-line look-${lookOf(one)}${one.isCutOff ? ' lane-cut' : ''}`}
+          class={`lane-line look-${nodeStyleOf(one)}${one.isCutOff ? ' lane-cut' : ''}`}
           style={{ '--nth': nth }}
           aria-hidden="true"
         />
       ))}
       <span class="moment-time small quiet number">{time}</span>
-      <div class={`moment-says${seen === undefined ? '' : ` look-${lookOf(seen)}`}`}>
+      <div class={`moment-says${status === undefined ? '' : ` look-${nodeStyleOf(status)}`}`}>
         <p>
-          <Said says={says} node={node} />
+          <Sentence sentence={sentence} node={node} />
         </p>
         {hint === null ? null : (
           <p>
@@ -69,10 +69,10 @@ function MomentRow({ moment, time, hint }: MomentRowProps) {
   );
 }
 
-/** The name of the node stands out, because on a phone all texts stand below each other. */
-function Said({ says, node }: Pick<Moment, 'says' | 'node'>) {
-  // The name of a task stays on one line.
-  const text = says.replace(/\b(task) (?=\d)/gi, '$1\u00a0');
+/** Renders a sentence with the node's name in bold, because on a phone all sentences share one column. */
+function Sentence({ sentence, node }: Pick<ScenarioMoment, 'sentence' | 'node'>) {
+  // A non-breaking space keeps a task's name on one line.
+  const text = sentence.replace(/\b(task) (?=\d)/gi, '$1\u00a0');
   if (node === null || !text.startsWith(`${node} `)) return <>{text}</>;
   return (
     <>

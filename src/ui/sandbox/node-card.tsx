@@ -1,31 +1,31 @@
 import { Button } from '../parts/button.tsx';
-import { doesWhat, lookOf } from './node-words.ts';
-import type { NodeSeen } from './sandbox.ts';
-import type { Deed } from './story.ts';
+import { describeNodeRole, nodeStyleOf } from './node-words.ts';
+import type { NodeView } from './sandbox.ts';
+import type { SandboxActionKind } from './story.ts';
 
 interface NodeCardProps {
-  readonly seen: NodeSeen;
-  readonly click: (what: Deed) => void;
+  readonly status: NodeView;
+  readonly onAction: (action: SandboxActionKind) => void;
 }
 
-const TASKS_SHOWN = 4;
+const VISIBLE_TASKS_MAX = 4;
 
-/** One node: what it does, what is on its disk, and what can be done to it. */
-export function NodeCard({ seen, click }: NodeCardProps) {
-  const { node, role, isCutOff, isSlow, tasks } = seen;
+/** Shows one sandbox node: its role, the tasks on its disk, and the buttons that act on it. */
+export function NodeCard({ status, onAction }: NodeCardProps) {
+  const { node, role, isCutOff, isSlow, tasks } = status;
   const isOff = role === null;
-  const button = (what: Deed, words: string, about: string, disabled = false) => (
-    <Button disabled={disabled} label={about} onClick={() => click(what)}>
-      {words}
+  const button = (action: SandboxActionKind, text: string, label: string, disabled = false) => (
+    <Button disabled={disabled} label={label} onClick={() => onAction(action)}>
+      {text}
     </Button>
   );
   return (
-    <section class={`node look-${lookOf(seen)}`} aria-labelledby={`node-${node}`} data-node={node}>
-      <NodeHead seen={seen} />
+    <section class={`node look-${nodeStyleOf(status)}`} aria-labelledby={`node-${node}`} data-node={node}>
+      <NodeHeader status={status} />
       <p class="node-disk small quiet">
         {tasks.length === 0 ? 'No tasks yet' : <span class="node-disk-label">On its disk: </span>}
-        {tasks.length > TASKS_SHOWN ? '… ' : ''}
-        {tasks.slice(-TASKS_SHOWN).map((task) => (
+        {tasks.length > VISIBLE_TASKS_MAX ? '… ' : ''}
+        {tasks.slice(-VISIBLE_TASKS_MAX).map((task) => (
           <span key={task} class="node-task">
             {task}
           </span>
@@ -47,11 +47,11 @@ export function NodeCard({ seen, click }: NodeCardProps) {
   );
 }
 
-export function NodeHead({ seen }: Pick<NodeCardProps, 'seen'>) {
+export function NodeHeader({ status }: Pick<NodeCardProps, 'status'>) {
   return (
     <div class="node-head">
-      <h2 id={`node-${seen.node}`}>{seen.node}</h2>
-      <span class="node-does">{doesWhat(seen)}</span>
+      <h2 id={`node-${status.node}`}>{status.node}</h2>
+      <span class="node-does">{describeNodeRole(status)}</span>
     </div>
   );
 }

@@ -1,16 +1,16 @@
-import type { NodeSeen } from './sandbox.ts';
+import type { NodeView } from './sandbox.ts';
 
-/** How a node is drawn: its lane, its badge and what is said about it have the same colour. */
-export type Look = 'unknown' | 'off' | 'leads' | 'asks' | 'follows';
+/** The style of a node. Its lane, its badge and its narration share one colour. */
+export type NodeStyle = 'unknown' | 'off' | 'leads' | 'asks' | 'follows';
 
-export function lookOf({ role, isUnknown = false }: NodeSeen): Look {
+export function nodeStyleOf({ role, isUnknown = false }: NodeView): NodeStyle {
   if (isUnknown) return 'unknown';
   if (role === null) return 'off';
   if (role === 'leader') return 'leads';
   return role === 'candidate' || role === 'preCandidate' ? 'asks' : 'follows';
 }
 
-export function doesWhat({ role, leader, isUnknown = false }: NodeSeen): string {
+export function describeNodeRole({ role, leader, isUnknown = false }: NodeView): string {
   if (isUnknown) return 'is not known';
   switch (role) {
     case null:

@@ -1,30 +1,36 @@
-import { READY_STORIES, type ReadyStory } from './ready-stories.ts';
+import { PRESET_SCENARIOS, type PresetScenario } from './ready-stories.ts';
 import { Sandbox } from './sandbox.ts';
-import { type Deed, linkOf, type ReadLink, readLink, type Story } from './story.ts';
+import {
+  encodeScenarioLink,
+  type ParsedScenarioLink,
+  parseScenarioLink,
+  type SandboxActionKind,
+  type SandboxScenario,
+} from './story.ts';
 
-type Move = { readonly what: 'next' } | { readonly what: Deed; readonly node: number };
+type Move = { readonly what: 'next' } | { readonly what: SandboxActionKind; readonly node: number };
 
-/** A story that is played step by step. A step back plays all but the last step again, which takes milliseconds. */
-export class Playing {
-  readonly problem: ReadLink['problem'];
-  /** Null if the story does not come with the page. */
-  readonly ready: ReadyStory | null;
+/** Plays a sandbox scenario step by step. Stepping back replays all steps but the last, which takes milliseconds. */
+export class ScenarioPlayer {
+  readonly problem: ParsedScenarioLink['problem'];
+  /** The built-in scenario that is playing, or null for a custom scenario. */
+  readonly preset: PresetScenario | null;
   sandbox: Sandbox;
-  readonly #story: Story;
+  readonly #scenario: SandboxScenario;
   readonly #version: string;
   #moves: readonly Move[] = [];
 
   constructor(hash: string, version: string) {
     this.#version = version;
-    this.ready = READY_STORIES.find(({ name }) => hash === `#${name}`) ?? null;
-    const { story, problem } = readLink(this.ready === null ? hash : '', version);
-    this.#story = story;
+    this.preset = PRESET_SCENARIOS.find(({ name }) => hash === `#${name}`) ?? null;
+    const { scenario, problem } = parseScenarioLink(this.preset === null ? hash : '', version);
+    this.#scenario = scenario;
     this.problem = problem;
-    this.sandbox = this.#opened();
+    this.sandbox = this.#createSandbox();
   }
 
-  #opened(): Sandbox {
-    return new Sandbox(this.#story, this.ready?.clicks);
+  #createSandbox(): Sandbox {
+    return new Sandbox(this.#scenario, this.preset?.actions);
   }
 
   get isAtStart(): boolean {
@@ -35,30 +41,32 @@ export class Playing {
     this.#move({ what: 'next' });
   }
 
-  click(what: Deed, node: number): void {
+  act(what: SandboxActionKind, node: number): void {
     this.#move({ what, node });
   }
 
   back(): void {
     const moves = this.#moves.slice(0, -1);
-    this.again();
+    this.restart();
     for (const move of moves) this.#move(move);
   }
 
-  again(): void {
+  restart(): void {
     this.#moves = [];
-    this.sandbox = this.#opened();
+    this.sandbox = this.#createSandbox();
   }
 
-  /** The part of the address that repeats what was played. Empty for a new story without clicks. */
+  /** The URL fragment that reproduces the steps played so far. Empty for a new scenario without actions. */
   get link(): string {
-    const isOwn = this.#moves.some(({ what }) => what !== 'next');
-    return this.ready !== null && !isOwn ? `#${this.ready.name}` : linkOf(this.sandbox.story, this.#version);
+    const hasUserActions = this.#moves.some(({ what }) => what !== 'next');
+    return this.preset !== null && !hasUserActions
+      ? `#${this.preset.name}`
+      : encodeScenarioLink(this.sandbox.scenario, this.#version);
   }
 
   #move(move: Move): void {
     this.#moves = [...this.#moves, move];
     if (move.what === 'next') this.sandbox.next();
-    else this.sandbox.click(move.what, move.node);
+    else this.sandbox.act(move.what, move.node);
   }
 }

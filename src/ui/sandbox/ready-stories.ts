@@ -1,37 +1,37 @@
-import type { Deed } from './story.ts';
+import type { SandboxActionKind } from './story.ts';
 
 /**
- * Stories that come with the page. They name no times and no nodes, so they tell the same in every version: each click
- * waits until nothing happens any more, and goes to whoever leads or follows then.
+ * A built-in sandbox scenario. It names no times or nodes, so it works in every version: each action waits until the
+ * cluster is idle, and then targets the current leader or a follower.
  */
-export interface ReadyStory {
-  /** The part of the address after `#`. */
+export interface PresetScenario {
+  /** The URL fragment that selects the scenario. */
   readonly name: string;
-  /** Follows "what happens when". */
+  /** The link text, which completes "Watch what happens when". */
   readonly title: string;
-  readonly clicks: readonly ReadyClick[];
+  readonly actions: readonly PresetAction[];
 }
 
-export interface ReadyClick {
-  readonly what: Deed;
-  /** By default, the node whose trouble the click ends. */
+export interface PresetAction {
+  readonly what: SandboxActionKind;
+  /** The node to act on. Defaults to the node whose fault the action ends. */
   readonly who?: 'leader' | 'follower';
-  /** Follows the click before without waiting. */
-  readonly atOnce?: boolean;
+  /** Runs right after the previous action, without waiting for the cluster to be idle. */
+  readonly isImmediate?: boolean;
 }
 
-export const READY_STORIES: readonly ReadyStory[] = [
+export const PRESET_SCENARIOS: readonly PresetScenario[] = [
   {
     name: 'leader-dies',
     title: 'the leader dies',
-    clicks: [{ what: 'task', who: 'leader' }, { what: 'stop', who: 'leader' }, { what: 'start' }],
+    actions: [{ what: 'task', who: 'leader' }, { what: 'stop', who: 'leader' }, { what: 'start' }],
   },
   {
     name: 'network-cut',
     title: 'the network is cut in two',
-    clicks: [
+    actions: [
       { what: 'cut', who: 'leader' },
-      { what: 'task', who: 'leader', atOnce: true },
+      { what: 'task', who: 'leader', isImmediate: true },
       { what: 'task', who: 'leader' },
       { what: 'mend' },
     ],
@@ -39,7 +39,7 @@ export const READY_STORIES: readonly ReadyStory[] = [
   {
     name: 'slow-disk',
     title: 'a disk is slow',
-    clicks: [
+    actions: [
       { what: 'slow', who: 'follower' },
       { what: 'task', who: 'leader' },
       { what: 'slow', who: 'follower' },
@@ -49,7 +49,7 @@ export const READY_STORIES: readonly ReadyStory[] = [
   {
     name: 'one-was-away',
     title: 'a node was away',
-    clicks: [
+    actions: [
       { what: 'stop', who: 'follower' },
       { what: 'task', who: 'leader' },
       { what: 'task', who: 'leader' },

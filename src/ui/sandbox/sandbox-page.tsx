@@ -1,41 +1,41 @@
 import { version } from 'virtual:version';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { Open, useDebugger } from '../debug/debugger-page.tsx';
-import { isSingleFile, type Page } from '../page.ts';
+import { TraceView, useDebugger } from '../debug/debugger-page.tsx';
+import { isSingleFile, type PageContext } from '../page.ts';
 import { CopyButton } from '../parts/copy-button.tsx';
-import { Notice } from '../parts/notice.tsx';
-import { Shell } from '../parts/shell.tsx';
-import { hintFor } from './hints.ts';
-import { Moments } from './moments.tsx';
+import { Alert } from '../parts/notice.tsx';
+import { PageLayout } from '../parts/shell.tsx';
+import { nextSandboxHint } from './hints.ts';
+import { SequenceDiagram } from './moments.tsx';
 import { NodeCard } from './node-card.tsx';
-import { Playing } from './playing.ts';
-import { READY_STORIES } from './ready-stories.ts';
+import { ScenarioPlayer } from './playing.ts';
+import { PRESET_SCENARIOS } from './ready-stories.ts';
 import type { Sandbox } from './sandbox.ts';
-import { StorySteps } from './story-steps.tsx';
+import { PlaybackControls } from './story-steps.tsx';
 
-export function SandboxPage({ page }: { readonly page: Page }) {
+export function SandboxPage({ page }: { readonly page: PageContext }) {
   const [, redraw] = useState(0);
-  const [playing, open] = useState(() => new Playing(location.hash, version));
-  const [runs, setRuns] = useState(false);
-  /** Opens the story of the address. One that comes with the page starts by itself. */
-  const watch = (): void => {
-    const opened = new Playing(location.hash, version);
-    open(opened);
-    setRuns(opened.ready !== null);
+  const [player, setPlayer] = useState(() => new ScenarioPlayer(location.hash, version));
+  const [isPlaying, setPlaying] = useState(false);
+  /** Opens the scenario that the URL selects. A built-in scenario starts playing automatically. */
+  const openFromUrl = (): void => {
+    const opened = new ScenarioPlayer(location.hash, version);
+    setPlayer(opened);
+    setPlaying(opened.preset !== null);
   };
-  const { sandbox } = playing;
+  const { sandbox } = player;
   const act = (change: () => void): void => {
     change();
-    const address = new URL(playing.link, location.href).href;
-    if (address !== location.href) history.replaceState(null, '', address);
+    const url = new URL(player.link, location.href).href;
+    if (url !== location.href) history.replaceState(null, '', url);
     redraw((times) => times + 1);
   };
   useEffect(() => {
-    addEventListener('hashchange', watch);
-    return () => removeEventListener('hashchange', watch);
+    addEventListener('hashchange', openFromUrl);
+    return () => removeEventListener('hashchange', openFromUrl);
   }, []);
   return (
-    <Shell session={page.session} section="sandbox">
+    <PageLayout session={page.session} section="sandbox">
       <div class="title-row">
         <div>
           <h1>Sandbox</h1>
@@ -47,60 +47,60 @@ export function SandboxPage({ page }: { readonly page: Page }) {
       </div>
       <nav class="ready" aria-label="Stories to watch">
         <span class="quiet">Watch what happens when</span>
-        {READY_STORIES.map(({ name, title }) => (
+        {PRESET_SCENARIOS.map(({ name, title }) => (
           <a
             key={name}
             class="button button-chip"
             href={`#${name}`}
-            aria-current={playing.ready?.name === name}
-            // The same address again is no change of address.
-            onClick={() => (location.hash === `#${name}` ? watch() : undefined)}
+            aria-current={player.preset?.name === name}
+            // Clicking the link of the current scenario fires no hashchange event.
+            onClick={() => (location.hash === `#${name}` ? openFromUrl() : undefined)}
           >
             {title}
           </a>
         ))}
       </nav>
-      {playing.problem === null ? null : (
-        <Notice kind="warn" title={playing.problem.title}>
-          {playing.problem.detail}
-        </Notice>
+      {player.problem === null ? null : (
+        <Alert kind="warn" title={player.problem.title}>
+          {player.problem.detail}
+        </Alert>
       )}
       <div class="card world">
         <div class="nodes">
-          {sandbox.nodes.map((seen, node) => (
-            <NodeCard key={seen.node} seen={seen} click={(what) => act(() => playing.click(what, node))} />
+          {sandbox.nodes.map((status, node) => (
+            <NodeCard key={status.node} status={status} onAction={(what) => act(() => player.act(what, node))} />
           ))}
         </div>
-        <Moments
+        <SequenceDiagram
           moments={sandbox.moments}
           arrows={sandbox.arrows.all}
-          hint={hintFor(sandbox)}
+          hint={nextSandboxHint(sandbox)}
           clock={(atMs) => `${(atMs / 1_000).toFixed(3)} s`}
         />
-        <StorySteps
-          says={sandbox.moments.at(-1)?.says ?? ''}
-          isAtStart={playing.isAtStart}
+        <PlaybackControls
+          sentence={sandbox.moments.at(-1)?.sentence ?? ''}
+          isAtStart={player.isAtStart}
           isAtEnd={sandbox.isAtEnd}
-          runs={runs}
-          setRuns={setRuns}
-          next={() => act(() => playing.next())}
-          back={() => act(() => playing.back())}
-          again={() => act(() => playing.again())}
+          isPlaying={isPlaying}
+          setPlaying={setPlaying}
+          next={() => act(() => player.next())}
+          back={() => act(() => player.back())}
+          restart={() => act(() => player.restart())}
         />
       </div>
       <div class="below">
         <p class="quiet">
           A link repeats exactly what you did:{' '}
-          <CopyButton text={new URL(playing.link, location.href).href} what="the link" />
+          <CopyButton text={new URL(player.link, location.href).href} subject="the link" />
         </p>
       </div>
-      <Inside sandbox={sandbox} />
-    </Shell>
+      <EmbeddedDebugger sandbox={sandbox} />
+    </PageLayout>
   );
 }
 
-/** The debugger, with the trace of this story. */
-function Inside({ sandbox }: { readonly sandbox: Sandbox }) {
+/** A collapsible debugger that shows the trace of the current scenario. */
+function EmbeddedDebugger({ sandbox }: { readonly sandbox: Sandbox }) {
   const [isOpen, setOpen] = useState(false);
   return (
     <details class="inside" onToggle={(event) => setOpen(event.currentTarget.open)}>
@@ -120,7 +120,7 @@ function Trace({ sandbox }: { readonly sandbox: Sandbox }) {
       debug.watch();
       shown.current = { sandbox, lines: 0 };
     }
-    debug.received({ header, lines: lines.slice(shown.current.lines, count) });
+    debug.appendLive({ header, lines: lines.slice(shown.current.lines, count) });
     shown.current.lines = count;
   }, [debug, sandbox, header, lines, count]);
   return (
@@ -128,7 +128,7 @@ function Trace({ sandbox }: { readonly sandbox: Sandbox }) {
       <p class="quiet">
         This is the <a {...(isSingleFile ? {} : { href: './debug' })}>debugger</a>, with the trace of this story.
       </p>
-      {debug.book === null ? null : <Open debug={debug} book={debug.book} />}
+      {debug.trace === null ? null : <TraceView debug={debug} trace={debug.trace} />}
     </div>
   );
 }

@@ -4,205 +4,212 @@ import { createTraceFile } from '../../sim/trace-file.ts';
 import { World } from '../../sim/world.ts';
 import type { TraceHeader, TraceLine } from '../../trace/format.ts';
 import { MessageArrows } from './message-arrows.ts';
-import type { ReadyClick } from './ready-stories.ts';
-import type { Click, Deed, Story } from './story.ts';
-import { TaskRequests } from './task-requests.ts';
-import { nodeOf, Teller } from './teller.ts';
+import type { PresetAction } from './ready-stories.ts';
+import type { SandboxAction, SandboxActionKind, SandboxScenario } from './story.ts';
+import { SimulatedClients } from './task-requests.ts';
+import { Narrator, nodeIdOf } from './teller.ts';
 
 /**
- * Three nodes of the real consensus code in a simulated world, told in sentences. Time passes only when the caller asks
- * for the next sentence. The same story gives the same trace, no matter in how many steps it is played.
+ * The sandbox: three nodes that run the real consensus code in the deterministic simulator, with a narration. Time
+ * advances only when the caller requests the next sentence. The same scenario yields the same trace, regardless of how
+ * many steps it is played in.
  */
 
-const SHAPE = { nodes: 3, voters: 3, tickMs: 5, compactAfterEntries: 1_000_000 };
-const SLOWNESS = 100;
-/** Longer than an election timeout and a write to a slow disk. If nothing worth a sentence happened, nothing will. */
-const QUIET_MS = 500;
+const CLUSTER_SHAPE = { nodes: 3, voters: 3, tickMs: 5, compactAfterEntries: 1_000_000 };
+const SLOW_DISK_FACTOR = 100;
+/**
+ * Longer than an election timeout plus a write to a slow disk. If nothing is narrated for this long, the cluster is
+ * idle.
+ */
+const IDLE_MS = 500;
 
-export interface NodeSeen {
+export interface NodeView {
   readonly node: string;
-  /** Null if the node is off. */
+  /** The node's Raft role, or null if the node is stopped. */
   readonly role: RaftRole | null;
-  /** Nobody knows what the node did then. This happens only in traces of real clusters. */
+  /** Whether the node's state at that time is unknown. This happens only in traces of real clusters. */
   readonly isUnknown?: boolean;
-  /** The node that it follows. */
+  /** The leader that the node knows of. */
   readonly leader: string | null;
   readonly isCutOff: boolean;
   readonly isSlow: boolean;
-  /** The names of the tasks on its disk. */
+  /** The names of the tasks on the node's disk. */
   readonly tasks: readonly string[];
 }
 
-/** One moment of the story. */
-export interface Moment {
+/** One narrated step of a scenario. */
+export interface ScenarioMoment {
   readonly atMs: number;
-  /** The node that it is about, or null if it is about all of them. */
+  /** The node that the moment concerns, or null if it concerns the whole cluster. */
   readonly node: string | null;
-  readonly says: string;
-  /** Nothing happens any more until somebody does something. */
-  readonly isQuiet: boolean;
-  /** The nodes after it. */
-  readonly nodes: readonly NodeSeen[];
+  readonly sentence: string;
+  /** Whether the cluster is idle, so that nothing more happens until the user acts. */
+  readonly isIdle: boolean;
+  /** The state of all nodes after this moment. */
+  readonly nodes: readonly NodeView[];
 }
 
 export class Sandbox {
   readonly header: TraceHeader;
   readonly lines: TraceLine[] = [];
-  readonly moments: Moment[] = [];
+  readonly moments: ScenarioMoment[] = [];
   readonly arrows = new MessageArrows();
   readonly #world: World;
-  readonly #requests: TaskRequests;
+  readonly #requests: SimulatedClients;
   readonly #seed: number;
-  readonly #teller = new Teller();
-  readonly #done: Click[] = [];
-  /** The clicks of the link that are still to come. */
-  #planned: readonly Click[];
-  /** The same of a story that comes with the page. */
-  #ready: readonly ReadyClick[];
+  readonly #narrator = new Narrator();
+  readonly #executed: SandboxAction[] = [];
+  /** The remaining actions of a scenario that was loaded from a link. */
+  #planned: readonly SandboxAction[];
+  /** The remaining actions of a built-in scenario. */
+  #presetActions: readonly PresetAction[];
   #nowUs = 0;
-  #told = 0;
+  #narratedLines = 0;
 
-  constructor({ seed, clicks }: Story, ready: readonly ReadyClick[] = []) {
+  constructor({ seed, actions }: SandboxScenario, presetActions: readonly PresetAction[] = []) {
     this.#seed = seed;
-    this.#planned = clicks;
-    this.#ready = ready;
+    this.#planned = actions;
+    this.#presetActions = presetActions;
     const file = createTraceFile((line) => {
       if ('what' in line) this.lines.push(line as TraceLine);
     });
-    this.#world = new World({ seed, file, checker: null, shape: SHAPE });
+    this.#world = new World({ seed, file, checker: null, shape: CLUSTER_SHAPE });
     this.#world.isHealed = true;
-    this.#requests = new TaskRequests(this.#world);
+    this.#requests = new SimulatedClients(this.#world);
     const nodes = this.#world.hosts.map(({ nodeId }) => nodeId);
     const made = 'the sandbox';
     this.header = { format: 'xcron-trace', version: 1, source: 'sim', clusterId: `seed ${seed}`, nodes, made };
     this.#world.startAll();
-    this.#told = this.lines.length;
-    this.#say(null, 'Three nodes have just started, and none of them leads.');
+    this.#narratedLines = this.lines.length;
+    this.#addMoment(null, 'Three nodes have just started, and none of them leads.');
   }
 
-  get nodes(): readonly NodeSeen[] {
-    return this.#world.hosts.map((host) => this.#seen(host));
+  get nodes(): readonly NodeView[] {
+    return this.#world.hosts.map((host) => this.#viewOf(host));
   }
 
-  /** What was clicked so far, and what is still to come. */
-  get story(): Story {
-    return { seed: this.#seed, clicks: [...this.#done, ...this.#planned] };
+  /** The scenario: the actions executed so far, followed by the planned ones. */
+  get scenario(): SandboxScenario {
+    return { seed: this.#seed, actions: [...this.#executed, ...this.#planned] };
   }
 
   get isAtEnd(): boolean {
-    return this.moments.at(-1)?.isQuiet === true && this.#planned.length === 0 && this.#ready.length === 0;
+    return this.moments.at(-1)?.isIdle === true && this.#planned.length === 0 && this.#presetActions.length === 0;
   }
 
-  /** Plays to the next sentence. */
+  /** Advances to the next narrated sentence. */
   next(): void {
-    const [soon] = this.#ready;
-    if (soon?.atOnce !== true && this.#playOn()) return;
-    if (soon !== undefined) this.#clickReady(soon);
+    const [nextPreset] = this.#presetActions;
+    if (nextPreset?.isImmediate !== true && this.#runUntilNarrated()) return;
+    if (nextPreset !== undefined) this.#executePreset(nextPreset);
     else {
-      // If it was quiet before, the last sentence only gets a new time.
-      if (this.moments.at(-1)?.isQuiet === true) this.moments.pop();
-      this.#say(null, quietWords(this.nodes), true);
+      // If the cluster was already idle, the last sentence is replaced, so only its time changes.
+      if (this.moments.at(-1)?.isIdle === true) this.moments.pop();
+      this.#addMoment(null, describeIdleCluster(this.nodes), true);
     }
   }
 
-  /** Returns false if nothing worth a sentence happens for a while. */
-  #playOn(): boolean {
-    const untilUs = this.#nowUs + QUIET_MS * 1_000;
+  /** Runs the simulation until a sentence is narrated. Returns false if the cluster stays idle for IDLE_MS. */
+  #runUntilNarrated(): boolean {
+    const untilUs = this.#nowUs + IDLE_MS * 1_000;
     while (this.#planned.length > 0 || this.#world.queue.nextMs * 1_000 <= untilUs) {
-      this.#happen();
-      if (this.#tell()) return true;
+      this.#processNext();
+      if (this.#narrate()) return true;
     }
     this.#nowUs = untilUs;
     return false;
   }
 
-  /** The user does something now. What the link had still planned is dropped. */
-  click(what: Deed, node: number): void {
-    this.#ready = [];
-    this.#clickNow(what, node);
+  /** Executes a user action now, and discards the remaining actions of the scenario. */
+  act(what: SandboxActionKind, node: number): void {
+    this.#presetActions = [];
+    this.#executeNow(what, node);
   }
 
-  #clickNow(what: Deed, node: number): void {
+  #executeNow(what: SandboxActionKind, node: number): void {
     this.#planned = [{ atUs: this.#nowUs, what, node }];
-    while (this.#planned.length > 0) this.#happen();
-    this.#tell();
+    while (this.#planned.length > 0) this.#processNext();
+    this.#narrate();
   }
 
-  #clickReady({ what, who }: ReadyClick): void {
-    this.#ready = this.#ready.slice(1);
+  #executePreset({ what, who }: PresetAction): void {
+    this.#presetActions = this.#presetActions.slice(1);
     const { hosts, leader } = this.#world;
-    const isWell = (host: Host): boolean =>
+    const isHealthy = (host: Host): boolean =>
       host.process !== null && host.disk.slowness === 1 && !this.#world.isCutOff(host);
     const found =
       who === 'leader'
         ? leader
-        : hosts.find((host) => (who === 'follower' ? host !== leader && isWell(host) : !isWell(host)));
-    this.#clickNow(what, found?.number ?? 0);
+        : hosts.find((host) => (who === 'follower' ? host !== leader && isHealthy(host) : !isHealthy(host)));
+    this.#executeNow(what, found?.number ?? 0);
   }
 
-  /** The next event, or the next click if no event comes before it. So a repeated click has the same place as it had live. */
-  #happen(): void {
+  /**
+   * Processes the next event, or the next action if no event precedes it. A replayed action therefore keeps its
+   * original position in the event order.
+   */
+  #processNext(): void {
     const { queue } = this.#world;
-    const [click] = this.#planned;
-    if (click === undefined || queue.nextMs * 1_000 <= click.atUs) {
+    const [action] = this.#planned;
+    if (action === undefined || queue.nextMs * 1_000 <= action.atUs) {
       this.#world.step();
       this.#nowUs = Math.max(this.#nowUs, Math.ceil(queue.nowMs * 1_000));
       return;
     }
     this.#planned = this.#planned.slice(1);
-    this.#done.push(click);
-    // The click becomes an event of the world, because what it causes is dated from the last event.
-    queue.after(click.atUs / 1_000 - queue.nowMs, () => this.#carryOut(click));
+    this.#executed.push(action);
+    // The action is scheduled as a simulator event, because its effects are timed relative to the last event.
+    queue.after(action.atUs / 1_000 - queue.nowMs, () => this.#execute(action));
     this.#world.step();
-    this.#nowUs = click.atUs;
+    this.#nowUs = action.atUs;
   }
 
-  /** Turns the new lines into sentences. Returns false if there was nothing to say. */
-  #tell(): boolean {
+  /** Narrates the new trace lines. Returns false if they produced no sentence. */
+  #narrate(): boolean {
     const before = this.moments.length;
-    for (const line of this.lines.slice(this.#told)) {
-      this.arrows.look(line, this.moments.length);
-      const says = this.#teller.tell(line);
-      if (says !== null) {
-        this.#say(line.node ?? null, says);
-        this.arrows.tell(line, this.moments.length - 1, (to) => this.#canReach(line.node, to));
+    for (const line of this.lines.slice(this.#narratedLines)) {
+      this.arrows.trackDeliveries(line, this.moments.length);
+      const sentence = this.#narrator.narrate(line);
+      if (sentence !== null) {
+        this.#addMoment(line.node ?? null, sentence);
+        this.arrows.addArrows(line, this.moments.length - 1, (to) => this.#canReach(line.node, to));
       }
     }
-    this.#told = this.lines.length;
+    this.#narratedLines = this.lines.length;
     return this.moments.length > before;
   }
 
   #canReach(from: string | undefined, to: string): boolean {
     const { hosts } = this.#world;
-    const isThere = (host: Host): boolean => host.process !== null && !this.#world.isCutOff(host);
-    return hosts.every((host) => (host.nodeId !== from && host.nodeId !== to) || isThere(host));
+    const isReachable = (host: Host): boolean => host.process !== null && !this.#world.isCutOff(host);
+    return hosts.every((host) => (host.nodeId !== from && host.nodeId !== to) || isReachable(host));
   }
 
-  #say(node: string | null, says: string, isQuiet = false): void {
-    this.moments.push({ atMs: this.#nowUs / 1_000, node, says, isQuiet, nodes: this.nodes });
+  #addMoment(node: string | null, sentence: string, isIdle = false): void {
+    this.moments.push({ atMs: this.#nowUs / 1_000, node, sentence, isIdle, nodes: this.nodes });
   }
 
-  #seen(host: Host): NodeSeen {
+  #viewOf(host: Host): NodeView {
     const { process: running, disk, nodeId } = host;
     const role = running?.core.role;
     return {
       node: nodeId,
       role: role === undefined ? null : roleOf(role),
-      leader: role?.context.leader == null ? null : nodeOf(role.context.leader),
+      leader: role?.context.leader == null ? null : nodeIdOf(role.context.leader),
       isCutOff: this.#world.isCutOff(host),
       isSlow: disk.slowness > 1,
       tasks: disk.entries.filter(({ kind }) => kind === 'events').map(({ data }) => this.#requests.nameOf(data)),
     };
   }
 
-  #carryOut({ what, node }: Click): void {
+  #execute({ what, node }: SandboxAction): void {
     const world = this.#world;
     const host = world.hosts[node];
     if (host === undefined) return;
     switch (what) {
       case 'stop':
         world.stop(host);
-        this.#requests.stopped(host);
+        this.#requests.onNodeStopped(host);
         break;
       case 'start':
         world.start(host);
@@ -215,16 +222,16 @@ export class Sandbox {
         break;
       case 'slow':
       case 'quicken':
-        host.disk.slowness = what === 'slow' ? SLOWNESS : 1;
+        host.disk.slowness = what === 'slow' ? SLOW_DISK_FACTOR : 1;
         world.note(host, what === 'slow' ? 'disk is slow' : 'disk is quick', 0, 0);
         break;
       case 'task':
-        this.#requests.ask(host);
+        this.#requests.createTask(host);
     }
   }
 }
 
-function quietWords(nodes: readonly NodeSeen[]): string {
+function describeIdleCluster(nodes: readonly NodeView[]): string {
   const leader = nodes.find(({ role }) => role === 'leader');
   if (leader !== undefined) return `All is quiet. ${leader.node} leads, and keeps telling the others that it is there.`;
   return 'Nothing happens any more. To choose a leader, two of the three nodes must be on and hear each other.';

@@ -1,48 +1,48 @@
 import { useEffect } from 'preact/hooks';
 import { Button } from '../parts/button.tsx';
 
-/** How long a sentence stays before the next one, when the story plays by itself. */
-const READING_MS = 900;
-const READING_MS_A_LETTER = 28;
+/** During autoplay, each sentence is shown for this time plus a time per character. */
+const READING_BASE_MS = 900;
+const READING_PER_CHAR_MS = 28;
 
-interface StoryStepsProps {
-  /** The last sentence, which somebody reads now. */
-  readonly says: string;
+interface PlaybackControlsProps {
+  /** The current sentence. Its length sets the autoplay delay. */
+  readonly sentence: string;
   readonly isAtStart: boolean;
   readonly isAtEnd: boolean;
-  /** Whether there can be no further step. In the sandbox there always is one. */
-  readonly isOver?: boolean;
-  readonly runs: boolean;
-  readonly setRuns: (runs: boolean) => void;
+  /** Whether no further step is possible. Never true in the sandbox. */
+  readonly isFinished?: boolean;
+  readonly isPlaying: boolean;
+  readonly setPlaying: (isPlaying: boolean) => void;
   readonly next: () => void;
   readonly back: () => void;
-  readonly again: () => void;
+  readonly restart: () => void;
 }
 
-/** Goes through a story, from sentence to sentence. */
-export function StorySteps(props: StoryStepsProps) {
-  const { says, isAtStart, isAtEnd, isOver = false, runs, setRuns, next, back, again } = props;
+/** The buttons that step through a narration or play it automatically. */
+export function PlaybackControls(props: PlaybackControlsProps) {
+  const { sentence, isAtStart, isAtEnd, isFinished = false, isPlaying, setPlaying, next, back, restart } = props;
   useEffect(() => {
-    if (!runs) return;
+    if (!isPlaying) return;
     if (isAtEnd) {
-      setRuns(false);
+      setPlaying(false);
       return;
     }
-    const timer = setTimeout(next, READING_MS + READING_MS_A_LETTER * says.length);
+    const timer = setTimeout(next, READING_BASE_MS + READING_PER_CHAR_MS * sentence.length);
     return () => clearTimeout(timer);
   });
   return (
     <div class="steps">
-      <Button kind="main" disabled={isOver} onClick={next}>
+      <Button kind="main" disabled={isFinished} onClick={next}>
         Next step
       </Button>
-      <Button disabled={isAtEnd} onClick={() => setRuns(!runs)}>
-        {runs ? 'Pause' : 'Play'}
+      <Button disabled={isAtEnd} onClick={() => setPlaying(!isPlaying)}>
+        {isPlaying ? 'Pause' : 'Play'}
       </Button>
       <Button disabled={isAtStart} onClick={back}>
         Back
       </Button>
-      <Button disabled={isAtStart} onClick={again}>
+      <Button disabled={isAtStart} onClick={restart}>
         Restart
       </Button>
     </div>

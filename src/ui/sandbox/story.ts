@@ -1,87 +1,92 @@
 /**
- * What happens in the sandbox follows from a seed and from what the user clicked at which simulated time. A link holds
- * both, so it repeats a story exactly.
+ * A sandbox run is fully determined by a seed and by the user's actions with their simulated times. A link encodes
+ * both, so it reproduces the run exactly.
  */
-export interface Story {
+export interface SandboxScenario {
   readonly seed: number;
-  readonly clicks: readonly Click[];
+  readonly actions: readonly SandboxAction[];
 }
 
-export type Deed = keyof typeof LETTERS;
+export type SandboxActionKind = keyof typeof ACTION_CODES;
 
-export interface Click {
-  /** Whole microseconds, so that the link holds exactly what was played. */
+export interface SandboxAction {
+  /** The simulated time in integer microseconds, so that a link stores it without rounding. */
   readonly atUs: number;
-  readonly what: Deed;
-  /** The number of the node, from 0. */
+  readonly what: SandboxActionKind;
+  /** The zero-based index of the node. */
   readonly node: number;
 }
 
-const LETTERS = { stop: 'x', start: 's', cut: 'c', mend: 'm', slow: 'd', quicken: 'q', task: 't' } as const;
-const DEEDS = new Map(Object.entries(LETTERS).map(([what, letter]) => [letter as string, what as Deed]));
+const ACTION_CODES = { stop: 'x', start: 's', cut: 'c', mend: 'm', slow: 'd', quicken: 'q', task: 't' } as const;
+const ACTION_BY_CODE = new Map(
+  Object.entries(ACTION_CODES).map(([what, letter]) => [letter as string, what as SandboxActionKind]),
+);
 
-/** The time is written in capitals, so it ends where the letter of the deed begins. */
-const CLICK = /^([0-9A-Z]{1,7})([a-z])([0-2])$/;
-const SEED = /^\d{1,9}$/;
-const CLICKS_MAX = 500;
-/** Playing this much takes a browser about a second. */
-const STORY_US_MAX = 120_000_000;
+/** The time is upper-case base 36, so it ends at the lower-case action code. */
+const ACTION_PATTERN = /^([0-9A-Z]{1,7})([a-z])([0-2])$/;
+const SEED_PATTERN = /^\d{1,9}$/;
+const ACTIONS_MAX = 500;
+/** The maximum simulated time of a scenario. A browser plays this much in about a second. */
+const SCENARIO_US_MAX = 120_000_000;
 
-const FIRST_SEED = 1;
-const newStory: Story = { seed: FIRST_SEED, clicks: [] };
+const DEFAULT_SEED = 1;
+const emptyScenario: SandboxScenario = { seed: DEFAULT_SEED, actions: [] };
 
-/** Such as `#v=0.1.0&seed=1&do=BCJKx0.4GSs0`: for each click the time since the one before, what it did, and the node. */
-export function linkOf({ seed, clicks }: Story, version: string): string {
-  if (seed === newStory.seed && clicks.length === 0) return '';
+/**
+ * Encodes a scenario as a URL fragment, such as `#v=0.1.0&seed=1&do=BCJKx0.4GSs0`. Each action has the time since the
+ * previous one, an action code and a node index.
+ */
+export function encodeScenarioLink({ seed, actions }: SandboxScenario, version: string): string {
+  if (seed === emptyScenario.seed && actions.length === 0) return '';
   let lastUs = 0;
-  const written = clicks.map(({ atUs, what, node }) => {
+  const encoded = actions.map(({ atUs, what, node }) => {
     const sinceUs = atUs - lastUs;
     lastUs = atUs;
-    return `${sinceUs.toString(36).toUpperCase()}${LETTERS[what]}${node}`;
+    return `${sinceUs.toString(36).toUpperCase()}${ACTION_CODES[what]}${node}`;
   });
-  return `#v=${encodeURIComponent(version)}&seed=${seed}${written.length === 0 ? '' : `&do=${written.join('.')}`}`;
+  return `#v=${encodeURIComponent(version)}&seed=${seed}${encoded.length === 0 ? '' : `&do=${encoded.join('.')}`}`;
 }
 
-export interface ReadLink {
-  readonly story: Story;
-  /** What is wrong with the link. The story holds what could be read. */
+export interface ParsedScenarioLink {
+  readonly scenario: SandboxScenario;
+  /** The problem with the link, or null. The scenario contains the part that could be parsed. */
   readonly problem: { readonly title: string; readonly detail: string } | null;
 }
 
-export function readLink(hash: string, version: string): ReadLink {
-  if (hash === '' || hash === '#') return { story: newStory, problem: null };
+export function parseScenarioLink(hash: string, version: string): ParsedScenarioLink {
+  if (hash === '' || hash === '#') return { scenario: emptyScenario, problem: null };
   const fields = new URLSearchParams(hash.slice(1));
   const seed = fields.get('seed') ?? '';
-  if (!SEED.test(seed)) {
+  if (!SEED_PATTERN.test(seed)) {
     const detail = 'A part of the address may be missing. This is a new story instead.';
-    return { story: newStory, problem: { title: 'This link holds no story', detail } };
+    return { scenario: emptyScenario, problem: { title: 'This link holds no story', detail } };
   }
-  const written = (fields.get('do') ?? '').split('.').filter((part) => part !== '');
-  const clicks = readClicks(written);
-  const story = { seed: Number(seed), clicks };
-  if (clicks.length < written.length) {
-    const first = clicks.length === 1 ? 'click' : `${clicks.length} clicks`;
-    const kept = clicks.length === 0 ? 'None' : `Only the first ${first}`;
-    const detail = `${kept} of ${written.length} could be read. The story is played up to there.`;
-    return { story, problem: { title: 'This link is damaged, or too long', detail } };
+  const encoded = (fields.get('do') ?? '').split('.').filter((part) => part !== '');
+  const actions = parseActions(encoded);
+  const scenario = { seed: Number(seed), actions };
+  if (actions.length < encoded.length) {
+    const first = actions.length === 1 ? 'click' : `${actions.length} clicks`;
+    const kept = actions.length === 0 ? 'None' : `Only the first ${first}`;
+    const detail = `${kept} of ${encoded.length} could be read. The story is played up to there.`;
+    return { scenario, problem: { title: 'This link is damaged, or too long', detail } };
   }
   const from = fields.get('v');
-  if (from === version) return { story, problem: null };
-  const maker = from === null ? 'an unknown version of xcron' : `xcron ${from.slice(0, 40)}`;
-  const detail = `It was made by ${maker}, and this is ${version}. The nodes may behave in another way than they did there.`;
-  return { story, problem: { title: 'This story comes from another version', detail } };
+  if (from === version) return { scenario, problem: null };
+  const origin = from === null ? 'an unknown version of xcron' : `xcron ${from.slice(0, 40)}`;
+  const detail = `It was made by ${origin}, and this is ${version}. The nodes may behave in another way than they did there.`;
+  return { scenario, problem: { title: 'This story comes from another version', detail } };
 }
 
-/** Reads up to the first click that is damaged. */
-function readClicks(written: readonly string[]): readonly Click[] {
-  const clicks: Click[] = [];
+/** Parses actions up to the first invalid one. */
+function parseActions(encoded: readonly string[]): readonly SandboxAction[] {
+  const actions: SandboxAction[] = [];
   let atUs = 0;
-  for (const text of written.slice(0, CLICKS_MAX)) {
-    const [, since = '', letter = '', node = ''] = CLICK.exec(text) ?? [];
-    const what = DEEDS.get(letter);
+  for (const text of encoded.slice(0, ACTIONS_MAX)) {
+    const [, since = '', letter = '', node = ''] = ACTION_PATTERN.exec(text) ?? [];
+    const what = ACTION_BY_CODE.get(letter);
     atUs += Number.parseInt(since, 36);
-    if (what === undefined || atUs > STORY_US_MAX) break;
-    clicks.push({ atUs, what, node: Number(node) });
+    if (what === undefined || atUs > SCENARIO_US_MAX) break;
+    actions.push({ atUs, what, node: Number(node) });
   }
-  return clicks;
+  return actions;
 }

@@ -3,26 +3,26 @@ import type { World } from '../../sim/world.ts';
 import { encodeEntry } from '../../tasks/entry-text.ts';
 import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
 import type { TaskDefinition, TaskId } from '../../tasks/task.ts';
-import { nodeOf } from './teller.ts';
+import { nodeIdOf } from './teller.ts';
 
-/** The time in which one node passes a request on to another. */
-const PASSING_ON_MS = 1;
+/** The time that a node takes to forward a request to the leader. */
+const FORWARD_DELAY_MS = 1;
 
 interface Request {
   readonly task: string;
-  readonly asked: Host;
+  readonly entryNode: Host;
   readonly leader: Host;
 }
 
 /**
- * Programs that ask a node to create a task, and wait for the answer. As in a whole node, one that does not lead passes
- * the request on.
+ * Simulates clients that request a task from a node and wait for the response. As in a real node, a follower forwards
+ * the request to the leader.
  */
-export class TaskRequests {
+export class SimulatedClients {
   readonly #world: World;
-  /** The names of the tasks by their entries. */
+  /** Task names, keyed by the data of their log entries. */
   readonly #names = new Map<string, string>();
-  readonly #open = new Set<Request>();
+  readonly #inFlight = new Set<Request>();
   #count = 0;
 
   constructor(world: World) {
@@ -33,59 +33,59 @@ export class TaskRequests {
     return this.#names.get(entry) ?? '';
   }
 
-  ask(asked: Host): void {
+  createTask(entryNode: Host): void {
     this.#count += 1;
     const task = `task ${this.#count}`;
-    this.#note(asked, 'asked for a task', { task });
-    const known = asked.process?.core.role.context.leader ?? null;
-    const leader = this.#world.hosts.find(({ nodeId }) => known !== null && nodeId === nodeOf(known));
+    this.#recordNote(entryNode, 'asked for a task', { task });
+    const leaderId = entryNode.process?.core.role.context.leader ?? null;
+    const leader = this.#world.hosts.find(({ nodeId }) => leaderId !== null && nodeId === nodeIdOf(leaderId));
     if (leader === undefined) {
-      this.#note(asked, asked.process === null ? 'is off' : 'knows no leader', { task });
+      this.#recordNote(entryNode, entryNode.process === null ? 'is off' : 'knows no leader', { task });
       return;
     }
-    const request: Request = { task, asked, leader };
-    this.#open.add(request);
-    if (asked === leader) this.#propose(request);
+    const request: Request = { task, entryNode, leader };
+    this.#inFlight.add(request);
+    if (entryNode === leader) this.#propose(request);
     else {
-      this.#note(asked, 'passes on', { task, to: leader.nodeId });
-      this.#world.queue.after(PASSING_ON_MS, () => this.#propose(request));
+      this.#recordNote(entryNode, 'passes on', { task, to: leader.nodeId });
+      this.#world.queue.after(FORWARD_DELAY_MS, () => this.#propose(request));
     }
   }
 
-  /** Nobody learns what became of the requests that this node had. */
-  stopped(host: Host): void {
-    for (const request of this.#open) {
-      if (request.asked === host) this.#answer(request, 'leaves unanswered');
-      else if (request.leader === host) this.#answer(request, 'gets no answer');
+  /** Fails the in-flight requests of a stopped node. Their outcome is unknown to the clients. */
+  onNodeStopped(host: Host): void {
+    for (const request of this.#inFlight) {
+      if (request.entryNode === host) this.#respond(request, 'leaves unanswered');
+      else if (request.leader === host) this.#respond(request, 'gets no answer');
     }
   }
 
   #propose(request: Request): void {
     const { task, leader } = request;
-    if (!this.#open.has(request)) return;
-    if (!this.#isHeard(request)) this.#answer(request, 'gets no answer');
+    if (!this.#inFlight.has(request)) return;
+    if (!this.#canReachLeader(request)) this.#respond(request, 'gets no answer');
     else
-      leader.process?.propose(this.#entry(task), ({ kind }) =>
-        this.#answer(request, kind === 'committed' ? 'task is created' : 'task is refused'),
+      leader.process?.propose(this.#encodeTaskEntry(task), ({ kind }) =>
+        this.#respond(request, kind === 'committed' ? 'task is created' : 'task is refused'),
       );
   }
 
-  #isHeard({ asked, leader }: Request): boolean {
-    if (asked === leader) return true;
-    return leader.process !== null && !this.#world.isCutOff(asked) && !this.#world.isCutOff(leader);
+  #canReachLeader({ entryNode, leader }: Request): boolean {
+    if (entryNode === leader) return true;
+    return leader.process !== null && !this.#world.isCutOff(entryNode) && !this.#world.isCutOff(leader);
   }
 
-  #answer(request: Request, kind: string): void {
-    const { task, asked, leader } = request;
-    if (!this.#open.delete(request)) return;
-    this.#note(asked, this.#isHeard(request) ? kind : 'gets no answer', { task, to: leader.nodeId });
+  #respond(request: Request, kind: string): void {
+    const { task, entryNode, leader } = request;
+    if (!this.#inFlight.delete(request)) return;
+    this.#recordNote(entryNode, this.#canReachLeader(request) ? kind : 'gets no answer', { task, to: leader.nodeId });
   }
 
-  #note(host: Host, kind: string, says: object): void {
+  #recordNote(host: Host, kind: string, says: object): void {
     this.#world.note(host, kind, this.#count, 0, () => says);
   }
 
-  #entry(name: string): string {
+  #encodeTaskEntry(name: string): string {
     const atMs = Math.round(this.#world.queue.nowMs);
     const taskId = name.replace(' ', '-') as TaskId;
     const definition: TaskDefinition = {

@@ -1,4 +1,4 @@
-/** The version of xcron, put in when the pages are built. */
+/** The xcron version, injected when the dashboard is built. */
 declare module 'virtual:version' {
   export const version: string;
 }

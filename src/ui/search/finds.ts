@@ -1,47 +1,47 @@
 import { hasRole, type Role } from '../../tasks/grant.ts';
-import type { ExecutionAnswer, NamedTaskAnswer, TaskAnswer } from '../api/answers.ts';
-import { type Operation, pauseScheduling, resumeScheduling } from '../cluster/operation.ts';
+import type { ExecutionResponse, TaskResponse, TaskSummaryResponse } from '../api/answers.ts';
+import { type ClusterOperation, pauseScheduling, resumeScheduling } from '../cluster/operation.ts';
 import { taskLabel } from '../parts/names.ts';
-import { labelledInstant } from '../parts/relative-time.ts';
-import { listAddress, runAddress } from '../route.ts';
-import { stateWord } from '../tasks/run-words.ts';
+import { formatDateTimeWithZone } from '../parts/relative-time.ts';
+import { runUrl, taskListUrl } from '../route.ts';
+import { formatRunState } from '../tasks/run-words.ts';
 
-/** What the search finds: tasks and runs, which the node looks for, and pages and actions, which this file lists. */
-export interface Find {
+/** One search result: a task or run that the node found, or a page or action from this file's static list. */
+export interface SearchResult {
   readonly id: string;
   readonly kind: 'Task' | 'Run' | 'Page' | 'Action';
   readonly title: string;
   readonly detail: string;
-  /** Where it leads to, or the operation that it asks about. */
-  readonly leadsTo: string | Operation;
+  /** The URL to open, or the cluster operation to confirm. */
+  readonly destination: string | ClusterOperation;
 }
 
-interface Entry extends Omit<Find, 'id' | 'detail'> {
-  /** Other words for the same. */
-  readonly words?: string;
+interface StaticEntry extends Omit<SearchResult, 'id' | 'detail'> {
+  /** Synonyms that also match the entry. */
+  readonly keywords?: string;
   readonly role: Role;
 }
 
-const page = (title: string, leadsTo: string, words = ''): Entry => ({
+const page = (title: string, destination: string, keywords = ''): StaticEntry => ({
   kind: 'Page',
   title,
-  leadsTo,
-  words,
+  destination,
+  keywords,
   role: 'viewer',
 });
-const action = (title: string, leadsTo: string | Operation, role: Role, words = ''): Entry => ({
+const action = (title: string, destination: string | ClusterOperation, role: Role, keywords = ''): StaticEntry => ({
   kind: 'Action',
   title,
-  leadsTo,
-  words,
+  destination,
+  keywords,
   role,
 });
 
-const ENTRIES: readonly Entry[] = [
+const STATIC_ENTRIES: readonly StaticEntry[] = [
   action('New task', '#/new', 'editor', 'create add'),
   page('Now', '#/', 'home start'),
   page('Tasks', '#/tasks', 'list'),
-  page('Failing tasks', listAddress({ state: 'failing' }), 'errors'),
+  page('Failing tasks', taskListUrl({ state: 'failing' }), 'errors'),
   page('Failures', '#/failed', 'errors dead letters retry'),
   page('Missed', '#/missed', 'skipped'),
   page('Cluster', '#/cluster', 'members nodes leader'),
@@ -51,41 +51,44 @@ const ENTRIES: readonly Entry[] = [
   action('Resume all scheduling', resumeScheduling, 'operator', 'start continue'),
 ];
 
-/** The pages and actions in which words begin with those of the text. All of them if there is no text. */
-export function entriesFor(text: string, role: Role | null): readonly Find[] {
-  const asked = text.toLowerCase().split(/\s+/);
-  return ENTRIES.filter((entry) => role !== null && hasRole(role, entry.role))
-    .filter(({ title, words }) => {
-      const own = `${title} ${words}`.toLowerCase().split(' ');
-      return asked.every((word) => own.some((one) => one.startsWith(word)));
+/** Returns the pages and actions that have a word starting with each search term. Empty text matches all of them. */
+export function searchPagesAndActions(text: string, role: Role | null): readonly SearchResult[] {
+  const terms = text.toLowerCase().split(/\s+/);
+  return STATIC_ENTRIES.filter((entry) => role !== null && hasRole(role, entry.role))
+    .filter(({ title, keywords }) => {
+      const entryWords = `${title} ${keywords}`.toLowerCase().split(' ');
+      return terms.every((word) => entryWords.some((one) => one.startsWith(word)));
     })
-    .map(({ kind, title, leadsTo }) => ({ id: `entry-${title}`, kind, title, detail: '', leadsTo }));
+    .map(({ kind, title, destination }) => ({ id: `entry-${title}`, kind, title, detail: '', destination }));
 }
 
-type FoundTask = Pick<TaskAnswer, 'id' | 'namespace' | 'key' | 'name' | 'callback'>;
+type MatchedTask = Pick<TaskResponse, 'id' | 'namespace' | 'key' | 'name' | 'callback'>;
 
-export const taskFind = (task: FoundTask): Find => ({
+export const toTaskResult = (task: MatchedTask): SearchResult => ({
   id: `task-${task.id}`,
   kind: 'Task',
   title: taskLabel(task),
   detail: [task.name === null ? null : task.key, task.callback.url].filter((part) => part !== null).join(' · '),
-  leadsTo: `#/tasks/${task.id}`,
+  destination: `#/tasks/${task.id}`,
 });
 
-/** The id of a run, which its target gets as `webhook-id`: it has the task, and the due time or the number of the run. */
+/**
+ * A parsed run ID, which the target receives as `webhook-id`. It consists of the task ID and either the due time or the
+ * run number.
+ */
 export interface RunId {
   readonly taskId: string;
   readonly id: string;
-  /** Null if the id has the due time. */
+  /** The run number, or null if the ID contains the due time instead. */
   readonly run: number | null;
 }
 
-export function readRunId(text: string): RunId | null {
+export function parseRunId(text: string): RunId | null {
   const [id, taskId = '', run] = /^([1-9]\d{0,18})-(?:run-([1-9]\d{0,14})|\d{1,15})$/.exec(text) ?? [];
   return id === undefined ? null : { taskId, id, run: run === undefined ? null : Number(run) };
 }
 
-export const runFind = (task: NamedTaskAnswer, execution: ExecutionAnswer): Find => {
+export const toRunResult = (task: TaskSummaryResponse, execution: ExecutionResponse): SearchResult => {
   const { id, run, scheduled_at, ended_at, state, attempts } = execution;
   const { status = null, error = null } = attempts.at(-1) ?? {};
   const summary = { id, state, scheduled_at, ended_at, status, error, attempts: attempts.length };
@@ -93,7 +96,7 @@ export const runFind = (task: NamedTaskAnswer, execution: ExecutionAnswer): Find
     id: `run-${id}`,
     kind: 'Run',
     title: `Run ${run} of ${taskLabel(task)}`,
-    detail: `${labelledInstant(Date.parse(scheduled_at))}, ${stateWord(summary)}`,
-    leadsTo: runAddress(task.id, run),
+    detail: `${formatDateTimeWithZone(Date.parse(scheduled_at))}, ${formatRunState(summary)}`,
+    destination: runUrl(task.id, run),
   };
 };

@@ -1,91 +1,97 @@
-import type { ExecutionAnswer, PageAnswer, TaskAnswer } from '../api/answers.ts';
-import type { Client, Query, Told } from '../api/client.ts';
+import type { ExecutionResponse, PaginatedResponse, TaskResponse } from '../api/answers.ts';
+import type { ApiClient, ApiResult, QueryParams } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
-import { TASK_ID } from '../route.ts';
-import { type Find, type RunId, readRunId, runFind, taskFind } from './finds.ts';
+import { TASK_ID_PATTERN } from '../route.ts';
+import { parseRunId, type RunId, type SearchResult, toRunResult, toTaskResult } from './finds.ts';
 
-/** Asks the node for tasks and runs. A text can be a name, key, tag, part of a URL or id, so all of these are tried. */
+/**
+ * Searches the node for tasks and runs. The text may be a name, key, tag, ID or part of a URL, so all of these lookups
+ * run in parallel.
+ */
 
-const FOUND_MAX = 8;
-/** As many as the node lists at once. An older run has no place in the search. */
-const RUNS_LOOKED_AT = 100;
+const RESULTS_MAX = 8;
+/** The API's maximum page size. The search does not find older runs. */
+const RUN_SCAN_LIMIT = 100;
 
-/** The longest text that the node takes for each filter. */
-const FILTERS = { key: 200, name: 200, tag: 64, search: 300 } as const;
+/** The maximum text length that the API accepts for each filter. */
+const FILTER_CHARS_MAX = { key: 200, name: 200, tag: 64, search: 300 } as const;
 
-interface Looking {
-  readonly client: Pick<Client, 'get'>;
+interface SearchOptions {
+  readonly client: Pick<ApiClient, 'get'>;
   readonly text: string;
   readonly signal: AbortSignal;
-  /** Called with each answer, because a part of a URL or key takes longer to find than a name. */
-  readonly found: (found: Found) => void;
+  /** Called after each response, because a URL or key substring takes longer to find than a name. */
+  readonly onResults: (onResults: SearchResults) => void;
 }
 
-export interface Found {
-  readonly finds: readonly Find[];
-  /** Whether there are more than these. */
-  readonly isCut: boolean;
+export interface SearchResults {
+  readonly results: readonly SearchResult[];
+  /** Whether more results exist than were returned. */
+  readonly isTruncated: boolean;
 }
 
-/** Resolves to the first problem, or to null. */
-export async function lookFor({ client, text, signal, found }: Looking): Promise<Problem | null> {
-  // What this node knows now is enough, and is there without a leader, too.
-  const get = <T>(path: string, query: Query = {}): Promise<Told<T>> =>
+/** Runs all lookups for a search text. Resolves to the first error, or to null. */
+export async function searchTasksAndRuns({ client, text, signal, onResults }: SearchOptions): Promise<Problem | null> {
+  // A stale read is good enough for a search, and also works without a leader.
+  const get = <T>(path: string, query: QueryParams = {}): Promise<ApiResult<T>> =>
     client.get<T>(path, { ...query, consistency: 'stale' }, signal);
-  const runId = readRunId(text);
-  const lookups: readonly Promise<Told<Found>>[] = [
+  const runId = parseRunId(text);
+  const lookups: readonly Promise<ApiResult<SearchResults>>[] = [
     ...(runId === null ? [] : [findRun(get, runId)]),
-    ...(TASK_ID.test(text)
-      ? [get<TaskAnswer>(`v1/tasks/${text}`).then(mapped((task) => whole([taskFind(task)])))]
+    ...(TASK_ID_PATTERN.test(text)
+      ? [get<TaskResponse>(`v1/tasks/${text}`).then(mapResult((task) => completeResults([toTaskResult(task)])))]
       : []),
-    ...Object.entries(FILTERS)
+    ...Object.entries(FILTER_CHARS_MAX)
       .filter(([, charsMax]) => text.length <= charsMax)
       .map(([filter]) =>
-        get<PageAnswer<TaskAnswer>>('v1/tasks', { [filter]: text, order: 'newest', limit: FOUND_MAX }).then(
-          mapped(({ items, next_cursor }) => ({ finds: items.map(taskFind), isCut: next_cursor !== null })),
+        get<PaginatedResponse<TaskResponse>>('v1/tasks', { [filter]: text, order: 'newest', limit: RESULTS_MAX }).then(
+          mapResult(({ items, next_cursor }) => ({
+            results: items.map(toTaskResult),
+            isTruncated: next_cursor !== null,
+          })),
         ),
       ),
   ];
-  const parts: Found[] = lookups.map(() => whole([]));
+  const partials: SearchResults[] = lookups.map(() => completeResults([]));
   let problem: Problem | null = null;
   await Promise.all(
     lookups.map(async (lookup, at) => {
-      const told = await lookup;
+      const response = await lookup;
       if (signal.aborted) return;
-      if (told.ok) parts[at] = told.value;
-      // No task or run has this id.
-      else if (told.problem.status !== 404) problem ??= told.problem;
-      const finds = parts.flatMap((part) => part.finds);
-      found({
-        finds: [...new Map(finds.map((find) => [find.id, find])).values()],
-        isCut: parts.some(({ isCut }) => isCut),
+      if (response.ok) partials[at] = response.value;
+      // A 404 only means that no task or run has this ID.
+      else if (response.problem.status !== 404) problem ??= response.problem;
+      const results = partials.flatMap((part) => part.results);
+      onResults({
+        results: [...new Map(results.map((result) => [result.id, result])).values()],
+        isTruncated: partials.some(({ isTruncated }) => isTruncated),
       });
     }),
   );
   return problem;
 }
 
-const whole = (finds: readonly Find[]): Found => ({ finds, isCut: false });
+const completeResults = (results: readonly SearchResult[]): SearchResults => ({ results, isTruncated: false });
 
-const mapped =
+const mapResult =
   <T, R>(map: (value: T) => R) =>
-  (told: Told<T>): Told<R> =>
-    told.ok ? { ok: true, value: map(told.value) } : told;
+  (response: ApiResult<T>): ApiResult<R> =>
+    response.ok ? { ok: true, value: map(response.value) } : response;
 
 async function findRun(
-  get: <T>(path: string, query?: Query) => Promise<Told<T>>,
+  get: <T>(path: string, query?: QueryParams) => Promise<ApiResult<T>>,
   { taskId, id, run }: RunId,
-): Promise<Told<Found>> {
+): Promise<ApiResult<SearchResults>> {
   const path = `v1/tasks/${taskId}/executions`;
   const [task, runs] = await Promise.all([
-    get<TaskAnswer>(`v1/tasks/${taskId}`),
+    get<TaskResponse>(`v1/tasks/${taskId}`),
     run === null
-      ? get<PageAnswer<ExecutionAnswer>>(path, { limit: RUNS_LOOKED_AT }).then(mapped(({ items }) => items))
-      : get<ExecutionAnswer>(`${path}/${run}`).then(mapped((execution) => [execution])),
+      ? get<PaginatedResponse<ExecutionResponse>>(path, { limit: RUN_SCAN_LIMIT }).then(mapResult(({ items }) => items))
+      : get<ExecutionResponse>(`${path}/${run}`).then(mapResult((execution) => [execution])),
   ]);
   if (!task.ok) return task;
   const execution = runs.ok ? runs.value.find((one) => one.id === id) : undefined;
-  // The task is still there if the run is not kept any more.
-  const found = execution === undefined ? [] : [runFind(task.value, execution)];
-  return { ok: true, value: whole([...found, taskFind(task.value)]) };
+  // The task is returned even if the run is no longer retained.
+  const runResults = execution === undefined ? [] : [toRunResult(task.value, execution)];
+  return { ok: true, value: completeResults([...runResults, toTaskResult(task.value)]) };
 }

@@ -1,14 +1,14 @@
-/** The search is one dialog, which the header, the keyboard and the lists open. */
-type Open = (text: string) => void;
+/** Opens the page's single search dialog. The header, the keyboard shortcuts and the lists all use it. */
+type SearchOpener = (text: string) => void;
 
-let opened: Open = () => {};
+let opener: SearchOpener = () => {};
 
-export const openSearch: Open = (text) => opened(text);
+export const openSearch: SearchOpener = (text) => opener(text);
 
-/** The dialog says here how it is opened. Returns a function that ends this. */
-export function onSearch(open: Open): () => void {
-  opened = open;
+/** Registers the function that opens the search dialog, and returns a function that unregisters it. */
+export function registerSearchOpener(open: SearchOpener): () => void {
+  opener = open;
   return () => {
-    opened = () => {};
+    opener = () => {};
   };
 }

@@ -1,101 +1,101 @@
 import { useEffect, useId, useState } from 'preact/hooks';
 import type { Problem } from '../api/problem.ts';
-import type { Operation } from '../cluster/operation.ts';
+import type { ClusterOperation } from '../cluster/operation.ts';
 import { OperationDialog } from '../cluster/operations.tsx';
-import type { Page } from '../page.ts';
+import type { PageContext } from '../page.ts';
 import { Dialog } from '../parts/dialog.tsx';
 import { areShortcutsOn, isTyping } from '../parts/keyboard-help.tsx';
-import { legible } from '../parts/names.ts';
-import { ProblemNotice } from '../parts/notice.tsx';
-import { counted } from '../parts/numbers.ts';
+import { escapeBidiOverrides } from '../parts/names.ts';
+import { ProblemAlert } from '../parts/notice.tsx';
+import { pluralize } from '../parts/numbers.ts';
 import { useRole } from '../parts/permission.tsx';
-import { entriesFor, type Find } from './finds.ts';
-import { type Found, lookFor } from './looking.ts';
-import { onSearch } from './opening.ts';
+import { type SearchResult, searchPagesAndActions } from './finds.ts';
+import { type SearchResults, searchTasksAndRuns } from './looking.ts';
+import { registerSearchOpener } from './opening.ts';
 
-/** Long enough to wait for the next letter. */
-const TYPING_MS = 200;
+/** Long enough to span the pause between two keystrokes. */
+const DEBOUNCE_MS = 200;
 
-/** One search for everything. It is opened with Ctrl-K or ⌘K on every page, also while one types. */
-export function Search({ page }: { readonly page: Page }) {
-  const [begun, setBegun] = useState<string | null>(null);
-  const [operation, setOperation] = useState<Operation | null>(null);
-  useEffect(() => onSearch(setBegun), []);
+/** The global search. Ctrl-K or ⌘K opens it on every page, even while an input has the focus. */
+export function GlobalSearch({ page }: { readonly page: PageContext }) {
+  const [initialText, setInitialText] = useState<string | null>(null);
+  const [operation, setOperation] = useState<ClusterOperation | null>(null);
+  useEffect(() => registerSearchOpener(setInitialText), []);
   useEffect(() => {
-    const press = (event: KeyboardEvent): void => {
+    const onKeyDown = (event: KeyboardEvent): void => {
       if (!isSearchKey(event) || document.querySelector('dialog[open]') !== null) return;
       event.preventDefault();
-      setBegun('');
+      setInitialText('');
     };
-    document.addEventListener('keydown', press);
-    return () => document.removeEventListener('keydown', press);
+    document.addEventListener('keydown', onKeyDown);
+    return () => document.removeEventListener('keydown', onKeyDown);
   }, []);
-  const choose = ({ leadsTo }: Find): void => {
-    setBegun(null);
-    if (typeof leadsTo !== 'string') setOperation(leadsTo);
-    // The debugger is a page of its own.
-    else location.assign(leadsTo.startsWith('#') ? `./${leadsTo}` : leadsTo);
+  const onSelect = ({ destination }: SearchResult): void => {
+    setInitialText(null);
+    if (typeof destination !== 'string') setOperation(destination);
+    // The debugger is a separate HTML page, so fragments are resolved against the dashboard's URL.
+    else location.assign(destination.startsWith('#') ? `./${destination}` : destination);
   };
   return (
     <>
-      {begun === null ? null : (
-        <SearchDialog page={page} begun={begun} choose={choose} onClose={() => setBegun(null)} />
+      {initialText === null ? null : (
+        <SearchDialog page={page} initialText={initialText} onSelect={onSelect} onClose={() => setInitialText(null)} />
       )}
       {operation === null ? null : (
         <OperationDialog
           client={page.client}
           operation={operation}
           onClose={() => setOperation(null)}
-          done={() => undefined}
+          onDone={() => undefined}
         />
       )}
     </>
   );
 }
 
-/** Ctrl-K and ⌘K work while one types, too. Single keys do not, and can be switched off. */
+/** Ctrl-K and ⌘K also work while the user types. The "/" key does not, and can be disabled. */
 function isSearchKey({ key, ctrlKey, metaKey, altKey, target }: KeyboardEvent): boolean {
   if (altKey) return false;
   return ctrlKey || metaKey ? key === 'k' : key === '/' && areShortcutsOn() && !isTyping(target);
 }
 
 interface SearchDialogProps {
-  readonly page: Page;
-  /** The text that stands there at first. */
-  readonly begun: string;
-  readonly choose: (find: Find) => void;
+  readonly page: PageContext;
+  /** The initial search text. */
+  readonly initialText: string;
+  readonly onSelect: (result: SearchResult) => void;
   readonly onClose: () => void;
 }
 
-/** A combobox: the focus stays in the field, and the arrow keys choose among the results (ARIA Authoring Practices). */
-function SearchDialog({ page, begun, choose, onClose }: SearchDialogProps) {
-  const [typed, setTyped] = useState(begun);
+/** A combobox: the focus stays in the input, and the arrow keys move through the results (ARIA Authoring Practices). */
+function SearchDialog({ page, initialText, onSelect, onClose }: SearchDialogProps) {
+  const [typed, setTyped] = useState(initialText);
   const text = typed.trim();
-  const { finds: tasks, isCut, isBusy, problem } = useFinds(page, text);
-  const finds = [...tasks, ...entriesFor(text, useRole())];
+  const { results: tasks, isTruncated, isBusy, problem } = useSearchResults(page, text);
+  const results = [...tasks, ...searchPagesAndActions(text, useRole())];
   const [picked, pick] = useState<string | null>(null);
-  const [isEntered, setEntered] = useState(false);
+  const [isEnterPending, setEnterPending] = useState(false);
   const at = Math.max(
     0,
-    finds.findIndex(({ id }) => id === picked),
+    results.findIndex(({ id }) => id === picked),
   );
-  const current = finds[at];
+  const current = results[at];
   const list = useId();
   useEffect(() => {
     document.getElementById(`${list}-${at}`)?.scrollIntoView({ block: 'nearest' });
   }, [list, at]);
-  // Whoever presses Enter before the answers are there means the first of them, and not what stood there before.
+  // If the user presses Enter while the search is loading, the first new result is selected, not a stale one.
   useEffect(() => {
-    if (!isEntered || isBusy) return;
-    setEntered(false);
-    if (current !== undefined) choose(current);
-  }, [isEntered, isBusy]);
-  const press = (event: KeyboardEvent): void => {
+    if (!isEnterPending || isBusy) return;
+    setEnterPending(false);
+    if (current !== undefined) onSelect(current);
+  }, [isEnterPending, isBusy]);
+  const onKeyDown = (event: KeyboardEvent): void => {
     const step = event.key === 'ArrowDown' ? 1 : event.key === 'ArrowUp' ? -1 : 0;
-    if (step !== 0) pick(finds[(at + step + finds.length) % finds.length]?.id ?? null);
+    if (step !== 0) pick(results[(at + step + results.length) % results.length]?.id ?? null);
     else if (event.key !== 'Enter' || event.isComposing) return;
-    else if (picked !== null && current !== undefined) choose(current);
-    else setEntered(true);
+    else if (picked !== null && current !== undefined) onSelect(current);
+    else setEnterPending(true);
     event.preventDefault();
   };
   return (
@@ -106,8 +106,8 @@ function SearchDialog({ page, begun, choose, onClose }: SearchDialogProps) {
         role="combobox"
         aria-label="Name, key, URL, tag or id"
         aria-autocomplete="list"
-        aria-expanded={finds.length > 0}
-        aria-controls={finds.length > 0 ? list : undefined}
+        aria-expanded={results.length > 0}
+        aria-controls={results.length > 0 ? list : undefined}
         aria-activedescendant={current === undefined ? undefined : `${list}-${at}`}
         placeholder="Name, key, URL, tag or id"
         autocomplete="off"
@@ -116,30 +116,32 @@ function SearchDialog({ page, begun, choose, onClose }: SearchDialogProps) {
         onInput={(event) => {
           setTyped(event.currentTarget.value);
           pick(null);
-          setEntered(false);
+          setEnterPending(false);
         }}
-        onKeyDown={press}
+        onKeyDown={onKeyDown}
       />
-      {problem === null ? null : <ProblemNotice problem={problem} />}
-      {finds.length === 0 ? null : (
+      {problem === null ? null : <ProblemAlert problem={problem} />}
+      {results.length === 0 ? null : (
         <div id={list} class="finds" role="listbox" aria-label="Results">
-          {finds.map((find, place) => (
-            // The keys are pressed in the field.
+          {results.map((result, index) => (
+            // The input handles the keyboard events.
             // biome-ignore lint/a11y/useKeyWithClickEvents: see above
             // biome-ignore lint/a11y/useFocusableInteractive: the focus stays in the field
             <div
-              key={find.id}
-              id={`${list}-${place}`}
+              key={result.id}
+              id={`${list}-${index}`}
               class="find"
               role="option"
-              aria-selected={place === at}
-              onClick={() => choose(find)}
+              aria-selected={index === at}
+              onClick={() => onSelect(result)}
             >
               <span class="find-title">
-                <bdi class="strong">{legible(find.title)}</bdi>
-                <span class="small quiet">{find.kind}</span>
+                <bdi class="strong">{escapeBidiOverrides(result.title)}</bdi>
+                <span class="small quiet">{result.kind}</span>
               </span>
-              {find.detail === '' ? null : <span class="small quiet find-detail">{legible(find.detail)}</span>}
+              {result.detail === '' ? null : (
+                <span class="small quiet find-detail">{escapeBidiOverrides(result.detail)}</span>
+              )}
             </div>
           ))}
         </div>
@@ -147,10 +149,10 @@ function SearchDialog({ page, begun, choose, onClose }: SearchDialogProps) {
       <p class="small quiet" role="status">
         {isBusy
           ? 'Searching …'
-          : finds.length > 0
+          : results.length > 0
             ? text === ''
               ? ''
-              : `${counted(finds.length, 'result', 'results')}${isCut ? '. There are more: type more of the text.' : ''}`
+              : `${pluralize(results.length, 'result', 'results')}${isTruncated ? '. There are more: type more of the text.' : ''}`
             : problem === null
               ? 'No task has this text in its name, key or URL, or as its tag or id.'
               : ''}
@@ -159,30 +161,30 @@ function SearchDialog({ page, begun, choose, onClose }: SearchDialogProps) {
   );
 }
 
-interface Finds extends Found {
+interface SearchState extends SearchResults {
   readonly isBusy: boolean;
   readonly problem: Problem | null;
 }
 
-const NONE: Finds = { finds: [], isCut: false, isBusy: false, problem: null };
+const EMPTY_STATE: SearchState = { results: [], isTruncated: false, isBusy: false, problem: null };
 
-function useFinds({ client }: Page, text: string): Finds {
-  const [state, setState] = useState({ ...NONE, text: '' });
+function useSearchResults({ client }: PageContext, text: string): SearchState {
+  const [state, setState] = useState({ ...EMPTY_STATE, text: '' });
   useEffect(() => {
     if (text === '') {
-      setState({ ...NONE, text });
+      setState({ ...EMPTY_STATE, text });
       return;
     }
-    const leaving = new AbortController();
-    const { signal } = leaving;
+    const controller = new AbortController();
+    const { signal } = controller;
     const timer = setTimeout(async () => {
-      const found = (told: Found): void => setState({ ...told, text, isBusy: true, problem: null });
-      const problem = await lookFor({ client, text, signal, found });
+      const onResults = (partial: SearchResults): void => setState({ ...partial, text, isBusy: true, problem: null });
+      const problem = await searchTasksAndRuns({ client, text, signal, onResults });
       if (!signal.aborted) setState((before) => ({ ...before, text, isBusy: false, problem }));
-    }, TYPING_MS);
+    }, DEBOUNCE_MS);
     return () => {
       clearTimeout(timer);
-      leaving.abort();
+      controller.abort();
     };
   }, [client, text]);
   return { ...state, isBusy: state.isBusy || state.text !== text };

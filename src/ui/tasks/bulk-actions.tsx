@@ -1,70 +1,74 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
-import type { ListedTaskAnswer } from '../api/answers.ts';
-import type { Client } from '../api/client.ts';
+import type { TaskListItemResponse } from '../api/answers.ts';
+import type { ApiClient } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
 import { Button } from '../parts/button.tsx';
 import { Dialog } from '../parts/dialog.tsx';
-import { isolated, taskLabel } from '../parts/names.ts';
-import { ProblemNotice } from '../parts/notice.tsx';
+import { isolateBidi, taskLabel } from '../parts/names.ts';
+import { ProblemAlert } from '../parts/notice.tsx';
 import type { TaskListFilter } from '../route.ts';
-import { actOnMany, type BulkVerb, type Chosen, type Selection, tasksInWords } from './bulk.ts';
+import { type BulkAction, type BulkTarget, formatTaskCount, runBulkAction, type TaskSelection } from './bulk.ts';
 
-const VERBS: readonly (readonly [verb: BulkVerb, word: string])[] = [
+const VERBS: readonly (readonly [verb: BulkAction, word: string])[] = [
   ['pause', 'Pause'],
   ['resume', 'Resume'],
   ['run', 'Run now'],
   ['cancel', 'Cancel'],
 ];
 
-interface Asked {
-  readonly verb: BulkVerb;
-  readonly chosen: Chosen;
-  /** Such as "12 tasks". */
-  readonly many: string;
+interface BulkRequest {
+  readonly verb: BulkAction;
+  readonly chosen: BulkTarget;
+  /** The affected tasks, such as "12 tasks". */
+  readonly description: string;
 }
 
 interface BulkActions {
   readonly busy: boolean;
-  act(asked: Asked): void;
-  /** The result of the last action, or the question before it. */
-  readonly notices: ComponentChildren;
+  act(request: BulkRequest): void;
+  /** The result of the last action, or the confirmation dialog for the next one. */
+  readonly feedback: ComponentChildren;
 }
 
-/** Acts on tasks of the list. What cannot be undone, and what concerns tasks that are not shown, is asked first. */
-export function useBulkActions(client: Client, done: () => void): BulkActions {
-  const [said, setSaid] = useState('');
+/**
+ * Runs bulk actions on the task list. Asks for confirmation if an action cannot be undone or affects tasks that are not
+ * shown.
+ */
+export function useBulkActions(client: ApiClient, onDone: () => void): BulkActions {
+  const [statusText, setStatusText] = useState('');
   const [problem, setProblem] = useState<Problem | null>(null);
   const [busy, setBusy] = useState(false);
-  const [asking, setAsking] = useState<Asked | null>(null);
-  const carryOut = async ({ verb, chosen }: Asked): Promise<void> => {
-    setAsking(null);
+  const [pending, setPending] = useState<BulkRequest | null>(null);
+  const execute = async ({ verb, chosen }: BulkRequest): Promise<void> => {
+    setPending(null);
     setBusy(true);
-    setSaid('');
-    setProblem(await actOnMany(client, verb, chosen, setSaid));
+    setStatusText('');
+    setProblem(await runBulkAction(client, verb, chosen, setStatusText));
     setBusy(false);
-    done();
+    onDone();
   };
-  const title = asking === null ? '' : `${VERBS.find(([verb]) => verb === asking.verb)?.[1]} ${asking.many}`;
+  const title = pending === null ? '' : `${VERBS.find(([verb]) => verb === pending.verb)?.[1]} ${pending.description}`;
   return {
     busy,
-    act: (asked) => (asked.verb === 'cancel' || 'matching' in asked.chosen ? setAsking(asked) : void carryOut(asked)),
-    notices: (
+    act: (request) =>
+      request.verb === 'cancel' || 'matching' in request.chosen ? setPending(request) : void execute(request),
+    feedback: (
       <>
         <div class="small quiet said" role="status">
-          {/* While a leader is elected, the first answer takes a few seconds. */}
-          {busy && said === '' ? 'One moment …' : said}
+          {/* During a leader election, the first response takes a few seconds. */}
+          {busy && statusText === '' ? 'One moment …' : statusText}
         </div>
-        {problem === null ? null : <ProblemNotice problem={problem} onDismiss={() => setProblem(null)} />}
-        {asking === null ? null : (
-          <Dialog title={`${title}?`} onClose={() => setAsking(null)}>
+        {problem === null ? null : <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />}
+        {pending === null ? null : (
+          <Dialog title={`${title}?`} onClose={() => setPending(null)}>
             <p>
-              {asking.verb === 'cancel' ? 'No more callbacks are sent. This cannot be undone. ' : ''}
-              {'matching' in asking.chosen ? 'This also concerns tasks that this page does not show.' : ''}
+              {pending.verb === 'cancel' ? 'No more callbacks are sent. This cannot be undone. ' : ''}
+              {'matching' in pending.chosen ? 'This also concerns tasks that this page does not show.' : ''}
             </p>
             <div class="buttons">
-              <Button onClick={() => setAsking(null)}>Do nothing</Button>
-              <Button kind={asking.verb === 'cancel' ? 'danger' : 'main'} onClick={() => void carryOut(asking)}>
+              <Button onClick={() => setPending(null)}>Do nothing</Button>
+              <Button kind={pending.verb === 'cancel' ? 'danger' : 'main'} onClick={() => void execute(pending)}>
                 {title}
               </Button>
             </div>
@@ -77,33 +81,33 @@ export function useBulkActions(client: Client, done: () => void): BulkActions {
 
 interface SelectionBarProps {
   readonly bulk: BulkActions;
-  readonly selection: Selection;
+  readonly selection: TaskSelection;
   readonly filter: TaskListFilter;
   /** Whether there are more tasks than this page shows. */
   readonly hasMore: boolean;
 }
 
-/** The actions for the ticked tasks. */
+/** The toolbar with the actions for the selected tasks. */
 export function SelectionBar({ bulk, selection, filter, hasMore }: SelectionBarProps) {
   const { ids, isAll } = selection;
   if (ids.size === 0) return null;
   const chosen = isAll ? { matching: filter } : { ids: [...ids] };
-  const many = isAll ? 'all tasks that match' : tasksInWords(ids.size);
+  const description = isAll ? 'all tasks that match' : formatTaskCount(ids.size);
   return (
     <section class="selection-bar" aria-label="Selected tasks">
       <strong>{isAll ? 'All tasks that match' : `${ids.size} selected`}</strong>
       <div class="buttons">
-        {VERBS.map(([verb, word]) => (
+        {VERBS.map(([verb, label]) => (
           <Button
             key={verb}
             disabled={bulk.busy}
             {...(verb === 'cancel' ? { kind: 'danger' } : {})}
-            onClick={() => bulk.act({ verb, chosen, many })}
+            onClick={() => bulk.act({ verb, chosen, description })}
           >
-            {word}
+            {label}
           </Button>
         ))}
-        {hasMore && !isAll ? <Button onClick={selection.takeAll}>Select all that match</Button> : null}
+        {hasMore && !isAll ? <Button onClick={selection.selectAll}>Select all that match</Button> : null}
         <Button kind="plain" onClick={selection.clear}>
           Clear
         </Button>
@@ -113,13 +117,13 @@ export function SelectionBar({ bulk, selection, filter, hasMore }: SelectionBarP
 }
 
 interface RowMenuProps {
-  readonly task: ListedTaskAnswer;
-  readonly act: (verb: BulkVerb) => void;
+  readonly task: TaskListItemResponse;
+  readonly act: (verb: BulkAction) => void;
 }
 
-/** The actions for one task of the list. */
+/** The action menu of one row in the task list. */
 export const RowMenu = ({ task, act }: RowMenuProps) => (
-  <Menu label={`Actions: ${isolated(taskLabel(task))}`}>
+  <Menu label={`Actions: ${isolateBidi(taskLabel(task))}`}>
     {task.state === 'scheduled' || task.state === 'completed' ? (
       <Button kind="plain" onClick={() => act('run')}>
         {task.state === 'completed' ? 'Run again' : 'Run now'}
@@ -152,12 +156,12 @@ export const RowMenu = ({ task, act }: RowMenuProps) => (
 );
 
 interface MenuProps {
-  /** The name of the button for screen readers. */
+  /** The accessible name of the button. */
   readonly label: string;
   readonly children: ComponentChildren;
 }
 
-/** A button that opens a small list of actions. The browser closes it on Escape and on a click elsewhere. */
+/** A button that opens a popover menu. The browser closes it on Escape and on an outside click. */
 function Menu({ label, children }: MenuProps) {
   const id = useId();
   const button = useRef<HTMLButtonElement>(null);
@@ -168,13 +172,13 @@ function Menu({ label, children }: MenuProps) {
     current?.addEventListener('click', close);
     return () => current?.removeEventListener('click', close);
   }, []);
-  const place = (): void => {
+  const positionMenu = (): void => {
     const at = button.current?.getBoundingClientRect();
     const { current } = list;
     if (at === undefined || current === null) return;
-    // Above the button, if there is no room below it.
-    const isLow = at.bottom + current.offsetHeight > innerHeight;
-    current.style.top = `${isLow ? at.top - current.offsetHeight : at.bottom}px`;
+    // Opens above the button if there is no space below it.
+    const opensUpward = at.bottom + current.offsetHeight > innerHeight;
+    current.style.top = `${opensUpward ? at.top - current.offsetHeight : at.bottom}px`;
     current.style.left = `${Math.max(0, at.right - current.offsetWidth)}px`;
   };
   return (
@@ -182,7 +186,7 @@ function Menu({ label, children }: MenuProps) {
       <button ref={button} type="button" class="button button-plain menu-button" popovertarget={id} aria-label={label}>
         <span aria-hidden="true">⋯</span>
       </button>
-      <div ref={list} id={id} popover="auto" class="menu" onToggle={place}>
+      <div ref={list} id={id} popover="auto" class="menu" onToggle={positionMenu}>
         {children}
       </div>
     </>

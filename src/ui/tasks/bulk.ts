@@ -1,82 +1,88 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { PageAnswer } from '../api/answers.ts';
-import { ACTION_ITEMS, type Client, type Query, sendWithRetries, type Told } from '../api/client.ts';
+import type { PaginatedResponse } from '../api/answers.ts';
+import { type ApiClient, type ApiResult, BULK_BATCH_SIZE, type QueryParams, sendWithRetries } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
-import { counted } from '../parts/numbers.ts';
+import { pluralize } from '../parts/numbers.ts';
 import type { TaskListFilter } from '../route.ts';
 
-export type BulkVerb = 'pause' | 'resume' | 'run' | 'cancel';
+export type BulkAction = 'pause' | 'resume' | 'run' | 'cancel';
 
-/** The tasks of an action: some, or all that match the filter of the list. */
-export type Chosen = { readonly ids: readonly string[] } | { readonly matching: TaskListFilter };
+/** The tasks that a bulk action applies to: explicit IDs, or all tasks that match the list's filter. */
+export type BulkTarget = { readonly ids: readonly string[] } | { readonly matching: TaskListFilter };
 
-/** The most tasks that one request may name. */
+/** The maximum number of task IDs in one request. */
 const IDS_MAX = 1_000;
 
-interface BulkAnswer {
+interface BulkResponse {
   readonly matched: number;
   readonly done: number;
   readonly failed: readonly { readonly error: { readonly detail: string } }[];
   readonly next_cursor: string | null;
 }
 
-const DONE: Readonly<Record<BulkVerb, string>> = {
+const PAST_TENSE: Readonly<Record<BulkAction, string>> = {
   pause: 'paused',
   resume: 'resumed',
   run: 'started',
   cancel: 'cancelled',
 };
 
-export const tasksInWords = (count: number): string => counted(count, 'task', 'tasks');
+export const formatTaskCount = (count: number): string => pluralize(count, 'task', 'tasks');
 
-/** Asks until the node has come to the last task. `tell` is called with what has been done so far. */
-export async function actOnMany(
-  client: Client,
-  verb: BulkVerb,
-  chosen: Chosen,
-  tell: (words: string) => void,
+/** Applies a bulk action in batches until the node has reached the last task. Calls `onProgress` after each batch. */
+export async function runBulkAction(
+  client: ApiClient,
+  verb: BulkAction,
+  chosen: BulkTarget,
+  onProgress: (message: string) => void,
 ): Promise<Problem | null> {
   if ('matching' in chosen && chosen.matching.state === 'failing') {
-    const ids = await failingIds(client, chosen.matching);
+    const ids = await fetchFailingIds(client, chosen.matching);
     if (!ids.ok) return ids.problem;
-    return ids.value.length === 0 ? null : actOnMany(client, verb, { ids: ids.value }, tell);
+    return ids.value.length === 0 ? null : runBulkAction(client, verb, { ids: ids.value }, onProgress);
   }
   let cursor: string | null = null;
   let [done, failed] = [0, 0];
   do {
-    const body: string = JSON.stringify({ filter: filterOf(chosen), limit: ACTION_ITEMS, cursor });
+    const body: string = JSON.stringify({ filter: toBulkFilter(chosen), limit: BULK_BATCH_SIZE, cursor });
     const path = `v1/tasks/bulk/${verb}`;
-    // Sending `run` again could start runs twice. All other actions can be repeated safely.
-    const told =
+    // A retried `run` could start runs twice. All other actions are idempotent.
+    const result =
       verb === 'run'
-        ? await client.send<BulkAnswer>('POST', path, { body })
-        : await sendWithRetries<BulkAnswer>(client, path, body);
-    if (!told.ok) return told.problem;
-    done += told.value.done;
-    failed += told.value.failed.length;
-    cursor = told.value.next_cursor;
-    const notDone = failed === 0 ? '' : ` ${tasksInWords(failed)} could not be changed: please try again.`;
+        ? await client.send<BulkResponse>('POST', path, { body })
+        : await sendWithRetries<BulkResponse>(client, path, body);
+    if (!result.ok) return result.problem;
+    done += result.value.done;
+    failed += result.value.failed.length;
+    cursor = result.value.next_cursor;
+    const notDone = failed === 0 ? '' : ` ${formatTaskCount(failed)} could not be changed: please try again.`;
     const soFar = cursor === null ? '.' : ' so far. Keep this page open until it is done.';
-    tell(`${tasksInWords(done)} ${DONE[verb]}${soFar}${notDone}`);
+    onProgress(`${formatTaskCount(done)} ${PAST_TENSE[verb]}${soFar}${notDone}`);
   } while (cursor !== null);
   return null;
 }
 
-/** The node cannot act on a filter for failing tasks, because the action changes which tasks these are. */
-async function failingIds(client: Client, { name, tag }: TaskListFilter): Promise<Told<readonly string[]>> {
+/**
+ * Resolves the `failing` filter to task IDs. The bulk API does not accept that filter, because the action itself
+ * changes which tasks are failing.
+ */
+async function fetchFailingIds(
+  client: ApiClient,
+  { name, tag }: TaskListFilter,
+): Promise<ApiResult<readonly string[]>> {
   const ids: string[] = [];
   let cursor: string | null = null;
   do {
-    const query: Query = { failing: 'true', name, tag, limit: IDS_MAX, cursor };
-    const told = await client.get<PageAnswer<{ readonly id: string }>>('v1/tasks', query);
-    if (!told.ok) return told;
-    ids.push(...told.value.items.map(({ id }) => id));
-    cursor = told.value.next_cursor;
+    const query: QueryParams = { failing: 'true', name, tag, limit: IDS_MAX, cursor };
+    const result = await client.get<PaginatedResponse<{ readonly id: string }>>('v1/tasks', query);
+    if (!result.ok) return result;
+    ids.push(...result.value.items.map(({ id }) => id));
+    cursor = result.value.next_cursor;
   } while (cursor !== null && ids.length < IDS_MAX);
   return { ok: true, value: ids.slice(0, IDS_MAX) };
 }
 
-export function filterOf(chosen: Chosen): Readonly<Record<string, unknown>> {
+export function toBulkFilter(chosen: BulkTarget): Readonly<Record<string, unknown>> {
   if ('ids' in chosen) return { ids: chosen.ids };
   const { name, state, tag } = chosen.matching;
   const wanted = {
@@ -87,19 +93,19 @@ export function filterOf(chosen: Chosen): Readonly<Record<string, unknown>> {
   return Object.keys(wanted).length === 0 ? { all: true } : wanted;
 }
 
-/** The tasks that are ticked. With Shift, all between the last one and this one are. */
-export interface Selection {
+/** The selected tasks of the list. A shift-click selects the range from the previously clicked task. */
+export interface TaskSelection {
   readonly ids: ReadonlySet<string>;
-  /** All that match the filter, also those on other pages. */
+  /** Whether all tasks that match the filter are selected, including those on other pages. */
   readonly isAll: boolean;
   toggle(id: string, withShift: boolean): void;
   togglePage(): void;
-  takeAll(): void;
+  selectAll(): void;
   clear(): void;
 }
 
-/** `question` is the filter: another one begins with nothing ticked. */
-export function useSelection(shown: readonly string[], question: string): Selection {
+/** Manages the selection of the task list. The selection is cleared when `filterKey` changes. */
+export function useSelection(shown: readonly string[], filterKey: string): TaskSelection {
   const [ids, setIds] = useState<ReadonlySet<string>>(new Set());
   const [isAll, setAll] = useState(false);
   const [last, setLast] = useState<string | null>(null);
@@ -108,13 +114,13 @@ export function useSelection(shown: readonly string[], question: string): Select
     setAll(false);
     setLast(null);
   };
-  useEffect(clear, [question]);
+  useEffect(clear, [filterKey]);
   return {
     ids,
     isAll,
     toggle(id, withShift) {
       if (!shown.includes(id)) return;
-      setIds(toggled(ids, shown, id, withShift ? last : null));
+      setIds(toggleSelection(ids, shown, id, withShift ? last : null));
       setAll(false);
       setLast(id);
     },
@@ -122,12 +128,12 @@ export function useSelection(shown: readonly string[], question: string): Select
       setIds(shown.every((id) => ids.has(id)) ? new Set() : new Set(shown));
       setAll(false);
     },
-    takeAll: () => setAll(true),
+    selectAll: () => setAll(true),
     clear,
   };
 }
 
-export function toggled(
+export function toggleSelection(
   ids: ReadonlySet<string>,
   shown: readonly string[],
   id: string,

@@ -1,53 +1,53 @@
 import type { TaskForm } from './task-form.ts';
 
-/** What somebody has typed into the form of a task, and the task that it began with. */
-export interface Draft {
+/** The unsaved input of a task form, and the task values that the form started with. */
+export interface TaskDraft {
   readonly form: TaskForm;
   readonly before: TaskForm;
-  /** Null for a new task. */
+  /** The version of the task being edited, or null for a new task. */
   readonly version: number | null;
-  /** The request that was last sent, and its Idempotency-Key. The answer may have been lost. */
+  /** The last request sent and its Idempotency-Key, kept in case the response was lost. */
   readonly sent?: { readonly text: string; readonly key: string };
 }
 
-const DRAFTS_KEPT = 20;
-const drafts = new Map<string, Draft>();
+const DRAFTS_MAX = 20;
+const drafts = new Map<string, TaskDraft>();
 
-/** Drafts stay in the memory of the tab. `place` is the page of the form. */
-export const keptDraft = (place: string): Draft | undefined => drafts.get(place);
+/** Returns the draft of the form that `formKey` identifies. Drafts are kept only in the tab's memory. */
+export const loadDraft = (formKey: string): TaskDraft | undefined => drafts.get(formKey);
 
-export function keepDraft(place: string, draft: Draft | null): void {
-  drafts.delete(place);
-  if (draft !== null) drafts.set(place, draft);
+export function saveDraft(formKey: string, draft: TaskDraft | null): void {
+  drafts.delete(formKey);
+  if (draft !== null) drafts.set(formKey, draft);
   const [oldest] = drafts.keys();
-  if (drafts.size > DRAFTS_KEPT && oldest !== undefined) drafts.delete(oldest);
+  if (drafts.size > DRAFTS_MAX && oldest !== undefined) drafts.delete(oldest);
 }
 
-/** Another user may sign in. */
-export const forgetDrafts = (): void => drafts.clear();
+/** Discards all drafts, because another user may sign in. */
+export const clearDrafts = (): void => drafts.clear();
 
-/** A field that somebody else has changed to something else while this form was open. */
-export interface OtherChange {
+/** A field that another user changed to a different value while this form was open. */
+export interface ConcurrentChange {
   readonly field: keyof TaskForm;
   readonly was: string;
   readonly is: string;
-  /** What the form has instead. Null if this user had not changed the field. */
+  /** The value in this form, or null if this user has not changed the field. */
   readonly mine: string | null;
 }
 
 /**
- * Moves a draft on to the task as it is now. Fields that only somebody else has changed get the new text; the others
- * keep what was typed.
+ * Rebases a draft onto the current version of the task (a three-way merge). Fields that only another user changed get
+ * the new value; all other fields keep the typed value.
  */
-export function movedOn(
-  { form, before }: Draft,
+export function rebaseDraft(
+  { form, before }: TaskDraft,
   now: TaskForm,
   version: number,
-): { readonly draft: Draft; readonly changes: readonly OtherChange[] } {
+): { readonly draft: TaskDraft; readonly changes: readonly ConcurrentChange[] } {
   const fields = Object.keys(now) as (keyof TaskForm)[];
   const changes = fields
     .filter((field) => now[field] !== before[field] && now[field] !== form[field])
-    .map((field): OtherChange => {
+    .map((field): ConcurrentChange => {
       return { field, was: before[field], is: now[field], mine: form[field] === before[field] ? null : form[field] };
     });
   const merged = fields.map((field) => [field, form[field] === before[field] ? now[field] : form[field]] as const);

@@ -1,40 +1,53 @@
 import { useState } from 'preact/hooks';
-import type { AttemptAnswer, ExecutionAnswer, PageAnswer } from '../api/answers.ts';
-import { useAnswer } from '../api/use-answer.ts';
+import type { AttemptResponse, ExecutionResponse, PaginatedResponse } from '../api/answers.ts';
+import { useFetch } from '../api/use-answer.ts';
 import { useReloadOn } from '../live/live-events.ts';
-import type { Page } from '../page.ts';
+import type { PageContext } from '../page.ts';
 import { Badge, StateBadge } from '../parts/badge.tsx';
 import { Button } from '../parts/button.tsx';
-import { AnswerText } from '../parts/copy-button.tsx';
-import { Instant } from '../parts/instant.tsx';
-import { ProblemNotice } from '../parts/notice.tsx';
-import { milliseconds } from '../parts/numbers.ts';
+import { ResponseExcerpt } from '../parts/copy-button.tsx';
+import { Timestamp } from '../parts/instant.tsx';
+import { ProblemAlert } from '../parts/notice.tsx';
+import { formatMilliseconds } from '../parts/numbers.ts';
 import { EmptyState, SkeletonLines } from '../parts/placeholders.tsx';
-import { labelledInstant } from '../parts/relative-time.ts';
+import { formatDateTimeWithZone } from '../parts/relative-time.ts';
 import { Plot } from '../plots/plot.tsx';
-import { runAddress } from '../route.ts';
-import { sentWords, TOLD_FROM_MS } from './run-delays.ts';
-import { attemptWords, excerptTitle, lateByMs, nextAttemptWords, printMs, remedyOf, tookMs } from './run-words.ts';
+import { runUrl } from '../route.ts';
+import { describeSendTime, NOTABLE_DELAY_MS } from './run-delays.ts';
+import {
+  attemptDurationMs,
+  describeAttempt,
+  excerptTitle,
+  formatElapsed,
+  nextAttemptFormatter,
+  remedyOf,
+  startDelayMs,
+} from './run-words.ts';
 
-const PAGE_ITEMS = 20;
-/** Where the rest of the page stands below the runs. */
-const PAGE_ITEMS_NARROW = 5;
-const firstItems = (): number => (matchMedia('(max-width: 60rem)').matches ? PAGE_ITEMS_NARROW : PAGE_ITEMS);
-/** The most executions in one answer. Older ones are only available through the API. */
+const PAGE_SIZE = 20;
+/** The page size on narrow screens, where the rest of the page is below the run list. */
+const NARROW_PAGE_SIZE = 5;
+const initialPageSize = (): number => (matchMedia('(max-width: 60rem)').matches ? NARROW_PAGE_SIZE : PAGE_SIZE);
+/** The API's maximum page size. Older executions are available only through the API. */
 const ITEMS_MAX = 100;
 
-interface ExecutionsProps {
-  readonly page: Page;
+interface RunListProps {
+  readonly page: PageContext;
   readonly taskId: string;
   readonly isPaused: boolean;
-  readonly everyMs: number;
+  readonly intervalMs: number;
 }
 
-/** The callbacks of a task and their results, newest first. */
-export function Executions({ page, taskId, isPaused, everyMs }: ExecutionsProps) {
-  const [limit, setLimit] = useState(firstItems);
+/** Lists the runs of a task with their results, newest first. */
+export function RunList({ page, taskId, isPaused, intervalMs }: RunListProps) {
+  const [limit, setLimit] = useState(initialPageSize);
   const path = `v1/tasks/${taskId}/executions`;
-  const { value, problem, reload } = useAnswer<PageAnswer<ExecutionAnswer>>(page.client, path, { limit }, everyMs);
+  const { value, problem, reload } = useFetch<PaginatedResponse<ExecutionResponse>>(
+    page.client,
+    path,
+    { limit },
+    intervalMs,
+  );
   useReloadOn(page.events, (event) => event.task_id === taskId, reload);
   const more = value !== null && value.next_cursor !== null && limit < ITEMS_MAX;
   return (
@@ -42,8 +55,8 @@ export function Executions({ page, taskId, isPaused, everyMs }: ExecutionsProps)
       <div class="card-head">
         <h2 id="executions">Runs</h2>
       </div>
-      {/* The page itself already says if the node does not answer. */}
-      {problem === null || problem.kind === 'unreachable' ? null : <ProblemNotice problem={problem} />}
+      {/* The page already shows an alert if the node is unreachable. */}
+      {problem === null || problem.kind === 'unreachable' ? null : <ProblemAlert problem={problem} />}
       {value === null ? (
         problem === null ? (
           <SkeletonLines lines={6} />
@@ -61,7 +74,7 @@ export function Executions({ page, taskId, isPaused, everyMs }: ExecutionsProps)
       )}
       {more ? (
         <div class="card-foot">
-          <Button onClick={() => setLimit(Math.min(limit + 2 * PAGE_ITEMS, ITEMS_MAX))}>Show older ones</Button>
+          <Button onClick={() => setLimit(Math.min(limit + 2 * PAGE_SIZE, ITEMS_MAX))}>Show older ones</Button>
         </div>
       ) : null}
     </section>
@@ -69,79 +82,79 @@ export function Executions({ page, taskId, isPaused, everyMs }: ExecutionsProps)
 }
 
 interface ExecutionProps {
-  readonly execution: ExecutionAnswer;
+  readonly execution: ExecutionResponse;
   readonly isNewest: boolean;
   readonly isPaused: boolean;
 }
 
 function Execution({ execution, isNewest, isPaused }: ExecutionProps) {
   const { task_id, state, run, scheduled_at, trigger, attempts } = execution;
-  // A run for a time in the past is not late.
-  const lateMs = trigger === 'backfill' ? null : lateByMs(scheduled_at, attempts);
+  // A backfill run is scheduled in the past, so it never counts as late.
+  const lateMs = trigger === 'backfill' ? null : startDelayMs(scheduled_at, attempts);
   return (
     <li class={`execution execution-${state}`}>
       <div class="execution-head">
         <StateBadge state={state} attempts={attempts.length} />
-        <a class="strong number" href={runAddress(task_id, run)}>
+        <a class="strong number" href={runUrl(task_id, run)}>
           Run {run}
         </a>
-        <Instant at={scheduled_at} full />
-        <Trigger execution={execution} />
-        {lateMs === null || lateMs < TOLD_FROM_MS ? null : (
-          <span class="quiet small number">delayed by {printMs(lateMs)}</span>
+        <Timestamp at={scheduled_at} full />
+        <TriggerBadges execution={execution} />
+        {lateMs === null || lateMs < NOTABLE_DELAY_MS ? null : (
+          <span class="quiet small number">delayed by {formatElapsed(lateMs)}</span>
         )}
       </div>
-      <Attempts attempts={attempts} showsReason={isNewest && state !== 'succeeded'} />
-      <WhatFollows execution={execution} isPaused={isPaused} />
+      <AttemptList attempts={attempts} showsReason={isNewest && state !== 'succeeded'} />
+      <NextAttempt execution={execution} isPaused={isPaused} />
     </li>
   );
 }
 
-/** When a run is tried again. */
-export function WhatFollows({ execution, isPaused }: Omit<ExecutionProps, 'isNewest'>) {
+/** Shows when a run will be retried. */
+export function NextAttempt({ execution, isPaused }: Omit<ExecutionProps, 'isNewest'>) {
   const { state, attempts, next_attempt_at, deadline_at } = execution;
   const last = attempts.at(-1);
   return (
     <>
       {next_attempt_at === null || state !== 'waiting' || isPaused || last === undefined ? null : (
         <p class="small quiet">
-          Next attempt <Instant at={next_attempt_at} words={nextAttemptWords(last)} />
+          Next attempt <Timestamp at={next_attempt_at} format={nextAttemptFormatter(last)} />
         </p>
       )}
       {deadline_at == null ? null : (
         <p class="small quiet">
-          Tried again if the target does not report: <Instant at={deadline_at} />
+          Tried again if the target does not report: <Timestamp at={deadline_at} />
         </p>
       )}
     </>
   );
 }
 
-/** What started a run, if that was not the schedule, and whether it started late. */
-export const Trigger = ({ execution: { trigger, late } }: { readonly execution: ExecutionAnswer }) => (
+/** Shows badges for a manual or backfill run, and for a run that started late. */
+export const TriggerBadges = ({ execution: { trigger, late } }: { readonly execution: ExecutionResponse }) => (
   <>
     {trigger === 'schedule' ? null : <Badge tone="idle">{trigger === 'manual' ? 'by hand' : 'backfill'}</Badge>}
     {late ? <Badge tone="warn">late</Badge> : null}
   </>
 );
 
-interface AttemptsProps {
-  readonly attempts: readonly AttemptAnswer[];
-  /** Whether the newest answer is open. */
+interface AttemptListProps {
+  readonly attempts: readonly AttemptResponse[];
+  /** Whether the response of the latest attempt is expanded. */
   readonly showsReason: boolean;
-  /** Whether all answers are open, with their times. */
-  readonly isWhole?: boolean;
+  /** Whether all responses are expanded and shown with their send times. */
+  readonly isExpanded?: boolean;
 }
 
-export function Attempts({ attempts, showsReason, isWhole = false }: AttemptsProps) {
+export function AttemptList({ attempts, showsReason, isExpanded = false }: AttemptListProps) {
   return (
     <ol class="attempts">
       {attempts.map((attempt, at) => (
         <Attempt
           key={attempt.number}
           attempt={attempt}
-          isOpen={isWhole || (showsReason && attempt === attempts.at(-1))}
-          times={isWhole ? sentWords(attempt, attempts[at - 1]) : null}
+          isOpen={isExpanded || (showsReason && attempt === attempts.at(-1))}
+          times={isExpanded ? describeSendTime(attempt, attempts[at - 1]) : null}
         />
       ))}
     </ol>
@@ -149,23 +162,23 @@ export function Attempts({ attempts, showsReason, isWhole = false }: AttemptsPro
 }
 
 interface AttemptProps {
-  readonly attempt: AttemptAnswer;
+  readonly attempt: AttemptResponse;
   readonly isOpen: boolean;
   readonly times: string | null;
 }
 
 function Attempt({ attempt, isOpen, times }: AttemptProps) {
-  const took = tookMs(attempt);
+  const took = attemptDurationMs(attempt);
   const remedy = remedyOf(attempt);
   return (
     <li class="attempt">
       <span class={`attempt-mark attempt-${attempt.result}`} aria-hidden="true" />
       <div>
-        <span class="number">Attempt {attempt.number}</span> {attemptWords(attempt)}
+        <span class="number">Attempt {attempt.number}</span> {describeAttempt(attempt)}
         <span class="quiet small">
           {' '}
           · from {attempt.node_id}
-          {took === null ? '' : ` · took ${printMs(took)}`}
+          {took === null ? '' : ` · took ${formatElapsed(took)}`}
           {times === null ? '' : ` · ${times}`}
         </span>
         {remedy === null ? null : (
@@ -173,12 +186,12 @@ function Attempt({ attempt, isOpen, times }: AttemptProps) {
             {remedy} <a href="#/failed">Failures</a>.
           </p>
         )}
-        {/* The last progress of a job that has succeeded would look unfinished. */}
+        {/* Hides the last progress report of a successful job, which would make the job look unfinished. */}
         {attempt.report == null || attempt.result === 'succeeded' ? null : <Report report={attempt.report} />}
         {attempt.excerpt === null || attempt.excerpt === '' ? null : (
           <details class="excerpt" open={isOpen}>
             <summary class="small">{excerptTitle(attempt)}</summary>
-            <AnswerText text={attempt.excerpt} />
+            <ResponseExcerpt text={attempt.excerpt} />
           </details>
         )}
       </div>
@@ -187,7 +200,7 @@ function Attempt({ attempt, isOpen, times }: AttemptProps) {
 }
 
 /** The progress that the target has reported, with its message. */
-function Report({ report }: { readonly report: NonNullable<AttemptAnswer['report']> }) {
+function Report({ report }: { readonly report: NonNullable<AttemptResponse['report']> }) {
   const { at, progress, message } = report;
   return (
     <p class="small">
@@ -199,30 +212,35 @@ function Report({ report }: { readonly report: NonNullable<AttemptAnswer['report
       {message === null ? null : <bdi>{message}</bdi>}
       <span class="quiet">
         {' '}
-        · reported <Instant at={at} />
+        · reported <Timestamp at={at} />
       </span>
     </p>
   );
 }
 
 const CHART_RUNS = 50;
-/** Fewer runs are told by their list. */
+/** With fewer runs, the list is enough and no chart is shown. */
 const CHART_RUNS_MIN = 5;
-const CHART_REFRESHED_EVERY_MS = 30_000;
-const CHART_AT_MOST_EVERY_MS = 5_000;
+const CHART_REFRESH_INTERVAL_MS = 30_000;
+const CHART_RELOAD_THROTTLE_MS = 5_000;
 
-/** The duration of the last attempt of each run. Failed runs are marked. */
-export function RunChart({ page, taskId }: { readonly page: Page; readonly taskId: string }) {
+/** Charts the duration of each run's last attempt, highlighting failed runs. */
+export function RunChart({ page, taskId }: { readonly page: PageContext; readonly taskId: string }) {
   const path = `v1/tasks/${taskId}/executions`;
   const query = { limit: CHART_RUNS };
-  const { value, reload } = useAnswer<PageAnswer<ExecutionAnswer>>(page.client, path, query, CHART_REFRESHED_EVERY_MS);
-  useReloadOn(page.events, (event) => event.task_id === taskId, reload, CHART_AT_MOST_EVERY_MS);
+  const { value, reload } = useFetch<PaginatedResponse<ExecutionResponse>>(
+    page.client,
+    path,
+    query,
+    CHART_REFRESH_INTERVAL_MS,
+  );
+  useReloadOn(page.events, (event) => event.task_id === taskId, reload, CHART_RELOAD_THROTTLE_MS);
   const runs = value?.items.filter(({ ended_at }) => ended_at !== null).toReversed() ?? [];
   if (runs.length < CHART_RUNS_MIN) return null;
-  const took = (isGood: boolean) =>
+  const took = (hasSucceeded: boolean) =>
     runs.map(({ state, attempts }) => {
       const last = attempts.at(-1);
-      return (state === 'succeeded') === isGood && last !== undefined ? tookMs(last) : null;
+      return (state === 'succeeded') === hasSucceeded && last !== undefined ? attemptDurationMs(last) : null;
     });
   const failed = runs.filter(({ state }) => state !== 'succeeded').length;
   return (
@@ -235,12 +253,12 @@ export function RunChart({ page, taskId }: { readonly page: Page; readonly taskI
         { name: 'succeeded, time of the answer', tone: 'good', values: took(true) },
         { name: 'failed', tone: 'bad', values: took(false) },
       ]}
-      times={runs.map(({ run, scheduled_at }) => `Run ${run}, ${labelledInstant(Date.parse(scheduled_at))}`)}
+      times={runs.map(({ run, scheduled_at }) => `Run ${run}, ${formatDateTimeWithZone(Date.parse(scheduled_at))}`)}
       marks={[runs[0], runs[Math.floor(runs.length / 2)], runs.at(-1)].map((one) => `run ${one?.run ?? ''}`)}
-      format={milliseconds}
+      format={formatMilliseconds}
       onPick={(at) => {
         const picked = runs[at];
-        if (picked !== undefined) location.hash = runAddress(taskId, picked.run);
+        if (picked !== undefined) location.hash = runUrl(taskId, picked.run);
       }}
     />
   );

@@ -1,40 +1,41 @@
 import { matchesTagFilter } from '../../tasks/notice.ts';
 import type { LiveEvent } from '../live/live-events.ts';
-import { listAddress, type TaskListFilter } from '../route.ts';
+import { type TaskListFilter, taskListUrl } from '../route.ts';
 
-/** A filter of the list of tasks that the user has saved. */
-export interface View {
+/** A task list filter that the user has saved. */
+export interface SavedView {
   readonly name: string;
   readonly address: string;
 }
 
-export const VIEWS_MAX = 12;
+export const SAVED_VIEWS_MAX = 12;
 
-/** Whatever else stands there was not written by this page. */
-export function readViews(text: string | null): readonly View[] {
-  const found: unknown = text === null ? [] : JSON.parse(text);
-  if (!Array.isArray(found)) return [];
-  return found
+/** Parses the saved views from browser storage, ignoring items that this page did not write. */
+export function parseSavedViews(text: string | null): readonly SavedView[] {
+  const parsed: unknown = text === null ? [] : JSON.parse(text);
+  if (!Array.isArray(parsed)) return [];
+  return parsed
     .filter(({ name, address }) => typeof name === 'string' && typeof address === 'string')
-    .filter(({ address }: View) => address.startsWith('#/tasks'))
-    .slice(0, VIEWS_MAX)
-    .map(({ name, address }: View) => ({ name, address }));
+    .filter(({ address }: SavedView) => address.startsWith('#/tasks'))
+    .slice(0, SAVED_VIEWS_MAX)
+    .map(({ name, address }: SavedView) => ({ name, address }));
 }
 
-/** It is named after what it looks for. */
-export function withView(views: readonly View[], filter: TaskListFilter): readonly View[] {
+/** Appends a saved view whose name is derived from its filter. */
+export function addSavedView(views: readonly SavedView[], filter: TaskListFilter): readonly SavedView[] {
   const { name, state, tag, order } = filter;
   const parts = [name === '' ? '' : `“${name}”`, tag, state, order === 'next' ? 'by next run' : ''];
-  return [...views, { name: parts.filter((part) => part !== '').join(', '), address: listAddress(filter) }];
+  return [...views, { name: parts.filter((part) => part !== '').join(', '), address: taskListUrl(filter) }];
 }
 
 /**
- * Whether a new task matches this filter. It is decided here, because the node would have to search all names, which is
+ * Whether a newly created task matches the filter. The check runs in the browser, because a name search on the node is
  * expensive.
  */
 export function matchesNewTask({ name, state, tag }: TaskListFilter, event: LiveEvent): boolean {
   if (event.kind !== 'TaskCreated' || (state !== '' && state !== 'scheduled')) return false;
-  const { name: given, tags } = event;
-  if (name !== '' && !(typeof given === 'string' && given.toLowerCase().includes(name.toLowerCase()))) return false;
+  const { name: taskName, tags } = event;
+  if (name !== '' && !(typeof taskName === 'string' && taskName.toLowerCase().includes(name.toLowerCase())))
+    return false;
   return tag === '' || (Array.isArray(tags) && matchesTagFilter(tag, tags));
 }

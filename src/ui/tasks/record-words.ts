@@ -1,8 +1,8 @@
-import type { MissedAnswer, RecordAnswer } from '../api/answers.ts';
-import { durationInWords, exactInstant, labelledInstant } from '../parts/relative-time.ts';
+import type { HistoryRecordResponse, MissedRunsResponse } from '../api/answers.ts';
+import { formatDateTime, formatDateTimeWithZone, formatDuration } from '../parts/relative-time.ts';
 
-/** The history of a task in words. */
-const WORDS: Readonly<Record<string, string>> = {
+/** The label of each record type in a task's history. */
+const RECORD_LABELS: Readonly<Record<string, string>> = {
   TaskCreated: 'Created',
   TaskUpdated: 'Changed',
   TaskPaused: 'Paused',
@@ -15,21 +15,21 @@ const WORDS: Readonly<Record<string, string>> = {
 
 const SKIPPED = 'DueTimesSkipped';
 
-export function wordsOf(record: RecordAnswer): string {
+export function describeHistoryRecord(record: HistoryRecordResponse): string {
   const { type, changed = [] } = record;
   const before: Readonly<Record<string, string | undefined>> = record.before ?? {};
-  const inWords = (field: string): string =>
+  const describeField = (field: string): string =>
     `${field.replaceAll('_', ' ')}${before[field] === undefined ? '' : ` (was ${before[field]})`}`;
-  if (changed.length > 0) return `Changed: ${changed.map(inWords).join(', ')}`;
-  if (type !== SKIPPED) return WORDS[type] ?? type;
-  if (isMissed(record) || record.reason !== undefined) return `Left out: ${whyLeftOut(record.reason)}`;
+  if (changed.length > 0) return `Changed: ${changed.map(describeField).join(', ')}`;
+  if (type !== SKIPPED) return RECORD_LABELS[type] ?? type;
+  if (isMissed(record) || record.reason !== undefined) return `Left out: ${describeSkipReason(record.reason)}`;
   return 'Skipped by hand';
 }
 
-/** A run that a person skipped was not missed. */
-export const isMissed = ({ type, by }: RecordAnswer): boolean => type === SKIPPED && by === 'schedule';
+/** Whether a history record describes missed due times. A manual skip does not count as missed. */
+export const isMissed = ({ type, by }: HistoryRecordResponse): boolean => type === SKIPPED && by === 'schedule';
 
-const WHY_LEFT_OUT: Readonly<Record<string, string>> = {
+const SKIP_REASON_LABELS: Readonly<Record<string, string>> = {
   no_sender: 'no node could send it',
   overlap: 'the run before was still going',
   no_room: 'its target or limit had no room',
@@ -39,17 +39,20 @@ const WHY_LEFT_OUT: Readonly<Record<string, string>> = {
   calendar_changed: 'a calendar was changed',
 };
 
-/** Older versions did not record it. */
-const whyLeftOut = (reason = ''): string => WHY_LEFT_OUT[reason] ?? 'the reason was not recorded';
+/** Older versions did not record a reason. */
+const describeSkipReason = (reason = ''): string => SKIP_REASON_LABELS[reason] ?? 'the reason was not recorded';
 
-/** Describes which due times were skipped, and why. Their number is not stored. */
-export const missedWords = ({ from, through, reason }: Omit<MissedAnswer, 'task' | 'at'>): string =>
-  `${spanInWords(Date.parse(from), Date.parse(through))}: ${whyLeftOut(reason)}`;
+/** Describes which due times were skipped, and why. The number of skipped due times is not stored. */
+export const describeMissedRuns = ({ from, through, reason }: Omit<MissedRunsResponse, 'task' | 'at'>): string =>
+  `${formatDueTimeRange(Date.parse(from), Date.parse(through))}: ${describeSkipReason(reason)}`;
 
-/** The end need not be a due time, and the next one may follow a millisecond later. */
-export function spanInWords(fromMs: number, throughMs: number): string {
-  if (throughMs - fromMs < SECOND_MS) return labelledInstant(fromMs);
+/**
+ * Formats a range of skipped due times. The end is shown as an exclusive bound, because it need not be a due time and
+ * the next due time may follow a millisecond later.
+ */
+export function formatDueTimeRange(fromMs: number, throughMs: number): string {
+  if (throughMs - fromMs < SECOND_MS) return formatDateTimeWithZone(fromMs);
   const endMs = Math.ceil((throughMs + 1) / SECOND_MS) * SECOND_MS;
-  return `${exactInstant(fromMs)} and all due times before ${labelledInstant(endMs)}, ${durationInWords(endMs - fromMs)} later`;
+  return `${formatDateTime(fromMs)} and all due times before ${formatDateTimeWithZone(endMs)}, ${formatDuration(endMs - fromMs)} later`;
 }
 const SECOND_MS = 1_000;

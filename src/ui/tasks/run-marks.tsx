@@ -1,10 +1,10 @@
-import type { RecentRunAnswer } from '../api/answers.ts';
+import type { RecentRunResponse } from '../api/answers.ts';
 import { useNow } from '../parts/instant.tsx';
-import { labelledInstant, relativeTime } from '../parts/relative-time.ts';
-import { type HeldUp, runInWords, stateWord } from './run-words.ts';
+import { formatDateTimeWithZone, formatRelativeTime } from '../parts/relative-time.ts';
+import { describeLatestRun, formatRunState, type RunBlockers } from './run-words.ts';
 
-/** A mark for each of the newest runs, the last one on the right. The shape also tells a failure, not only its colour. */
-export function RunMarks({ runs }: { readonly runs: readonly RecentRunAnswer[] }) {
+/** Shows one mark per recent run, with the latest on the right. A failure differs in shape as well as in colour. */
+export function RunMarks({ runs }: { readonly runs: readonly RecentRunResponse[] }) {
   if (runs.length === 0) return null;
   const failed = runs.filter(({ state }) => state === 'failed' || state === 'unknown').length;
   return (
@@ -13,15 +13,15 @@ export function RunMarks({ runs }: { readonly runs: readonly RecentRunAnswer[] }
         <span
           key={run.run}
           class={`run-mark run-${run.state}`}
-          title={`Run ${run.run}, ${labelledInstant(Date.parse(run.scheduled_at))}: ${stateWord(run)}`}
+          title={`Run ${run.run}, ${formatDateTimeWithZone(Date.parse(run.scheduled_at))}: ${formatRunState(run)}`}
         />
       ))}
     </span>
   );
 }
 
-/** Such as "failed 3 min ago: 500". */
-export function NewestRun({ runs, ...held }: HeldUp & { readonly runs: readonly RecentRunAnswer[] }) {
+/** Summarizes a task's latest run, such as "failed 3 min ago: 500". */
+export function NewestRun({ runs, ...blockers }: RunBlockers & { readonly runs: readonly RecentRunResponse[] }) {
   const nowMs = useNow();
   const [newest] = runs;
   if (newest === undefined) return <span class="quiet">no runs yet</span>;
@@ -29,13 +29,13 @@ export function NewestRun({ runs, ...held }: HeldUp & { readonly runs: readonly 
   return (
     <time
       dateTime={newest.ended_at ?? newest.scheduled_at}
-      title={labelledInstant(atMs)}
+      title={formatDateTimeWithZone(atMs)}
       class={isBad(newest) ? 'run-words run-words-bad' : 'run-words'}
     >
-      {runInWords(newest, relativeTime(atMs, nowMs), held)}
+      {describeLatestRun(newest, formatRelativeTime(atMs, nowMs), blockers)}
     </time>
   );
 }
 
-const isBad = ({ state, status, error }: RecentRunAnswer): boolean =>
+const isBad = ({ state, status, error }: RecentRunResponse): boolean =>
   state === 'failed' || state === 'unknown' || (state === 'waiting' && (status !== null || error !== null));

@@ -1,54 +1,60 @@
 import { useState } from 'preact/hooks';
-import { type ExecutionAnswer, type ReadRun, readRun, type TaskAnswer } from '../api/answers.ts';
-import type { Client } from '../api/client.ts';
-import { indented } from '../api/json-text.ts';
+import { type ExecutionResponse, parseRunResponse, type RunWithBody, type TaskResponse } from '../api/answers.ts';
+import type { ApiClient } from '../api/client.ts';
+import { prettyPrintJson } from '../api/json-text.ts';
 import type { Problem } from '../api/problem.ts';
-import { useAnswer } from '../api/use-answer.ts';
-import { awayTargetOf, TargetAway, useAwayTargets } from '../cluster/away-targets.tsx';
-import { SchedulingPaused, useSchedulingPaused } from '../cluster/scheduling-paused.tsx';
+import { useFetch } from '../api/use-answer.ts';
+import { findDownTarget, TargetDownAlert, useDownTargets } from '../cluster/away-targets.tsx';
+import { SchedulingPausedAlert, useSchedulingPaused } from '../cluster/scheduling-paused.tsx';
 import { LiveBadge } from '../live/live-badge.tsx';
 import { useReloadOn } from '../live/live-events.ts';
-import type { Page } from '../page.ts';
+import type { PageContext } from '../page.ts';
 import { StateBadge } from '../parts/badge.tsx';
 import { Button } from '../parts/button.tsx';
 import { CopyButton } from '../parts/copy-button.tsx';
-import { isolated, legible, taskLabel } from '../parts/names.ts';
-import { ProblemNotice } from '../parts/notice.tsx';
+import { escapeBidiOverrides, isolateBidi, taskLabel } from '../parts/names.ts';
+import { ProblemAlert } from '../parts/notice.tsx';
 import { useHasRole } from '../parts/permission.tsx';
 import { LoadingPage } from '../parts/placeholders.tsx';
 import { useTitle } from '../parts/title.ts';
-import { runAddress } from '../route.ts';
-import { Attempts, Trigger, WhatFollows } from './executions.tsx';
-import { startWords, TOLD_FROM_MS } from './run-delays.ts';
-import { lateByMs } from './run-words.ts';
+import { runUrl } from '../route.ts';
+import { AttemptList, NextAttempt, TriggerBadges } from './executions.tsx';
+import { describeRunStart, NOTABLE_DELAY_MS } from './run-delays.ts';
+import { startDelayMs } from './run-words.ts';
 
-/** A regular refresh in addition to the live events, because their connection may break. */
-const ASKED_ANYWAY_EVERY_MS = 15_000;
+/** The run is also polled, because the live event stream may disconnect. */
+const FALLBACK_POLL_INTERVAL_MS = 15_000;
 
 interface RunPageProps {
-  readonly page: Page;
+  readonly page: PageContext;
   readonly taskId: string;
   readonly run: number;
 }
 
-/** One run, to send to a colleague: what was sent, what came back, and what held it up. */
+/** The shareable page of one run: the request, the responses, and the reasons for any delay. */
 export function RunPage({ page, taskId, run }: RunPageProps) {
   const { client, events } = page;
   const path = `v1/tasks/${taskId}`;
-  const task = useAnswer<TaskAnswer>(client, path, {}, ASKED_ANYWAY_EVERY_MS);
-  const ran = useAnswer<ReadRun>(client, `${path}/executions/${run}`, {}, ASKED_ANYWAY_EVERY_MS, readRun);
+  const task = useFetch<TaskResponse>(client, path, {}, FALLBACK_POLL_INTERVAL_MS);
+  const fetchedRun = useFetch<RunWithBody>(
+    client,
+    `${path}/executions/${run}`,
+    {},
+    FALLBACK_POLL_INTERVAL_MS,
+    parseRunResponse,
+  );
   const reload = (): void => {
     task.reload();
-    ran.reload();
+    fetchedRun.reload();
   };
   useReloadOn(events, (event) => event.task_id === taskId, reload);
-  const held = useSchedulingPaused(page);
-  const known = useAwayTargets(page);
-  const earlier = useEarlier(client, task.value, ran.value);
+  const isSchedulingPaused = useSchedulingPaused(page);
+  const downTargets = useDownTargets(page);
+  const earlier = usePreviousRun(client, task.value, fetchedRun.value);
   const name = task.value === null ? `task ${taskId}` : taskLabel(task.value);
-  useTitle(`Run ${run} of ${isolated(name)}`);
-  const problem = ran.problem ?? task.problem;
-  if (ran.value === null) {
+  useTitle(`Run ${run} of ${isolateBidi(name)}`);
+  const problem = fetchedRun.problem ?? task.problem;
+  if (fetchedRun.value === null) {
     if (problem === null) return <LoadingPage title={`Run ${run}`} />;
     return problem.code === 'execution_not_found' ? (
       <>
@@ -59,14 +65,14 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
         </p>
       </>
     ) : (
-      <ProblemNotice problem={problem} />
+      <ProblemAlert problem={problem} />
     );
   }
-  const execution = ran.value;
+  const execution = fetchedRun.value;
   const { state, attempts } = execution;
   const isOpen = execution.ended_at === null;
   const isPaused = task.value?.state === 'paused';
-  const away = isOpen && task.value !== null ? awayTargetOf(task.value, known) : undefined;
+  const downTarget = isOpen && task.value !== null ? findDownTarget(task.value, downTargets) : undefined;
   return (
     <>
       <div class="title-row">
@@ -74,56 +80,63 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
           <h1>
             Run {run} of{' '}
             <a href={`#/tasks/${taskId}`}>
-              <bdi>{legible(name)}</bdi>
+              <bdi>{escapeBidiOverrides(name)}</bdi>
             </a>
           </h1>
           <StateBadge state={state} attempts={attempts.length} />
-          <Trigger execution={execution} />
+          <TriggerBadges execution={execution} />
           <LiveBadge events={events} />
         </div>
-        <RunActions client={client} execution={execution} done={reload} />
+        <RunActions client={client} execution={execution} onDone={reload} />
       </div>
-      {problem === null ? null : <ProblemNotice problem={problem} />}
-      {isOpen && held ? <SchedulingPaused /> : null}
-      {away === undefined ? null : <TargetAway page={page} target={away} done={known.reload} />}
+      {problem === null ? null : <ProblemAlert problem={problem} />}
+      {isOpen && isSchedulingPaused ? <SchedulingPausedAlert /> : null}
+      {downTarget === undefined ? null : (
+        <TargetDownAlert page={page} target={downTarget} onDone={downTargets.reload} />
+      )}
       <div class="task-columns">
         <section class="card card-body" aria-labelledby="answers">
           <h2 id="answers">What happened</h2>
-          <p>{startWords(execution, earlier)}</p>
-          {attempts.length === 0 ? null : <Attempts attempts={attempts} showsReason isWhole />}
+          <p>{describeRunStart(execution, earlier)}</p>
+          {attempts.length === 0 ? null : <AttemptList attempts={attempts} showsReason isExpanded />}
           {state === 'waiting' && isPaused ? <p>It waits, because the task is paused.</p> : null}
-          <WhatFollows execution={execution} isPaused={held || isPaused} />
+          <NextAttempt execution={execution} isPaused={isSchedulingPaused || isPaused} />
         </section>
-        <Sent run={execution} />
+        <SentRequest run={execution} />
       </div>
     </>
   );
 }
 
-/** The run before, if this one was late and its task lets runs wait for each other. */
-function useEarlier(client: Client, task: TaskAnswer | null, ran: ExecutionAnswer | null): ExecutionAnswer | null {
-  const isLate = ran !== null && (lateByMs(ran.scheduled_at, ran.attempts) ?? 0) >= TOLD_FROM_MS;
-  const mayHaveWaited = isLate && ran.trigger === 'schedule' && ran.run > 1 && task?.overlap === 'queue';
-  const path = mayHaveWaited ? `v1/tasks/${ran.task_id}/executions/${ran.run - 1}` : null;
-  return useAnswer<ExecutionAnswer>(client, path, {}, 0).value;
+/** Fetches the previous run if this run was late and its task queues overlapping runs. */
+function usePreviousRun(
+  client: ApiClient,
+  task: TaskResponse | null,
+  fetchedRun: ExecutionResponse | null,
+): ExecutionResponse | null {
+  const isLate =
+    fetchedRun !== null && (startDelayMs(fetchedRun.scheduled_at, fetchedRun.attempts) ?? 0) >= NOTABLE_DELAY_MS;
+  const mayHaveWaited = isLate && fetchedRun.trigger === 'schedule' && fetchedRun.run > 1 && task?.overlap === 'queue';
+  const path = mayHaveWaited ? `v1/tasks/${fetchedRun.task_id}/executions/${fetchedRun.run - 1}` : null;
+  return useFetch<ExecutionResponse>(client, path, {}, 0).value;
 }
 
 interface RunActionsProps {
-  readonly client: Client;
-  readonly execution: ExecutionAnswer;
-  readonly done: () => void;
+  readonly client: ApiClient;
+  readonly execution: ExecutionResponse;
+  readonly onDone: () => void;
 }
 
-function RunActions({ client, execution: { task_id, run, state }, done }: RunActionsProps) {
+function RunActions({ client, execution: { task_id, run, state }, onDone }: RunActionsProps) {
   const [busy, setBusy] = useState(false);
   const [problem, setProblem] = useState<Problem | null>(null);
   const mayRetry = useHasRole('editor') && (state === 'failed' || state === 'waiting');
   const retry = async (): Promise<void> => {
     setBusy(true);
-    const told = await client.send('POST', `v1/tasks/${task_id}/executions/${run}/retry`);
-    setProblem(told.ok ? null : told.problem);
+    const result = await client.send('POST', `v1/tasks/${task_id}/executions/${run}/retry`);
+    setProblem(result.ok ? null : result.problem);
     setBusy(false);
-    done();
+    onDone();
   };
   return (
     <div class="stack">
@@ -133,18 +146,18 @@ function RunActions({ client, execution: { task_id, run, state }, done }: RunAct
             Retry
           </Button>
         ) : null}
-        <CopyButton text={new URL(runAddress(task_id, run), location.href).href} what="the link" isNamed />
+        <CopyButton text={new URL(runUrl(task_id, run), location.href).href} subject="the link" showsSubject />
         <a class="button" href={`./debug#task=${task_id}&run=${run}`}>
           Debugger
         </a>
       </div>
-      {problem === null ? null : <ProblemNotice problem={problem} onDismiss={() => setProblem(null)} />}
+      {problem === null ? null : <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />}
     </div>
   );
 }
 
-/** The request as it was then. The task may have changed since. */
-function Sent({ run }: { readonly run: ReadRun }) {
+/** Shows the request as it was sent. The task may have changed since. */
+function SentRequest({ run }: { readonly run: RunWithBody }) {
   const { sent, bodyText, attempts, ended_at, task_id } = run;
   const isSent = attempts.length > 0;
   const headers = Object.entries(sent?.headers ?? {});
@@ -165,7 +178,7 @@ function Sent({ run }: { readonly run: ReadRun }) {
           <>
             <dt>Request</dt>
             <dd class="mono small">
-              {sent.method} {sent.url} <CopyButton text={sent.url} what="the URL" />
+              {sent.method} {sent.url} <CopyButton text={sent.url} subject="the URL" />
             </dd>
           </>
         )}
@@ -184,12 +197,12 @@ function Sent({ run }: { readonly run: ReadRun }) {
         {bodyText === null && sent == null ? null : (
           <>
             <dt>Body</dt>
-            <dd>{bodyText === null ? 'none' : <pre class="code small">{indented(bodyText)}</pre>}</dd>
+            <dd>{bodyText === null ? 'none' : <pre class="code small">{prettyPrintJson(bodyText)}</pre>}</dd>
           </>
         )}
         <dt>webhook-id</dt>
         <dd class="mono small">
-          {run.id} <CopyButton text={run.id} what="the webhook-id" />
+          {run.id} <CopyButton text={run.id} subject="the webhook-id" />
         </dd>
         {sent == null ? null : (
           <>

@@ -1,9 +1,9 @@
 import { isTargetFailure } from '../../tasks/outage.ts';
-import type { AttemptAnswer, LastRunAnswer } from '../api/answers.ts';
-import { relativeTime } from '../parts/relative-time.ts';
+import type { AttemptResponse, LastRunResponse } from '../api/answers.ts';
+import { formatRelativeTime } from '../parts/relative-time.ts';
 
-/** Explains an error code of an attempt. A newer node may have codes that this page does not know. */
-const ERRORS: Readonly<Record<string, string>> = {
+/** The description of each attempt error code. A newer node may send codes that are not listed here. */
+const ERROR_LABELS: Readonly<Record<string, string>> = {
   blocked_address: 'callbacks to this address are not allowed',
   dns_failed: 'the host name was not found',
   connect_refused: 'the connection was refused',
@@ -24,32 +24,33 @@ const ERRORS: Readonly<Record<string, string>> = {
   given_up: 'it had not succeeded in the time that the task gives it',
 };
 
-export const errorWords = (error: string): string => (Object.hasOwn(ERRORS, error) ? (ERRORS[error] ?? error) : error);
+export const describeAttemptError = (error: string): string =>
+  Object.hasOwn(ERROR_LABELS, error) ? (ERROR_LABELS[error] ?? error) : error;
 
 const REMEDIES: Readonly<Record<string, string>> = {
   target_down: 'When the target answers again, retry the run under',
   given_up: 'If the run is still needed, retry it under',
 };
 
-/** How to send a run after all that was given up. The name of the page follows. */
-export const remedyOf = ({ error }: Pick<AttemptAnswer, 'error'>): string | null => REMEDIES[error ?? ''] ?? null;
+/** Returns advice on how to retry a run that was given up, or null. The caller appends a link to the failures page. */
+export const remedyOf = ({ error }: Pick<AttemptResponse, 'error'>): string | null => REMEDIES[error ?? ''] ?? null;
 
-/** What keeps a task from being sent when it is due. */
-export interface HeldUp {
+/** The conditions that prevent a due task from being sent. */
+export interface RunBlockers {
   readonly isPaused: boolean;
-  readonly isTargetAway: boolean;
+  readonly isTargetDown: boolean;
 }
 
-/** The newest run in a few words: `failed 3 min ago: 500`. */
-export function runInWords(run: LastRunAnswer, when: string, { isPaused, isTargetAway }: HeldUp): string {
-  const reason = reasonInWords(run);
+/** Summarizes the latest run, such as `failed 3 min ago: 500`. */
+export function describeLatestRun(run: LastRunResponse, when: string, { isPaused, isTargetDown }: RunBlockers): string {
+  const reason = describeReason(run);
   switch (run.state) {
     case 'attempting':
     case 'running':
       return run.attempts > 1 ? `running, attempt ${run.attempts}` : 'running';
     case 'waiting':
       if (isPaused) return 'waits while paused';
-      if (isTargetAway && (reason === null || speaksOfTarget(run)))
+      if (isTargetDown && (reason === null || failedAtTarget(run)))
         return `waits for its target${reason === null ? '' : `: ${reason}`}`;
       return reason === null ? 'about to run' : `retrying: ${reason}`;
     case 'succeeded':
@@ -61,28 +62,29 @@ export function runInWords(run: LastRunAnswer, when: string, { isPaused, isTarge
   }
 }
 
-/** The last answer, or the reason why there was none. */
-const reasonInWords = ({ status, error }: Pick<LastRunAnswer, 'status' | 'error'>): string | null =>
-  status === null ? (error === null ? null : errorWords(error)) : String(status);
+/** Returns the last response status, or the reason why there was no response. */
+const describeReason = ({ status, error }: Pick<LastRunResponse, 'status' | 'error'>): string | null =>
+  status === null ? (error === null ? null : describeAttemptError(error)) : String(status);
 
-/** The reason of a group of failures, which is a status or the code of an error. */
-export const groupReasonInWords = (reason: string): string => (/^\d+$/.test(reason) ? reason : errorWords(reason));
+/** Describes the reason of a failure group, which is an HTTP status or an error code. */
+export const describeFailureReason = (reason: string): string =>
+  /^\d+$/.test(reason) ? reason : describeAttemptError(reason);
 
-export function stateWord(run: LastRunAnswer): string {
-  const reason = run.state === 'succeeded' ? null : reasonInWords(run);
+export function formatRunState(run: LastRunResponse): string {
+  const reason = run.state === 'succeeded' ? null : describeReason(run);
   return `${run.state}${reason === null ? '' : `: ${reason}`}`;
 }
 
-/** Details that the badge of a run does not show. */
-export function lastRunWords({ state, status, error, attempts }: LastRunAnswer): string {
-  const answer = error === null ? (status === null ? null : `answered ${status}`) : errorWords(error);
-  const tries = attempts > 1 ? `${attempts} attempts` : null;
-  const parts = state === 'succeeded' ? [tries] : [answer, tries];
+/** Describes the details that a run's state badge does not show. */
+export function describeRunDetails({ state, status, error, attempts }: LastRunResponse): string {
+  const outcome = error === null ? (status === null ? null : `answered ${status}`) : describeAttemptError(error);
+  const attemptCount = attempts > 1 ? `${attempts} attempts` : null;
+  const parts = state === 'succeeded' ? [attemptCount] : [outcome, attemptCount];
   return parts.filter((part) => part !== null).join(', ');
 }
 
-/** The result of an attempt in words. */
-export function attemptWords({ result, status, error }: AttemptAnswer): string {
+/** Describes the result of an attempt. */
+export function describeAttempt({ result, status, error }: AttemptResponse): string {
   switch (result) {
     case 'open':
       return 'is running';
@@ -90,8 +92,8 @@ export function attemptWords({ result, status, error }: AttemptAnswer): string {
       return `succeeded${status === null ? '' : ` with ${status}`}`;
     case 'failed':
       return status === null
-        ? `failed: ${errorWords(error ?? 'no answer')}`
-        : `answered ${status}${error === null ? '' : `: ${errorWords(error)}`}`;
+        ? `failed: ${describeAttemptError(error ?? 'no answer')}`
+        : `answered ${status}${error === null ? '' : `: ${describeAttemptError(error)}`}`;
     case 'lost':
       return 'lost because its node failed; the outcome of the request is unknown';
     case 'withheld':
@@ -100,19 +102,22 @@ export function attemptWords({ result, status, error }: AttemptAnswer): string {
 }
 
 /**
- * When a failed run is sent again, for `Next attempt …`. If its time has passed, and the last answer did not come from
- * the target itself, the run waits for that.
+ * Creates the formatter for the "Next attempt" time. If that time has passed and the last failure counts against the
+ * circuit breaker, the run is shown as waiting for its target.
  */
-export const nextAttemptWords =
-  (last: AttemptAnswer): typeof relativeTime =>
+export const nextAttemptFormatter =
+  (last: AttemptResponse): typeof formatRelativeTime =>
   (atMs, nowMs) =>
-    atMs < nowMs && speaksOfTarget(last) ? 'as soon as its target answers' : relativeTime(atMs, nowMs);
+    atMs < nowMs && failedAtTarget(last) ? 'as soon as its target answers' : formatRelativeTime(atMs, nowMs);
 
-const speaksOfTarget = ({ status, error }: Pick<LastRunAnswer, 'status' | 'error'>): boolean =>
+const failedAtTarget = ({ status, error }: Pick<LastRunResponse, 'status' | 'error'>): boolean =>
   isTargetFailure(error === null ? { status: status ?? 0, retryAfterMs: null } : { error });
 
-/** The title of the excerpt. If there was no status, the text does not come from the target. After a success it is an answer or a report. */
-export const excerptTitle = ({ status, error }: Pick<AttemptAnswer, 'status' | 'error'>): string =>
+/**
+ * Returns the title of a response excerpt. Without a status, the text does not come from the target. After a success,
+ * it is a response body or a job report.
+ */
+export const excerptTitle = ({ status, error }: Pick<AttemptResponse, 'status' | 'error'>): string =>
   error === 'job_failed'
     ? 'What the target reported'
     : status === null
@@ -122,20 +127,20 @@ export const excerptTitle = ({ status, error }: Pick<AttemptAnswer, 'status' | '
         : 'What the target answered';
 
 /**
- * The time from the start of the request to the end of the answer. Null if the attempt is still running, or was never
- * sent.
+ * Returns the time from the start of the request to the end of the response, or null if the attempt is in flight or was
+ * never sent.
  */
-export function tookMs({ started_at, ended_at }: AttemptAnswer): number | null {
+export function attemptDurationMs({ started_at, ended_at }: AttemptResponse): number | null {
   return started_at === null || ended_at === null ? null : Date.parse(ended_at) - Date.parse(started_at);
 }
 
-/** The delay of the first request after its due time. */
-export function lateByMs(scheduledAt: string, attempts: readonly AttemptAnswer[]): number | null {
+/** Returns the time from the due time to the first request, or null if that request has not been sent. */
+export function startDelayMs(scheduledAt: string, attempts: readonly AttemptResponse[]): number | null {
   const first = attempts.find(({ number }) => number === 1);
   return first?.started_at == null ? null : Date.parse(first.started_at) - Date.parse(scheduledAt);
 }
 
-export function printMs(ms: number): string {
+export function formatElapsed(ms: number): string {
   if (ms < 1_000) return `${Math.round(ms)} ms`;
   if (ms < 60_000) return `${(ms / 1_000).toFixed(1)} s`;
   return `${Math.floor(ms / 60_000)} min ${Math.round((ms % 60_000) / 1_000)} s`;

@@ -1,15 +1,17 @@
-import type { BackfillAnswer } from '../api/answers.ts';
-import { readTypedInstant } from '../parts/relative-time.ts';
+import type { BackfillResponse } from '../api/answers.ts';
+import { parseDateTimeInput } from '../parts/relative-time.ts';
 
-/** Requests for runs by hand, as the user has typed them. */
+/** The request body for a manual run, and the validation error of the typed input. */
 
-export interface RunRequest {
+export interface ManualRunRequest {
   readonly text: string;
   readonly problem: string | undefined;
 }
 
-/** As in the form of a task: JSON is sent exactly as it was typed, and other text as text. */
-export function runRequest(typed: string): RunRequest {
+/**
+ * Builds a manual run request. As in the task form, JSON is sent exactly as typed, and other text is sent as a string.
+ */
+export function buildRunRequest(typed: string): ManualRunRequest {
   const body = typed.trim();
   if (body === '') return { text: '{}', problem: undefined };
   try {
@@ -22,20 +24,20 @@ export function runRequest(typed: string): RunRequest {
   }
 }
 
-/** Null if the fields do not contain a range. */
-export function backfillRequest({ from, to }: { readonly from: string; readonly to: string }) {
-  const [fromMs, toMs] = [readTypedInstant(from), readTypedInstant(to)];
+/** Builds a backfill request, or returns null if the inputs are not a valid range. */
+export function buildBackfillRequest({ from, to }: { readonly from: string; readonly to: string }) {
+  const [fromMs, toMs] = [parseDateTimeInput(from), parseDateTimeInput(to)];
   if (!(fromMs < toMs)) return null;
   return { from: new Date(fromMs).toISOString(), to: new Date(toMs).toISOString() };
 }
 
-/** What is wrong with a range, or null. An empty one is not wrong, but has yet to be chosen. */
-export function rangeProblem({ from, to }: { readonly from: string; readonly to: string }): string | null {
+/** Returns the message to show for an incomplete or reversed range, or null if the range is valid. */
+export function validateBackfillRange({ from, to }: { readonly from: string; readonly to: string }): string | null {
   if (from === '' || to === '') return 'Choose when the range begins and ends.';
-  return backfillRequest({ from, to }) === null ? 'The end must be later than the beginning.' : null;
+  return buildBackfillRequest({ from, to }) === null ? 'The end must be later than the beginning.' : null;
 }
 
-export function backfillWords({ matched, ran_already, next_from }: BackfillAnswer): string {
+export function describeBackfill({ matched, ran_already, next_from }: BackfillResponse): string {
   const runs = matched === 0 ? 'No time in this range is left to run' : `${matched} ${matched === 1 ? 'run' : 'runs'}`;
   const others = ran_already === 0 ? '' : `; ${ran_already} ${ran_already === 1 ? 'has' : 'have'} run already`;
   return `${runs}${others}.${next_from === null ? '' : ' The range is longer: run the rest after these.'}`;

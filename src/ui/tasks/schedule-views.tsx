@@ -1,15 +1,15 @@
-import type { PreviewAnswer, TaskAnswer } from '../api/answers.ts';
-import { Instant } from '../parts/instant.tsx';
-import { exactInstant, labelledInstant } from '../parts/relative-time.ts';
+import type { SchedulePreviewResponse, TaskResponse } from '../api/answers.ts';
+import { Timestamp } from '../parts/instant.tsx';
+import { formatDateTime, formatDateTimeWithZone } from '../parts/relative-time.ts';
 import { dependsOnZone, onceAtMs } from './schedule-text.ts';
 
-/** A crontab line with its time zone, or a single instant. */
-export function ScheduleText({ task }: { readonly task: Pick<TaskAnswer, 'schedule' | 'timezone'> }) {
+/** Shows a cron expression with its time zone, or the time of a one-off schedule. */
+export function ScheduleText({ task }: { readonly task: Pick<TaskResponse, 'schedule' | 'timezone'> }) {
   const onceMs = task.timezone === null ? onceAtMs(task.schedule) : null;
   if (onceMs !== null) {
     return (
       <span class="once" title={task.schedule}>
-        once <span class="quiet small number">{labelledInstant(onceMs)}</span>
+        once <span class="quiet small number">{formatDateTimeWithZone(onceMs)}</span>
       </span>
     );
   }
@@ -28,29 +28,29 @@ export function ScheduleText({ task }: { readonly task: Pick<TaskAnswer, 'schedu
   );
 }
 
-/** Whether a clock in the zone of the schedule shows the same time as this page. */
+/** Whether the schedule's time zone and the display time zone show the same wall-clock time. */
 const isSameClock = (at: string, local: string): boolean =>
-  local.slice(0, 19).replace('T', ' ') === exactInstant(Date.parse(at));
+  local.slice(0, 19).replace('T', ' ') === formatDateTime(Date.parse(at));
 
 interface SchedulePreviewProps {
-  readonly answer: PreviewAnswer;
+  readonly preview: SchedulePreviewResponse;
   readonly schedule: string;
 }
 
-export function SchedulePreview({ answer, schedule }: SchedulePreviewProps) {
+export function SchedulePreview({ preview, schedule }: SchedulePreviewProps) {
   return (
     <div class="preview">
-      <p>{answer.text}</p>
-      {answer.note === undefined ? null : <p class="small quiet">{answer.note}</p>}
-      {answer.next.length === 0 ? (
+      <p>{preview.text}</p>
+      {preview.note === undefined ? null : <p class="small quiet">{preview.note}</p>}
+      {preview.next.length === 0 ? (
         <p class="quiet">This schedule never fires again.</p>
       ) : (
         <ol class="times" aria-label="Next times">
-          {answer.next.map(({ at, local, note }) => (
+          {preview.next.map(({ at, local, note }) => (
             <li key={at}>
-              <span class="small number">{labelledInstant(Date.parse(at))}</span>
+              <span class="small number">{formatDateTimeWithZone(Date.parse(at))}</span>
               <span class="quiet small">
-                <Instant at={at} />
+                <Timestamp at={at} />
               </span>
               {isSameClock(at, local) || !dependsOnZone(schedule) ? null : (
                 <span class="time-elsewhere quiet small number">{local.slice(11, 19)} in the schedule’s time zone</span>

@@ -1,42 +1,42 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { BackfillAnswer, ReadTask, TaskAnswer } from '../api/answers.ts';
-import type { Client } from '../api/client.ts';
+import type { BackfillResponse, TaskResponse, TaskWithBody } from '../api/answers.ts';
+import type { ApiClient } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
 import { Button } from '../parts/button.tsx';
 import { Dialog } from '../parts/dialog.tsx';
-import { Field } from '../parts/field.tsx';
-import { Notice, ProblemNotice } from '../parts/notice.tsx';
-import { counted } from '../parts/numbers.ts';
+import { FormField } from '../parts/field.tsx';
+import { Alert, ProblemAlert } from '../parts/notice.tsx';
+import { pluralize } from '../parts/numbers.ts';
 import { useHasRole } from '../parts/permission.tsx';
-import { labelledInstant } from '../parts/relative-time.ts';
+import { formatDateTimeWithZone } from '../parts/relative-time.ts';
 import { TaskName } from '../parts/task-name.tsx';
 import { zoneName } from '../parts/time-zone.ts';
-import { backfillRequest, backfillWords, rangeProblem, runRequest } from './runs-by-hand.ts';
+import { buildBackfillRequest, buildRunRequest, describeBackfill, validateBackfillRange } from './runs-by-hand.ts';
 
 interface TaskActionsProps {
-  readonly client: Client;
-  readonly task: ReadTask;
+  readonly client: ApiClient;
+  readonly task: TaskWithBody;
   /** Called after an action, because the task may have changed. */
-  readonly done: () => void;
+  readonly onDone: () => void;
 }
 
-/** The actions for a task. A completed task can be run again. A cancelled one can only be duplicated. */
-export function TaskActions({ client, task, done }: TaskActionsProps) {
+/** The action buttons of a task. A completed task can be run again; a cancelled task can only be duplicated. */
+export function TaskActions({ client, task, onDone }: TaskActionsProps) {
   const [problem, setProblem] = useState<Problem | null>(null);
   const [busy, setBusy] = useState(false);
-  const [said, setSaid] = useState('');
-  const [asking, setAsking] = useState<'cancel' | 'run' | null>(null);
-  const act = async (method: 'POST' | 'DELETE', path: string, after: string, body?: string): Promise<void> => {
-    setAsking(null);
+  const [statusText, setStatusText] = useState('');
+  const [dialog, setDialog] = useState<'cancel' | 'run' | null>(null);
+  const act = async (method: 'POST' | 'DELETE', path: string, successMessage: string, body?: string): Promise<void> => {
+    setDialog(null);
     setBusy(true);
-    setSaid('');
+    setStatusText('');
     setProblem(null);
-    const sending = body === undefined ? {} : { body };
-    const told = await client.send<TaskAnswer>(method, `v1/tasks/${task.id}${path}`, sending);
+    const options = body === undefined ? {} : { body };
+    const result = await client.send<TaskResponse>(method, `v1/tasks/${task.id}${path}`, options);
     setBusy(false);
-    setProblem(told.ok ? null : told.problem);
-    if (told.ok) setSaid(after);
-    done();
+    setProblem(result.ok ? null : result.problem);
+    if (result.ok) setStatusText(successMessage);
+    onDone();
   };
   const finished = task.finished_at !== null;
   if (!useHasRole('editor')) return null;
@@ -77,7 +77,7 @@ export function TaskActions({ client, task, done }: TaskActionsProps) {
           </Button>
         ) : null}
         {task.state === 'scheduled' || task.state === 'completed' ? (
-          <Button disabled={busy} onClick={() => setAsking('run')}>
+          <Button disabled={busy} onClick={() => setDialog('run')}>
             More runs …
           </Button>
         ) : null}
@@ -98,25 +98,25 @@ export function TaskActions({ client, task, done }: TaskActionsProps) {
           Duplicate
         </a>
         {finished ? null : (
-          <Button kind="danger" disabled={busy} onClick={() => setAsking('cancel')}>
+          <Button kind="danger" disabled={busy} onClick={() => setDialog('cancel')}>
             Cancel the task
           </Button>
         )}
       </div>
       <div class="small quiet said" role="status">
-        {said}
+        {statusText}
       </div>
-      {problem === null ? null : <ProblemNotice problem={problem} onDismiss={() => setProblem(null)} />}
-      {asking === 'run' ? (
+      {problem === null ? null : <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />}
+      {dialog === 'run' ? (
         <RunDialog
           client={client}
           task={task}
-          act={(path, body, after) => void act('POST', path, after, body)}
-          onClose={() => setAsking(null)}
+          act={(path, body, successMessage) => void act('POST', path, successMessage, body)}
+          onClose={() => setDialog(null)}
         />
       ) : null}
-      {asking === 'cancel' ? (
-        <Dialog title="Cancel the task?" onClose={() => setAsking(null)}>
+      {dialog === 'cancel' ? (
+        <Dialog title="Cancel the task?" onClose={() => setDialog(null)}>
           <p>
             No more callbacks of{' '}
             <strong>
@@ -125,7 +125,7 @@ export function TaskActions({ client, task, done }: TaskActionsProps) {
             are sent. This cannot be undone. The task can still be viewed for seven days.
           </p>
           <div class="buttons">
-            <Button onClick={() => setAsking(null)}>Keep it</Button>
+            <Button onClick={() => setDialog(null)}>Keep it</Button>
             <Button kind="danger" onClick={() => void act('DELETE', '', 'Cancelled.')}>
               Cancel the task
             </Button>
@@ -136,23 +136,23 @@ export function TaskActions({ client, task, done }: TaskActionsProps) {
   );
 }
 
-const TYPING_MS = 300;
+const DEBOUNCE_MS = 300;
 
 interface RunDialogProps {
-  readonly client: Client;
-  readonly task: ReadTask;
+  readonly client: ApiClient;
+  readonly task: TaskWithBody;
   /** Sends the request and closes the dialog. */
-  readonly act: (path: string, body: string, after: string) => void;
+  readonly act: (path: string, body: string, successMessage: string) => void;
   readonly onClose: () => void;
 }
 
-/** Runs that differ from those of the schedule: with another body, or for times in the past. */
+/** The dialog for manual runs: one run with a different body, or a backfill of past due times. */
 function RunDialog({ client, task, act, onClose }: RunDialogProps) {
   const [body, setBody] = useState(task.bodyText ?? '');
-  const request = runRequest(body);
+  const request = buildRunRequest(body);
   return (
     <Dialog title="Run by hand" onClose={onClose}>
-      <Field label="Body for one run now" problem={request.problem} hint="The task keeps its own body.">
+      <FormField label="Body for one run now" problem={request.problem} hint="The task keeps its own body.">
         {(control) => (
           <textarea
             {...control}
@@ -162,7 +162,7 @@ function RunDialog({ client, task, act, onClose }: RunDialogProps) {
             onInput={(event) => setBody(event.currentTarget.value)}
           />
         )}
-      </Field>
+      </FormField>
       <div class="buttons">
         <Button
           disabled={request.problem !== undefined}
@@ -171,7 +171,7 @@ function RunDialog({ client, task, act, onClose }: RunDialogProps) {
           Run with this body
         </Button>
       </div>
-      <PastTimes client={client} task={task} act={act} />
+      <BackfillForm client={client} task={task} act={act} />
       <div class="buttons">
         <Button onClick={onClose}>Close</Button>
       </div>
@@ -179,35 +179,35 @@ function RunDialog({ client, task, act, onClose }: RunDialogProps) {
   );
 }
 
-/** A form for runs of past times. It counts them before the user starts them. */
-function PastTimes({ client, task, act }: Omit<RunDialogProps, 'onClose'>) {
+/** The backfill form. A dry run counts the runs before the user confirms them. */
+function BackfillForm({ client, task, act }: Omit<RunDialogProps, 'onClose'>) {
   const [range, setRange] = useState({ from: '', to: '' });
-  const [isAsking, setAsking] = useState(false);
-  const [found, setFound] = useState<BackfillAnswer | string | null>(null);
-  const request = backfillRequest(range);
+  const [isConfirming, setConfirming] = useState(false);
+  const [dryRun, setDryRun] = useState<BackfillResponse | string | null>(null);
+  const request = buildBackfillRequest(range);
   useEffect(() => {
-    setFound(null);
-    setAsking(false);
+    setDryRun(null);
+    setConfirming(false);
     if (request === null) return;
-    let isOver = false;
+    let isCancelled = false;
     const timer = setTimeout(async () => {
       const body = JSON.stringify({ ...request, dry_run: true });
-      const told = await client.send<BackfillAnswer>('POST', `v1/tasks/${task.id}/backfill`, { body });
-      if (!isOver) setFound(told.ok ? told.value : told.problem.title);
-    }, TYPING_MS);
+      const result = await client.send<BackfillResponse>('POST', `v1/tasks/${task.id}/backfill`, { body });
+      if (!isCancelled) setDryRun(result.ok ? result.value : result.problem.title);
+    }, DEBOUNCE_MS);
     return () => {
-      isOver = true;
+      isCancelled = true;
       clearTimeout(timer);
     };
   }, [client, task.id, range]);
-  const words = rangeProblem(range) ?? (found === null ? '…' : wordsOf(found));
-  const runs = found === null || typeof found === 'string' ? 0 : found.matched;
-  const createdAt = labelledInstant(Date.parse(task.created_at));
+  const summary = validateBackfillRange(range) ?? (dryRun === null ? '…' : describeDryRun(dryRun));
+  const runs = dryRun === null || typeof dryRun === 'string' ? 0 : dryRun.matched;
+  const createdAt = formatDateTimeWithZone(Date.parse(task.created_at));
   const isBeforeTask = request !== null && request.from < task.created_at;
   return (
     <>
       {(['from', 'to'] as const).map((end) => (
-        <Field key={end} label={`Run past times ${end === 'from' ? 'from' : 'until'} (${zoneName(Date.now())})`}>
+        <FormField key={end} label={`Run past times ${end === 'from' ? 'from' : 'until'} (${zoneName(Date.now())})`}>
           {(control) => (
             <input
               {...control}
@@ -216,34 +216,34 @@ function PastTimes({ client, task, act }: Omit<RunDialogProps, 'onClose'>) {
               onInput={(event) => setRange({ ...range, [end]: event.currentTarget.value })}
             />
           )}
-        </Field>
+        </FormField>
       ))}
       <p class="small quiet" role="status">
-        {words}
+        {summary}
       </p>
-      {isAsking ? (
-        <Notice kind="warn" title={`Call the target ${counted(runs, 'time', 'times')}?`}>
+      {isConfirming ? (
+        <Alert kind="warn" title={`Call the target ${pluralize(runs, 'time', 'times')}?`}>
           <div class="stack-small">
             <span>
               The runs begin with the earliest, and can be stopped on the page of the task.
               {isBeforeTask ? ` Some are for times before the task was created, ${createdAt}.` : ''}
             </span>
             <div class="buttons">
-              <Button onClick={() => setAsking(false)}>Do nothing</Button>
+              <Button onClick={() => setConfirming(false)}>Do nothing</Button>
               <Button
                 kind="main"
                 onClick={() =>
                   act('/backfill', JSON.stringify(request), 'The runs were requested. They begin with the earliest.')
                 }
               >
-                Start {counted(runs, 'run', 'runs')}
+                Start {pluralize(runs, 'run', 'runs')}
               </Button>
             </div>
           </div>
-        </Notice>
+        </Alert>
       ) : (
         <div class="buttons">
-          <Button disabled={runs === 0} onClick={() => setAsking(true)}>
+          <Button disabled={runs === 0} onClick={() => setConfirming(true)}>
             Run them …
           </Button>
         </div>
@@ -252,4 +252,5 @@ function PastTimes({ client, task, act }: Omit<RunDialogProps, 'onClose'>) {
   );
 }
 
-const wordsOf = (found: BackfillAnswer | string): string => (typeof found === 'string' ? found : backfillWords(found));
+const describeDryRun = (dryRun: BackfillResponse | string): string =>
+  typeof dryRun === 'string' ? dryRun : describeBackfill(dryRun);

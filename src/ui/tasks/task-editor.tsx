@@ -1,163 +1,181 @@
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
-import { type PreviewAnswer, type ReadTask, readTask, type TaskAnswer } from '../api/answers.ts';
-import { type Client, randomKey } from '../api/client.ts';
+import {
+  parseTaskResponse,
+  type SchedulePreviewResponse,
+  type TaskResponse,
+  type TaskWithBody,
+} from '../api/answers.ts';
+import { type ApiClient, randomIdempotencyKey } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
-import { type Answered, useAnswer } from '../api/use-answer.ts';
-import type { Page } from '../page.ts';
+import { type FetchState, useFetch } from '../api/use-answer.ts';
+import type { PageContext } from '../page.ts';
 import { Button } from '../parts/button.tsx';
 import { CopyButton } from '../parts/copy-button.tsx';
-import { Field } from '../parts/field.tsx';
-import { isolated, taskLabel } from '../parts/names.ts';
-import { Notice, ProblemNotice } from '../parts/notice.tsx';
+import { FormField } from '../parts/field.tsx';
+import { isolateBidi, taskLabel } from '../parts/names.ts';
+import { Alert, ProblemAlert } from '../parts/notice.tsx';
 import { useNamespace } from '../parts/permission.tsx';
 import { LoadingPage } from '../parts/placeholders.tsx';
 import { TaskName } from '../parts/task-name.tsx';
 import { useTitle } from '../parts/title.ts';
-import { type Draft, keepDraft, keptDraft, movedOn, type OtherChange } from './draft.ts';
-import { POLICIES } from './policy-form.ts';
-import { inTenMinutes, tooLong, withFreshTime } from './schedule-text.ts';
+import { type ConcurrentChange, loadDraft, rebaseDraft, saveDraft, type TaskDraft } from './draft.ts';
+import { POLICY_FIELDS } from './policy-form.ts';
+import { rescheduleIfPast, scheduleInTenMinutes, validateScheduleLength } from './schedule-text.ts';
 import { SchedulePreview } from './schedule-views.tsx';
 import {
+  buildCreateRequest,
+  buildPreviewRequest,
+  buildUpdateRequest,
   type CurlRequest,
-  createRequest,
-  curlLine,
-  DEFAULT_FORM,
-  formOf,
-  previewRequest,
+  DEFAULT_TASK_FORM,
+  formatCurlCommand,
   type TaskForm,
-  updateRequest,
+  toTaskForm,
 } from './task-form.ts';
 
 /** The form for a new task, either empty or copied from another task. */
-export function NewTask({ page, like }: { readonly page: Page; readonly like: string | null }) {
-  const model = useAnswer<ReadTask>(page.client, like === null ? null : `v1/tasks/${like}`, {}, 0, readTask);
-  if (like === null) return <Editor page={page} place="new" fresh={DEFAULT_FORM} task={null} />;
+export function NewTask({ page, like }: { readonly page: PageContext; readonly like: string | null }) {
+  const template = useFetch<TaskWithBody>(
+    page.client,
+    like === null ? null : `v1/tasks/${like}`,
+    {},
+    0,
+    parseTaskResponse,
+  );
+  if (like === null) return <Editor page={page} formKey="new" initial={DEFAULT_TASK_FORM} task={null} />;
   return (
-    <OnceRead answered={model}>
-      {(task) => <Editor page={page} place={`like ${like}`} fresh={duplicateOf(task)} task={null} />}
-    </OnceRead>
+    <WhenLoaded fetched={template}>
+      {(task) => <Editor page={page} formKey={`like ${like}`} initial={duplicateOf(task)} task={null} />}
+    </WhenLoaded>
   );
 }
 
-function duplicateOf(task: ReadTask): TaskForm {
-  const form = formOf(task);
-  return { ...form, schedule: withFreshTime(form.schedule, Date.now()) };
+function duplicateOf(task: TaskWithBody): TaskForm {
+  const form = toTaskForm(task);
+  return { ...form, schedule: rescheduleIfPast(form.schedule, Date.now()) };
 }
 
-export function EditTask({ page, taskId }: { readonly page: Page; readonly taskId: string }) {
-  const answered = useAnswer<ReadTask>(page.client, `v1/tasks/${taskId}`, {}, 0, readTask);
-  useTitle(`Change ${isolated(answered.value ? taskLabel(answered.value) : `task ${taskId}`)}`);
+export function EditTask({ page, taskId }: { readonly page: PageContext; readonly taskId: string }) {
+  const fetched = useFetch<TaskWithBody>(page.client, `v1/tasks/${taskId}`, {}, 0, parseTaskResponse);
+  useTitle(`Change ${isolateBidi(fetched.value ? taskLabel(fetched.value) : `task ${taskId}`)}`);
   return (
-    <OnceRead answered={answered}>
-      {(task) => <Editor page={page} place={`edit ${taskId}`} fresh={formOf(task)} task={task} />}
-    </OnceRead>
+    <WhenLoaded fetched={fetched}>
+      {(task) => <Editor page={page} formKey={`edit ${taskId}`} initial={toTaskForm(task)} task={task} />}
+    </WhenLoaded>
   );
 }
 
-interface OnceReadProps {
-  readonly answered: Answered<ReadTask>;
-  readonly children: (task: ReadTask) => preact.ComponentChildren;
+interface WhenLoadedProps {
+  readonly fetched: FetchState<TaskWithBody>;
+  readonly children: (task: TaskWithBody) => preact.ComponentChildren;
 }
 
-function OnceRead({ answered, children }: OnceReadProps) {
-  if (answered.value !== null && answered.current) return <>{children(answered.value)}</>;
-  return answered.problem === null ? <LoadingPage title="Task" /> : <ProblemNotice problem={answered.problem} />;
+function WhenLoaded({ fetched, children }: WhenLoadedProps) {
+  if (fetched.value !== null && fetched.current) return <>{children(fetched.value)}</>;
+  return fetched.problem === null ? <LoadingPage title="Task" /> : <ProblemAlert problem={fetched.problem} />;
 }
 
 interface EditorProps {
-  readonly page: Page;
-  /** Where a draft of this form is kept. */
-  readonly place: string;
-  readonly fresh: TaskForm;
-  /** Null if the form creates a new task. */
-  readonly task: TaskAnswer | null;
+  readonly page: PageContext;
+  /** The key under which the form's draft is stored. */
+  readonly formKey: string;
+  readonly initial: TaskForm;
+  /** The task being edited, or null if the form creates a new task. */
+  readonly task: TaskResponse | null;
 }
 
-/** What is in the form, and what somebody else has changed meanwhile. */
-interface Work {
-  readonly draft: Draft;
-  readonly changes: readonly OtherChange[];
-  /** Whether it was typed at an earlier visit. */
-  readonly isKept: boolean;
+/** The form's draft, and the changes that other users have made to the task since. */
+interface EditorState {
+  readonly draft: TaskDraft;
+  readonly changes: readonly ConcurrentChange[];
+  /** Whether the draft was restored from an earlier visit. */
+  readonly isRestored: boolean;
 }
 
-function workOn(kept: Draft | undefined, fresh: TaskForm, version: number | null): Work {
-  if (kept === undefined) return { draft: { form: fresh, before: fresh, version }, changes: [], isKept: false };
-  if (version === null || kept.version === version) return { draft: kept, changes: [], isKept: true };
-  return { ...movedOn(kept, fresh, version), isKept: true };
+function initEditorState(savedDraft: TaskDraft | undefined, initial: TaskForm, version: number | null): EditorState {
+  if (savedDraft === undefined)
+    return { draft: { form: initial, before: initial, version }, changes: [], isRestored: false };
+  if (version === null || savedDraft.version === version) return { draft: savedDraft, changes: [], isRestored: true };
+  return { ...rebaseDraft(savedDraft, initial, version), isRestored: true };
 }
 
-function Editor({ page, place, fresh, task }: EditorProps) {
+function Editor({ page, formKey, initial, task }: EditorProps) {
   const { client, session, base } = page;
   const version = task?.version ?? null;
-  const [{ draft, changes, isKept }, setWork] = useState(() => workOn(keptDraft(place), fresh, version));
+  const [{ draft, changes, isRestored }, setEditorState] = useState(() =>
+    initEditorState(loadDraft(formKey), initial, version),
+  );
   const { form, before } = draft;
   const [problem, setProblem] = useState<Problem | null>(null);
-  const [tried, setTried] = useState(false);
+  const [wasSubmitted, setSubmitted] = useState(false);
   const [sending, setSending] = useState(false);
   const element = useRef<HTMLFormElement>(null);
   /**
-   * If the same request is sent again, for example after a lost answer, the key makes sure that only one task is
-   * created.
+   * The last request and its idempotency key. Resending the same request, for example after a lost response, creates
+   * only one task.
    */
-  const sent = useRef(keptDraft(place)?.sent);
+  const sent = useRef(loadDraft(formKey)?.sent);
 
-  const requestOf = (of: Draft) => (task === null ? createRequest(of.form) : updateRequest(of.form, of.before));
-  const { text, problems: own } = requestOf(draft);
-  const isChanged = text !== requestOf({ ...draft, form: task === null ? fresh : before }).text;
-  const problems = { ...(problem?.fields ?? {}), ...(tried ? own : {}) };
+  const requestOf = (of: TaskDraft) =>
+    task === null ? buildCreateRequest(of.form) : buildUpdateRequest(of.form, of.before);
+  const { text, problems: localProblems } = requestOf(draft);
+  const isChanged = text !== requestOf({ ...draft, form: task === null ? initial : before }).text;
+  const problems = { ...(problem?.fields ?? {}), ...(wasSubmitted ? localProblems : {}) };
   const namespace = useNamespace();
   const tasks = namespace === null ? 'v1/tasks' : `v1/namespaces/${namespace}/tasks`;
   const path = task === null ? tasks : `${tasks}/${task.id}`;
   const method = task === null ? 'POST' : 'PATCH';
   const change = (part: Partial<TaskForm>): void => {
     const next = { ...draft, form: { ...form, ...part } };
-    keepDraft(place, next);
-    setWork({ draft: next, changes, isKept });
+    saveDraft(formKey, next);
+    setEditorState({ draft: next, changes, isRestored });
     setProblem(null);
   };
   const startOver = (): void => {
-    keepDraft(place, null);
-    setWork(workOn(undefined, task === null ? fresh : before, draft.version));
+    saveDraft(formKey, null);
+    setEditorState(initEditorState(undefined, task === null ? initial : before, draft.version));
     setProblem(null);
   };
 
-  const saved = (taskId: string): null => {
-    keepDraft(place, null);
+  const finishSave = (taskId: string): null => {
+    saveDraft(formKey, null);
     location.hash = `#/tasks/${taskId}`;
     return null;
   };
 
-  /** Sends the draft. `text` is its request. */
-  const send = async (now: Draft, text: string): Promise<Problem | null> => {
-    const sending = sent.current?.text === text ? sent.current : { text, key: randomKey() };
+  /** Sends a draft. `text` is its request body. */
+  const send = async (now: TaskDraft, text: string): Promise<Problem | null> => {
+    const sending = sent.current?.text === text ? sent.current : { text, key: randomIdempotencyKey() };
     sent.current = sending;
-    keepDraft(place, { ...now, sent: sending });
+    saveDraft(formKey, { ...now, sent: sending });
     const headers: Record<string, string> =
       task === null ? { 'idempotency-key': sending.key } : { 'if-match': `"${task.id}-${now.version}"` };
-    const told = await client.send<TaskAnswer>(method, path, { body: text, headers });
-    if (told.ok) return saved(told.value.id);
-    return task !== null && told.problem.code === 'version_mismatch' ? meet(task.id, now) : told.problem;
+    const result = await client.send<TaskResponse>(method, path, { body: text, headers });
+    if (result.ok) return finishSave(result.value.id);
+    return task !== null && result.problem.code === 'version_mismatch' ? resolveConflict(task.id, now) : result.problem;
   };
 
-  /** Somebody else has changed the task meanwhile. If that concerns this form, the user looks at it first. */
-  const meet = async (taskId: string, before: Draft): Promise<Problem | null> => {
-    const now = await client.get<ReadTask>(`v1/tasks/${taskId}`, {}, undefined, readTask);
+  /**
+   * Handles a version conflict by rebasing the draft. If another user changed fields of this form, the user reviews
+   * them before saving again.
+   */
+  const resolveConflict = async (taskId: string, before: TaskDraft): Promise<Problem | null> => {
+    const now = await client.get<TaskWithBody>(`v1/tasks/${taskId}`, {}, undefined, parseTaskResponse);
     if (!now.ok) return now.problem;
-    const moved = movedOn(before, formOf(now.value), now.value.version);
-    const left = requestOf(moved.draft).text;
-    // It was saved before, and the answer was lost.
-    if (left === '{}') return saved(taskId);
-    if (moved.changes.length === 0) return send(moved.draft, left);
-    keepDraft(place, moved.draft);
-    setWork({ ...moved, isKept });
+    const rebased = rebaseDraft(before, toTaskForm(now.value), now.value.version);
+    const remainingPatch = requestOf(rebased.draft).text;
+    // An empty patch means that an earlier save succeeded and its response was lost.
+    if (remainingPatch === '{}') return finishSave(taskId);
+    if (rebased.changes.length === 0) return send(rebased.draft, remainingPatch);
+    saveDraft(formKey, rebased.draft);
+    setEditorState({ ...rebased, isRestored });
     requestAnimationFrame(() => element.current?.querySelector('.other-changes')?.scrollIntoView({ block: 'center' }));
     return null;
   };
 
   const submit = async (): Promise<void> => {
-    setTried(true);
-    if (Object.keys(own).length > 0) return focusProblem(element.current);
+    setSubmitted(true);
+    if (Object.keys(localProblems).length > 0) return focusProblem(element.current);
     setSending(true);
     setProblem(null);
     const problem = await send(draft, text);
@@ -189,10 +207,10 @@ function Editor({ page, place, fresh, task }: EditorProps) {
       </div>
       <div class="editor">
         <div class="editor-fields">
-          {isKept && isChanged ? (
-            <Notice kind="quiet" title="This is what you had typed">
+          {isRestored && isChanged ? (
+            <Alert kind="quiet" title="This is what you had typed">
               It stays until you close this tab. <Button onClick={startOver}>Start over</Button>
-            </Notice>
+            </Alert>
           ) : null}
           <ScheduleField client={client} taskId={task?.id ?? null} {...fields} />
           <CallbackFields {...fields} />
@@ -200,9 +218,9 @@ function Editor({ page, place, fresh, task }: EditorProps) {
           <PolicyFields {...fields} />
           <MorePolicies {...fields} />
           {changes.length === 0 ? null : (
-            <OtherChanges changes={changes} take={(field, is) => change({ [field]: is })} form={form} />
+            <ConcurrentChanges changes={changes} onAccept={(field, is) => change({ [field]: is })} form={form} />
           )}
-          {problem === null ? null : <ProblemNotice problem={problem} onDismiss={() => setProblem(null)} />}
+          {problem === null ? null : <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />}
           <div class="buttons">
             <Button kind="main" submits disabled={sending || (task !== null && !isChanged)}>
               {sending ? 'Sending …' : task === null ? 'Create the task' : 'Save the changes'}
@@ -226,7 +244,7 @@ function Editor({ page, place, fresh, task }: EditorProps) {
   );
 }
 
-const NAMES: Partial<Readonly<Record<keyof TaskForm, string>>> = {
+const FIELD_LABELS: Partial<Readonly<Record<keyof TaskForm, string>>> = {
   url: 'URL',
   timezone: 'Time zone',
   backoff: 'First delay',
@@ -234,19 +252,19 @@ const NAMES: Partial<Readonly<Record<keyof TaskForm, string>>> = {
 };
 
 function fieldName(field: keyof TaskForm): string {
-  const known = NAMES[field] ?? POLICIES.find(({ name }) => name === field)?.label;
+  const known = FIELD_LABELS[field] ?? POLICY_FIELDS.find(({ name }) => name === field)?.label;
   return known ?? `${field.charAt(0).toUpperCase()}${field.slice(1)}`;
 }
 
-interface OtherChangesProps {
-  readonly changes: readonly OtherChange[];
+interface ConcurrentChangesProps {
+  readonly changes: readonly ConcurrentChange[];
   readonly form: TaskForm;
-  readonly take: (field: keyof TaskForm, is: string) => void;
+  readonly onAccept: (field: keyof TaskForm, is: string) => void;
 }
 
-/** What somebody else has changed, and what becomes of it. */
-const OtherChanges = ({ changes, form, take }: OtherChangesProps) => (
-  <Notice kind="warn" title="Somebody else has changed this task">
+/** Lists the fields that another user has changed, and which value a save will keep. */
+const ConcurrentChanges = ({ changes, form, onAccept }: ConcurrentChangesProps) => (
+  <Alert kind="warn" title="Somebody else has changed this task">
     <div class="stack-small other-changes">
       <ul class="records">
         {changes.map(({ field, was, is, mine }) => (
@@ -254,7 +272,7 @@ const OtherChanges = ({ changes, form, take }: OtherChangesProps) => (
             <strong>{fieldName(field)}</strong> was {quoted(was)} and is now {quoted(is)}.{' '}
             {mine === null || form[field] === is ? null : (
               <>
-                Yours replaces it when you save. <Button onClick={() => take(field, is)}>Take the other one</Button>
+                Yours replaces it when you save. <Button onClick={() => onAccept(field, is)}>Take the other one</Button>
               </>
             )}
           </li>
@@ -262,7 +280,7 @@ const OtherChanges = ({ changes, form, take }: OtherChangesProps) => (
       </ul>
       <span>Look at it, and save again.</span>
     </div>
-  </Notice>
+  </Alert>
 );
 
 const QUOTED_CHARS = 200;
@@ -275,7 +293,7 @@ const quoted = (text: string) =>
     </code>
   );
 
-/** Moves the focus to the first wrong field, after it was drawn. */
+/** Moves the focus to the first invalid field, after the next render. */
 function focusProblem(form: HTMLFormElement | null): void {
   requestAnimationFrame(() => form?.querySelector<HTMLElement>('[aria-invalid="true"]')?.focus());
 }
@@ -286,7 +304,7 @@ interface FieldsProps {
   readonly problems: Readonly<Record<string, string>>;
 }
 
-/** Problems of a single header or tag are reported under its own path. */
+/** Returns the first error at or below a JSON Pointer. Errors for a single header or tag have their own sub-path. */
 const problemUnder = (problems: FieldsProps['problems'], path: string): string | undefined =>
   Object.entries(problems).find(([at]) => at === path || at.startsWith(`${path}/`))?.[1];
 
@@ -295,30 +313,30 @@ const EXAMPLES: readonly (readonly [words: string, schedule: () => string])[] = 
   ['weekdays at 9:00', () => '0 9 * * 1-5'],
   ['last day of the month', () => '0 0 L * *'],
   ['every 90 seconds', () => '@every 90s'],
-  ['once, in 10 minutes', () => inTenMinutes(Date.now())],
+  ['once, in 10 minutes', () => scheduleInTenMinutes(Date.now())],
 ];
 
 const ZONES: readonly string[] = Intl.supportedValuesOf('timeZone');
 
 interface ScheduleFieldProps extends FieldsProps {
-  readonly client: Client;
-  /** Null for a new task. */
+  readonly client: ApiClient;
+  /** The ID of the task being edited, or null for a new task. */
   readonly taskId: string | null;
 }
 
-/** The schedule and its time zone, with a preview while the user types. */
+/** The schedule and time zone inputs, with a live preview. */
 function ScheduleField({ client, taskId, form, change, problems }: ScheduleFieldProps) {
   const zones = useId();
   const preview = usePreview(client, form, taskId);
-  const refused = preview.problem?.kind === 'refused' ? preview.problem.fields : {};
-  /** A problem that does not belong to one of the fields. */
-  const unsaid = Object.keys(refused).length === 0 ? preview.problem : null;
+  const fieldErrors = preview.problem?.kind === 'refused' ? preview.problem.fields : {};
+  /** A preview error that does not belong to any field. */
+  const generalProblem = Object.keys(fieldErrors).length === 0 ? preview.problem : null;
   return (
     <fieldset class="card form-part">
       <legend>When</legend>
-      <Field
+      <FormField
         label="Schedule"
-        problem={tooLong(form.schedule) ?? problems['/schedule'] ?? refused['/format']}
+        problem={validateScheduleLength(form.schedule) ?? problems['/schedule'] ?? fieldErrors['/format']}
         hint="A crontab line with 5 or 6 fields, a macro such as @daily, an interval such as @every 90s, or a single instant."
       >
         {(control) => (
@@ -332,17 +350,17 @@ function ScheduleField({ client, taskId, form, change, problems }: ScheduleField
             onInput={(event) => change({ schedule: event.currentTarget.value })}
           />
         )}
-      </Field>
+      </FormField>
       <div class="examples">
-        {EXAMPLES.map(([words, schedule]) => (
-          <Button key={words} kind="chip" onClick={() => change({ schedule: schedule() })}>
-            {words}
+        {EXAMPLES.map(([label, schedule]) => (
+          <Button key={label} kind="chip" onClick={() => change({ schedule: schedule() })}>
+            {label}
           </Button>
         ))}
       </div>
-      <Field
+      <FormField
         label="Time zone"
-        problem={problems['/timezone'] ?? refused['/timezone']}
+        problem={problems['/timezone'] ?? fieldErrors['/timezone']}
         hint="For crontab lines, whole days, and times without an offset. Leave it empty to use the default of the node."
       >
         {(control) => (
@@ -362,11 +380,11 @@ function ScheduleField({ client, taskId, form, change, problems }: ScheduleField
             </datalist>
           </>
         )}
-      </Field>
+      </FormField>
       <div aria-live="polite">
-        {preview.answer === null ? null : <SchedulePreview answer={preview.answer} schedule={form.schedule} />}
-        {unsaid === null ? null : <p class="quiet">{unsaid.title}.</p>}
-        {Object.entries(refused)
+        {preview.response === null ? null : <SchedulePreview preview={preview.response} schedule={form.schedule} />}
+        {generalProblem === null ? null : <p class="quiet">{generalProblem.title}.</p>}
+        {Object.entries(fieldErrors)
           .filter(([path]) => path !== '/format' && path !== '/timezone')
           .map(([path, message]) => (
             <p key={path} class="field-problem">
@@ -378,36 +396,36 @@ function ScheduleField({ client, taskId, form, change, problems }: ScheduleField
   );
 }
 
-const TYPING_MS = 200;
+const DEBOUNCE_MS = 200;
 
-/** The preview of a schedule while the user types. */
+/** The live preview of the schedule being typed. */
 interface Preview {
-  readonly answer: PreviewAnswer | null;
+  readonly response: SchedulePreviewResponse | null;
   readonly problem: Problem | null;
 }
 
-function usePreview(client: Client, form: TaskForm, taskId: string | null): Preview {
-  const request = previewRequest(form, taskId);
+function usePreview(client: ApiClient, form: TaskForm, taskId: string | null): Preview {
+  const request = buildPreviewRequest(form, taskId);
   const text = JSON.stringify(request);
-  const [asked, setAsked] = useState(request);
+  const [debounced, setDebounced] = useState(request);
   useEffect(() => {
-    const timer = setTimeout(() => setAsked(request), TYPING_MS);
+    const timer = setTimeout(() => setDebounced(request), DEBOUNCE_MS);
     return () => clearTimeout(timer);
   }, [text]);
-  const { value, problem, current } = useAnswer<PreviewAnswer>(client, asked.path, asked.query, 0);
-  if (asked.path === null) return { answer: null, problem: null };
-  return { answer: problem === null && current ? value : null, problem };
+  const { value, problem, current } = useFetch<SchedulePreviewResponse>(client, debounced.path, debounced.query, 0);
+  if (debounced.path === null) return { response: null, problem: null };
+  return { response: problem === null && current ? value : null, problem };
 }
 
 const METHODS = ['POST', 'PUT', 'PATCH', 'GET', 'DELETE'] as const;
 
-/** The form fields for the request that is sent. */
+/** The form fields for the callback request. */
 function CallbackFields({ form, change, problems }: FieldsProps) {
   return (
     <fieldset class="card form-part">
       <legend>What to call</legend>
       <div class="method-and-url">
-        <Field label="Method" problem={problems['/callback/method']}>
+        <FormField label="Method" problem={problems['/callback/method']}>
           {(control) => (
             <select
               {...control}
@@ -419,8 +437,8 @@ function CallbackFields({ form, change, problems }: FieldsProps) {
               ))}
             </select>
           )}
-        </Field>
-        <Field
+        </FormField>
+        <FormField
           label="URL"
           problem={problems['/callback/url']}
           hint={`A token in it stays secret if a file on the nodes has it, and \${secret:NAME} stands here.`}
@@ -436,9 +454,9 @@ function CallbackFields({ form, change, problems }: FieldsProps) {
               onInput={(event) => change({ url: event.currentTarget.value })}
             />
           )}
-        </Field>
+        </FormField>
       </div>
-      <Field
+      <FormField
         label="Body"
         problem={problems['/callback/body']}
         hint="JSON is sent exactly as you type it, and so is other text. Leave it empty to send no body."
@@ -453,8 +471,8 @@ function CallbackFields({ form, change, problems }: FieldsProps) {
             onInput={(event) => change({ body: event.currentTarget.value })}
           />
         )}
-      </Field>
-      <Field
+      </FormField>
+      <FormField
         label="Headers"
         problem={problemUnder(problems, '/callback/headers')}
         hint="One header on each line, such as “x-team: billing”. Everyone who can open this page can read them."
@@ -468,7 +486,7 @@ function CallbackFields({ form, change, problems }: FieldsProps) {
             onInput={(event) => change({ headers: event.currentTarget.value })}
           />
         )}
-      </Field>
+      </FormField>
     </fieldset>
   );
 }
@@ -478,7 +496,7 @@ function NameFields({ form, change, problems }: FieldsProps) {
     <fieldset class="card form-part">
       <legend>Name and tags</legend>
       <div class="two">
-        <Field label="Name" problem={problems['/name']}>
+        <FormField label="Name" problem={problems['/name']}>
           {(control) => (
             <input
               {...control}
@@ -488,8 +506,8 @@ function NameFields({ form, change, problems }: FieldsProps) {
               onInput={(event) => change({ name: event.currentTarget.value })}
             />
           )}
-        </Field>
-        <Field label="Tags" problem={problemUnder(problems, '/tags')} hint="Separated by commas.">
+        </FormField>
+        <FormField label="Tags" problem={problemUnder(problems, '/tags')} hint="Separated by commas.">
           {(control) => (
             <input
               {...control}
@@ -498,13 +516,13 @@ function NameFields({ form, change, problems }: FieldsProps) {
               onInput={(event) => change({ tags: event.currentTarget.value })}
             />
           )}
-        </Field>
+        </FormField>
       </div>
     </fieldset>
   );
 }
 
-/** Fields with defaults that most tasks do not change. */
+/** The retry and delivery fields, whose defaults suit most tasks. */
 function PolicyFields({ form, change, problems }: FieldsProps) {
   const policies = (
     [
@@ -514,17 +532,17 @@ function PolicyFields({ form, change, problems }: FieldsProps) {
       ['timeout', 'Timeout of an attempt', '/timeout'],
     ] as const
   ).map(([name, label, path]) => (
-    <Field key={name} label={label} problem={problems[path]}>
+    <FormField key={name} label={label} problem={problems[path]}>
       {(control) => (
         <input {...control} value={form[name]} onInput={(event) => change({ [name]: event.currentTarget.value })} />
       )}
-    </Field>
+    </FormField>
   ));
   return (
     <fieldset class="card form-part">
       <legend>Retries and delivery</legend>
       <div class="two">{policies}</div>
-      <Field
+      <FormField
         label="Delivery"
         problem={problems['/delivery']}
         hint={
@@ -543,16 +561,16 @@ function PolicyFields({ form, change, problems }: FieldsProps) {
             <option value="at_most_once">at most once</option>
           </select>
         )}
-      </Field>
+      </FormField>
     </fieldset>
   );
 }
 
-const MORE_POLICIES = POLICIES.filter(({ label }) => label !== undefined);
+const MORE_POLICIES = POLICY_FIELDS.filter(({ label }) => label !== undefined);
 
-/** Everything else that a task can have. It is open if something of it is set. */
+/** The advanced policy fields. The section is expanded if any of them is set or invalid. */
 function MorePolicies({ form, change, problems }: FieldsProps) {
-  const isSet = MORE_POLICIES.some(({ name, usual }) => form[name] !== usual);
+  const isSet = MORE_POLICIES.some(({ name, defaultText }) => form[name] !== defaultText);
   return (
     <details
       class="card more-policies"
@@ -560,50 +578,54 @@ function MorePolicies({ form, change, problems }: FieldsProps) {
     >
       <summary>More about the schedule, outages, limits and notices</summary>
       <div class="form-part two">
-        {MORE_POLICIES.filter(({ words }) => words !== undefined).map(({ name, label = '', words = {} }) => (
-          <Field key={name} label={label} problem={problemUnder(problems, `/${name}`)}>
-            {(control) => (
-              <select
-                {...control}
-                value={form[name]}
-                onChange={(event) => change({ [name]: event.currentTarget.value })}
-              >
-                {Object.entries(words).map(([value, meaning]) => (
-                  <option key={value} value={value}>
-                    {meaning}
-                  </option>
-                ))}
-              </select>
-            )}
-          </Field>
-        ))}
-        {MORE_POLICIES.filter(({ words }) => words === undefined).map(({ name, label = '', example, usual }) => (
-          <Field key={name} label={label} problem={problemUnder(problems, `/${name}`)}>
-            {(control) => (
-              <input
-                {...control}
-                autocomplete="off"
-                placeholder={example ?? usual}
-                value={form[name]}
-                onInput={(event) => change({ [name]: event.currentTarget.value })}
-              />
-            )}
-          </Field>
-        ))}
+        {MORE_POLICIES.filter(({ choiceLabels }) => choiceLabels !== undefined).map(
+          ({ name, label = '', choiceLabels = {} }) => (
+            <FormField key={name} label={label} problem={problemUnder(problems, `/${name}`)}>
+              {(control) => (
+                <select
+                  {...control}
+                  value={form[name]}
+                  onChange={(event) => change({ [name]: event.currentTarget.value })}
+                >
+                  {Object.entries(choiceLabels).map(([value, meaning]) => (
+                    <option key={value} value={value}>
+                      {meaning}
+                    </option>
+                  ))}
+                </select>
+              )}
+            </FormField>
+          ),
+        )}
+        {MORE_POLICIES.filter(({ choiceLabels }) => choiceLabels === undefined).map(
+          ({ name, label = '', example, defaultText }) => (
+            <FormField key={name} label={label} problem={problemUnder(problems, `/${name}`)}>
+              {(control) => (
+                <input
+                  {...control}
+                  autocomplete="off"
+                  placeholder={example ?? defaultText}
+                  value={form[name]}
+                  onInput={(event) => change({ [name]: event.currentTarget.value })}
+                />
+              )}
+            </FormField>
+          ),
+        )}
       </div>
     </details>
   );
 }
 
-/** The request that the form creates, to read and to copy. */
+/** Shows the API request that the form will send, as JSON and as a curl command. */
 function RequestView({ request }: { readonly request: CurlRequest }) {
   const { pathname } = new URL(request.url);
-  const line = curlLine(request);
+  const line = formatCurlCommand(request);
   return (
     <div class="card request">
       <div class="request-head">
         <h2>Request</h2>
-        <CopyButton text={request.body} what="the request" />
+        <CopyButton text={request.body} subject="the request" />
       </div>
       <p class="mono small quiet">
         {request.method} {pathname}
@@ -611,7 +633,7 @@ function RequestView({ request }: { readonly request: CurlRequest }) {
       <pre class="code">{request.body}</pre>
       <div class="request-head">
         <h3>As a shell command</h3>
-        <CopyButton text={line} what="the shell command" />
+        <CopyButton text={line} subject="the shell command" />
       </div>
       <pre class="code">{line}</pre>
     </div>

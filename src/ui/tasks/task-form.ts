@@ -1,10 +1,10 @@
 import { TIMING_FIELDS } from '../../tasks/fields/task-fields.ts';
-import type { ReadTask } from '../api/answers.ts';
-import type { Query } from '../api/client.ts';
-import { DEFAULT_POLICIES, type PolicyForm, policiesOf, policyMembers } from './policy-form.ts';
-import { tooLong } from './schedule-text.ts';
+import type { TaskWithBody } from '../api/answers.ts';
+import type { QueryParams } from '../api/client.ts';
+import { changedPolicyMembers, DEFAULT_POLICIES, type PolicyForm, policiesOf } from './policy-form.ts';
+import { validateScheduleLength } from './schedule-text.ts';
 
-/** The content of the form, as text, and the request that is made from it. */
+/** The values of the task form, all as text. */
 export interface TaskForm extends PolicyForm {
   readonly name: string;
   readonly tags: string;
@@ -12,16 +12,16 @@ export interface TaskForm extends PolicyForm {
   readonly timezone: string;
   readonly url: string;
   readonly method: string;
-  /** One header on each line, as `name: value`. */
+  /** One header per line, as `name: value`. */
   readonly headers: string;
-  /** JSON, which is sent exactly as typed, or any other text, or nothing. */
+  /** The callback body: JSON, which is sent exactly as typed, any other text, or empty for no body. */
   readonly body: string;
   readonly attempts: string;
   readonly backoff: string;
   readonly backoffMax: string;
 }
 
-export const DEFAULT_FORM: TaskForm = {
+export const DEFAULT_TASK_FORM: TaskForm = {
   name: '',
   tags: '',
   schedule: '',
@@ -39,20 +39,23 @@ export const DEFAULT_FORM: TaskForm = {
 interface DraftRequest {
   /** Indented JSON. The callback's body appears exactly as it was typed. */
   readonly text: string;
-  /** Problems that the page can detect, by JSON Pointer. The node checks everything else. */
+  /** The validation errors that the browser can detect, keyed by JSON Pointer. The node validates the rest. */
   readonly problems: Readonly<Record<string, string>>;
 }
 
-/** Leaves out fields with default values, so that the request only shows what is special about the task. */
-export function createRequest(form: TaskForm): DraftRequest {
-  const problems = problemsOf(form);
-  const { attempts, backoff, backoffMax } = DEFAULT_FORM;
+/**
+ * Builds the request that creates a task. Fields with default values are omitted, so the request shows only what is
+ * specific to the task.
+ */
+export function buildCreateRequest(form: TaskForm): DraftRequest {
+  const problems = validateForm(form);
+  const { attempts, backoff, backoffMax } = DEFAULT_TASK_FORM;
   const retry = members([
-    form.attempts === attempts ? null : ['attempts', printNumber(form.attempts)],
+    form.attempts === attempts ? null : ['attempts', formatNumber(form.attempts)],
     form.backoff === backoff ? null : ['backoff', text(form.backoff)],
     form.backoffMax === backoffMax ? null : ['backoff_max', text(form.backoffMax)],
   ]);
-  const tags = readTags(form.tags);
+  const tags = parseTags(form.tags);
   const headers = headerMembers(form.headers);
   const request = members([
     form.name === '' ? null : ['name', text(form.name)],
@@ -61,13 +64,13 @@ export function createRequest(form: TaskForm): DraftRequest {
     form.timezone === '' ? null : ['timezone', text(form.timezone)],
     ['callback', callbackMembers(form, headers.length === 0 ? null : headers)],
     retry.length === 0 ? null : ['retry', retry],
-    ...policyMembers(form, DEFAULT_FORM),
+    ...changedPolicyMembers(form, DEFAULT_TASK_FORM),
   ]);
-  return { text: print(request), problems };
+  return { text: formatMembers(request), problems };
 }
 
-/** Contains only the changed fields (RFC 7396). */
-export function updateRequest(form: TaskForm, before: TaskForm): DraftRequest {
+/** Builds a JSON merge patch (RFC 7396) that contains only the changed fields. */
+export function buildUpdateRequest(form: TaskForm, before: TaskForm): DraftRequest {
   const changed = (...names: (keyof TaskForm)[]): boolean => names.some((name) => form[name] !== before[name]);
   const removed = headerMembers(before.headers)
     .filter(([name]) => !headerMembers(form.headers).some(([kept]) => kept.toLowerCase() === name.toLowerCase()))
@@ -79,40 +82,40 @@ export function updateRequest(form: TaskForm, before: TaskForm): DraftRequest {
     changed('body') ? ['body', form.body.trim() === '' ? 'null' : bodyOf(form.body)] : null,
   ]);
   const retry = members([
-    changed('attempts') ? ['attempts', printNumber(form.attempts)] : null,
+    changed('attempts') ? ['attempts', formatNumber(form.attempts)] : null,
     changed('backoff') ? ['backoff', text(form.backoff)] : null,
     changed('backoffMax') ? ['backoff_max', text(form.backoffMax)] : null,
   ]);
   const request = members([
     changed('name') ? ['name', form.name === '' ? 'null' : text(form.name)] : null,
-    changed('tags') ? ['tags', textList(readTags(form.tags))] : null,
+    changed('tags') ? ['tags', textList(parseTags(form.tags))] : null,
     changed('schedule') ? ['schedule', text(form.schedule.trim())] : null,
     changed('timezone') && form.timezone !== '' ? ['timezone', text(form.timezone)] : null,
     callback.length === 0 ? null : ['callback', callback],
     retry.length === 0 ? null : ['retry', retry],
-    ...policyMembers(form, before),
+    ...changedPolicyMembers(form, before),
   ]);
-  return { text: print(request), problems: problemsOf(form) };
+  return { text: formatMembers(request), problems: validateForm(form) };
 }
 
-const TIMES = 5;
+const PREVIEW_COUNT = 5;
 
 /**
- * Asks for the next times of what is in the form. `taskId` is the task that is changed: only with it does the node know
- * since when an interval is counted, and how many runs there were. The path is null if there is nothing to ask.
+ * Builds the request for the next due times of the form's schedule. `taskId` is the task being edited; the node needs
+ * it to know the start of an interval and the number of past runs. The path is null if there is nothing to preview.
  */
-export function previewRequest(
+export function buildPreviewRequest(
   form: TaskForm,
   taskId: string | null,
-): { readonly path: string | null; readonly query: Query } {
+): { readonly path: string | null; readonly query: QueryParams } {
   const format = form.schedule.trim();
   const path = taskId === null ? 'v1/schedule/preview' : `v1/tasks/${taskId}/preview`;
   return {
-    path: format === '' || tooLong(format) !== null ? null : path,
+    path: format === '' || validateScheduleLength(format) !== null ? null : path,
     query: {
       format,
       timezone: form.timezone,
-      count: TIMES,
+      count: PREVIEW_COUNT,
       dst: form.dst,
       ...Object.fromEntries(
         TIMING_FIELDS.map(([name, { parseInput }]) => [name, String(parseInput(form[name].trim()))]),
@@ -121,7 +124,7 @@ export function previewRequest(
   };
 }
 
-export function formOf(task: ReadTask): TaskForm {
+export function toTaskForm(task: TaskWithBody): TaskForm {
   const { callback, retry } = task;
   return {
     name: task.name ?? '',
@@ -141,23 +144,23 @@ export function formOf(task: ReadTask): TaskForm {
   };
 }
 
-function problemsOf(form: TaskForm): Readonly<Record<string, string>> {
+function validateForm(form: TaskForm): Readonly<Record<string, string>> {
   const problems: Record<string, string> = {};
   if (form.schedule.trim() === '') problems['/schedule'] = 'enter a crontab line, an interval or an instant';
-  const length = tooLong(form.schedule);
+  const length = validateScheduleLength(form.schedule);
   if (length !== null) problems['/schedule'] = length;
   if (form.url.trim() === '') problems['/callback/url'] = 'enter the URL to call';
   const badHeader = form.headers.split('\n').find((line) => line.trim() !== '' && !/^[^:]+:/.test(line));
   if (badHeader !== undefined)
     problems['/callback/headers'] = `"${badHeader.trim()}" does not have the form "name: value"`;
   if (!/^[0-9]+$/.test(form.attempts)) problems['/retry/attempts'] = 'must be a whole number';
-  // Text that begins like this is meant to be JSON.
-  const problem = /^\s*[[{]/.test(form.body) ? notJson(form.body) : null;
+  // A body that starts with a bracket or brace is meant to be JSON.
+  const problem = /^\s*[[{]/.test(form.body) ? jsonErrorOf(form.body) : null;
   if (problem !== null) problems['/callback/body'] = `is not valid JSON: ${problem}`;
   return problems;
 }
 
-function notJson(body: string): string | null {
+function jsonErrorOf(body: string): string | null {
   try {
     JSON.parse(body);
     return null;
@@ -167,24 +170,24 @@ function notJson(body: string): string | null {
 }
 
 /** Text that is not JSON is sent as a JSON string. */
-const bodyOf = (typed: string): string => (notJson(typed) === null ? typed.trim() : text(typed));
+const bodyOf = (typed: string): string => (jsonErrorOf(typed) === null ? typed.trim() : text(typed));
 
 /**
- * The JSON is put together by hand, so that the body stays exactly as it was typed: `1.0`, the order of keys and long
- * numbers. String values are already JSON text.
+ * One member of the request JSON. The JSON is assembled as text so that the callback body stays exactly as typed,
+ * including `1.0`, key order and long numbers. A string value is already JSON text.
  */
 type Member = readonly [name: string, value: string | readonly Member[]];
 
 const text = (value: string): string => JSON.stringify(value);
 const textList = (values: readonly string[]): string => `[${values.map(text).join(', ')}]`;
-const printNumber = (value: string): string => (/^[0-9]+$/.test(value) ? String(Number(value)) : text(value));
+const formatNumber = (value: string): string => (/^[0-9]+$/.test(value) ? String(Number(value)) : text(value));
 const members = (given: readonly (Member | null)[]): readonly Member[] => given.filter((member) => member !== null);
 
-function print(given: readonly Member[], indent = ''): string {
+function formatMembers(given: readonly Member[], indent = ''): string {
   if (given.length === 0) return '{}';
   const inner = `${indent}  `;
   const lines = given.map(([name, value]) => {
-    const printed = typeof value === 'string' ? value : print(value, inner);
+    const printed = typeof value === 'string' ? value : formatMembers(value, inner);
     return `${inner}${text(name)}: ${printed}`;
   });
   return `{\n${lines.join(',\n')}\n${indent}}`;
@@ -193,13 +196,13 @@ function print(given: readonly Member[], indent = ''): string {
 function callbackMembers(form: TaskForm, headers: readonly Member[] | null): readonly Member[] {
   return members([
     ['url', text(form.url.trim())],
-    form.method === DEFAULT_FORM.method ? null : ['method', text(form.method)],
+    form.method === DEFAULT_TASK_FORM.method ? null : ['method', text(form.method)],
     headers === null ? null : ['headers', headers],
     form.body.trim() === '' ? null : ['body', bodyOf(form.body)],
   ]);
 }
 
-const readTags = (tags: string): readonly string[] => [
+const parseTags = (tags: string): readonly string[] => [
   ...new Set(
     tags
       .split(',')
@@ -216,17 +219,20 @@ function headerMembers(headers: string): readonly Member[] {
     .map(([, name = '', value = '']): Member => [name, text(value)]);
 }
 
-/** The same request as a curl command. It does not contain the token, because shells keep a history of commands. */
+/**
+ * A request to format as a curl command. The command never contains the token, because it would end up in the shell
+ * history.
+ */
 export interface CurlRequest {
   readonly method: string;
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string;
-  /** Whether the node asks for a token. */
+  /** Whether the node requires a token. */
   readonly signedIn: boolean;
 }
 
-export function curlLine({ method, url, headers, body, signedIn }: CurlRequest): string {
+export function formatCurlCommand({ method, url, headers, body, signedIn }: CurlRequest): string {
   const lines = [
     `curl${method === 'POST' ? '' : ` -X ${method}`} ${quote(url)}`,
     ...(signedIn ? ['-H "authorization: Bearer $XCRON_API_TOKEN"'] : []),

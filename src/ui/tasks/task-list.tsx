@@ -1,72 +1,77 @@
 import { useState } from 'preact/hooks';
-import type { ListedTaskAnswer, PageAnswer } from '../api/answers.ts';
-import { useAnswer } from '../api/use-answer.ts';
-import { type AwayTargetsKnown, isTargetAway, useAwayTargets } from '../cluster/away-targets.tsx';
-import { SchedulingPaused, useSchedulingPaused } from '../cluster/scheduling-paused.tsx';
+import type { PaginatedResponse, TaskListItemResponse } from '../api/answers.ts';
+import { useFetch } from '../api/use-answer.ts';
+import { type DownTargetList, isTargetDown, useDownTargets } from '../cluster/away-targets.tsx';
+import { SchedulingPausedAlert, useSchedulingPaused } from '../cluster/scheduling-paused.tsx';
 import { LiveBadge } from '../live/live-badge.tsx';
 import { useReloadOn } from '../live/live-events.ts';
-import type { Page } from '../page.ts';
+import type { PageContext } from '../page.ts';
 import { StateBadge } from '../parts/badge.tsx';
 import { Button } from '../parts/button.tsx';
-import { Field } from '../parts/field.tsx';
-import { Instant } from '../parts/instant.tsx';
-import { isolated, taskLabel } from '../parts/names.ts';
-import { ProblemNotice } from '../parts/notice.tsx';
-import { Pagination, placeIn } from '../parts/pagination.tsx';
+import { FormField } from '../parts/field.tsx';
+import { Timestamp } from '../parts/instant.tsx';
+import { isolateBidi, taskLabel } from '../parts/names.ts';
+import { ProblemAlert } from '../parts/notice.tsx';
+import { Pagination, pagePositionOf } from '../parts/pagination.tsx';
 import { NewTaskLink, useHasRole } from '../parts/permission.tsx';
 import { EmptyState, NoTasks, Skeleton } from '../parts/placeholders.tsx';
-import { nextWords } from '../parts/relative-time.ts';
+import { nextRunFormatter } from '../parts/relative-time.ts';
 import { type Column, Table } from '../parts/table.tsx';
 import { TaskName } from '../parts/task-name.tsx';
-import { useTypedFilter } from '../parts/typed-filter.ts';
-import { type Cursors, listAddress, type TaskListFilter } from '../route.ts';
+import { useDebouncedFilter } from '../parts/typed-filter.ts';
+import { type PageCursors, type TaskListFilter, taskListUrl } from '../route.ts';
 import { openSearch } from '../search/opening.ts';
-import { type Selection, useSelection } from './bulk.ts';
+import { type TaskSelection, useSelection } from './bulk.ts';
 import { RowMenu, SelectionBar, useBulkActions } from './bulk-actions.tsx';
-import { matchesNewTask, readViews, VIEWS_MAX, type View, withView } from './list-filters.ts';
+import { addSavedView, matchesNewTask, parseSavedViews, SAVED_VIEWS_MAX, type SavedView } from './list-filters.ts';
 import { NewestRun, RunMarks } from './run-marks.tsx';
 import { ScheduleText } from './schedule-views.tsx';
 
-const PAGE_ITEMS = 50;
-const RUNS_SHOWN = 10;
-/** A regular refresh in addition to the live events, because their connection may break. */
-const ASKED_ANYWAY_EVERY_MS = 15_000;
+const PAGE_SIZE = 50;
+const RECENT_RUNS = 10;
+/** The list is also polled, because the live event stream may disconnect. */
+const FALLBACK_POLL_INTERVAL_MS = 15_000;
 
 interface TaskListProps {
-  readonly page: Page;
+  readonly page: PageContext;
   readonly filter: TaskListFilter;
-  readonly cursors: Cursors;
+  readonly cursors: PageCursors;
 }
 
 export function TaskList({ page, filter, cursors }: TaskListProps) {
-  const address = listAddress(filter);
-  const place = placeIn(address, cursors);
-  const query = { ...queryOf(filter), runs: RUNS_SHOWN, limit: PAGE_ITEMS, cursor: place.cursor };
-  const answered = useAnswer<PageAnswer<ListedTaskAnswer>>(page.client, 'v1/tasks', query, ASKED_ANYWAY_EVERY_MS);
-  const { value, problem, current } = answered;
-  const held = useSchedulingPaused(page);
-  // While the next list is on its way, nothing of the one before can be ticked.
+  const address = taskListUrl(filter);
+  const position = pagePositionOf(address, cursors);
+  const query = { ...queryOf(filter), runs: RECENT_RUNS, limit: PAGE_SIZE, cursor: position.cursor };
+  const fetched = useFetch<PaginatedResponse<TaskListItemResponse>>(
+    page.client,
+    'v1/tasks',
+    query,
+    FALLBACK_POLL_INTERVAL_MS,
+  );
+  const { value, problem, current } = fetched;
+  const isSchedulingPaused = useSchedulingPaused(page);
+  // While a new list is loading, the rows of the previous list cannot be selected.
   const selection = useSelection(current ? (value?.items.map(({ id }) => id) ?? []) : [], address);
   const bulk = useBulkActions(page.client, () => {
     selection.clear();
-    answered.reload();
+    fetched.reload();
   });
   useReloadOn(
     page.events,
     (event) =>
-      (place.cursor === null && matchesNewTask(filter, event)) ||
+      (position.cursor === null && matchesNewTask(filter, event)) ||
       value?.items.some(({ id }) => id === event.task_id) === true,
-    answered.reload,
+    fetched.reload,
   );
   const mayEdit = useHasRole('editor');
-  const away = useAwayTargets(page);
-  const columns = columnsOf(held, away, mayEdit ? selection : null, (task) => (
+  const downTargets = useDownTargets(page);
+  const columns = columnsOf(isSchedulingPaused, downTargets, mayEdit ? selection : null, (task) => (
     <RowMenu
       task={task}
-      act={(verb) => bulk.act({ verb, chosen: { ids: [task.id] }, many: isolated(taskLabel(task)) })}
+      act={(verb) => bulk.act({ verb, chosen: { ids: [task.id] }, description: isolateBidi(taskLabel(task)) })}
     />
   ));
-  const hasMore = value?.next_cursor != null || place.cursor !== null;
+  const hasMore = value?.next_cursor != null || position.cursor !== null;
   return (
     <>
       <div class="title-row">
@@ -78,10 +83,10 @@ export function TaskList({ page, filter, cursors }: TaskListProps) {
       </div>
       <SavedViews filter={filter} />
       <FilterBar filter={filter} />
-      {problem === null ? null : <ProblemNotice problem={problem} />}
-      {held ? <SchedulingPaused /> : null}
+      {problem === null ? null : <ProblemAlert problem={problem} />}
+      {isSchedulingPaused ? <SchedulingPausedAlert /> : null}
       <SelectionBar bulk={bulk} selection={selection} filter={filter} hasMore={hasMore} />
-      {bulk.notices}
+      {bulk.feedback}
       {value === null ? (
         problem === null ? (
           <Skeleton lines={8} />
@@ -89,13 +94,18 @@ export function TaskList({ page, filter, cursors }: TaskListProps) {
       ) : (
         <div class="card" aria-busy={!current}>
           {value.items.length === 0 ? (
-            <Nothing filter={filter} mayFollow={value.next_cursor !== null} />
+            <EmptyTaskList filter={filter} hasMore={value.next_cursor !== null} />
           ) : (
             <Table label="Tasks" columns={columns} rows={value.items} keyOf={(task) => task.id} />
           )}
         </div>
       )}
-      <Pagination place={place} next={value?.next_cursor ?? null} busy={!current} sorted={filter.order === 'next'} />
+      <Pagination
+        position={position}
+        next={value?.next_cursor ?? null}
+        busy={!current}
+        sorted={filter.order === 'next'}
+      />
     </>
   );
 }
@@ -106,12 +116,12 @@ function queryOf({ name, state, tag, order }: TaskListFilter) {
 }
 
 const columnsOf = (
-  isHeld: boolean,
-  away: AwayTargetsKnown,
-  /** Null if the user may not change tasks. */
-  selection: Selection | null,
-  menuOf: (task: ListedTaskAnswer) => preact.JSX.Element,
-): readonly Column<ListedTaskAnswer>[] => [
+  isSchedulingPaused: boolean,
+  downTargets: DownTargetList,
+  /** The row selection, or null if the user may not edit tasks. */
+  selection: TaskSelection | null,
+  menuOf: (task: TaskListItemResponse) => preact.JSX.Element,
+): readonly Column<TaskListItemResponse>[] => [
   {
     title: 'Task',
     head:
@@ -131,7 +141,7 @@ const columnsOf = (
         {selection === null ? null : (
           <input
             type="checkbox"
-            aria-label={`Select ${isolated(taskLabel(task))}`}
+            aria-label={`Select ${isolateBidi(taskLabel(task))}`}
             checked={selection.isAll || selection.ids.has(task.id)}
             onClick={(event) => selection.toggle(task.id, event.shiftKey)}
           />
@@ -142,7 +152,7 @@ const columnsOf = (
               <TaskName task={task} />
             </a>
             {task.tags.map((tag) => (
-              <a key={tag} class="tag" href={listAddress({ tag })}>
+              <a key={tag} class="tag" href={taskListUrl({ tag })}>
                 {tag}
               </a>
             ))}
@@ -160,13 +170,19 @@ const columnsOf = (
     cell: (task) => (
       <span class="runs-cell">
         <RunMarks runs={task.recent_runs} />
-        <NewestRun runs={task.recent_runs} isPaused={task.state === 'paused'} isTargetAway={isTargetAway(task, away)} />
+        <NewestRun
+          runs={task.recent_runs}
+          isPaused={task.state === 'paused'}
+          isTargetDown={isTargetDown(task, downTargets)}
+        />
       </span>
     ),
   },
   {
     title: 'Next',
-    cell: (task) => <Instant at={task.next_at} words={nextWords(isHeld, isTargetAway(task, away))} />,
+    cell: (task) => (
+      <Timestamp at={task.next_at} format={nextRunFormatter(isSchedulingPaused, isTargetDown(task, downTargets))} />
+    ),
   },
   {
     title: 'State',
@@ -179,8 +195,8 @@ const columnsOf = (
   },
 ];
 
-function Nothing({ filter, mayFollow }: { readonly filter: TaskListFilter; readonly mayFollow: boolean }) {
-  if (mayFollow) {
+function EmptyTaskList({ filter, hasMore }: { readonly filter: TaskListFilter; readonly hasMore: boolean }) {
+  if (hasMore) {
     return (
       <EmptyState title="Nothing here yet">
         <p>None of the tasks that were looked at matches. Others may follow on the next page.</p>
@@ -197,7 +213,7 @@ function Nothing({ filter, mayFollow }: { readonly filter: TaskListFilter; reado
       </EmptyState>
     );
   }
-  if (listAddress(filter) !== '#/tasks') {
+  if (taskListUrl(filter) !== '#/tasks') {
     return (
       <EmptyState title="No matching tasks">
         <p>The name may contain your text anywhere, in upper or lower case. A tag must match completely.</p>
@@ -213,25 +229,25 @@ function Nothing({ filter, mayFollow }: { readonly filter: TaskListFilter; reado
   return <NoTasks />;
 }
 
-const VIEWS_KEY = 'xcron-views';
+const VIEWS_STORAGE_KEY = 'xcron-views';
 
-/** Filters that are one click away: two that everybody needs, and those that the user has saved in this browser. */
+/** Links to the built-in filters and to the filters that the user has saved in this browser. */
 function SavedViews({ filter }: { readonly filter: TaskListFilter }) {
-  const [views, setViews] = useState<readonly View[]>(stored);
-  const address = listAddress(filter);
-  const keep = (next: readonly View[]): void => {
+  const [views, setViews] = useState<readonly SavedView[]>(loadSavedViews);
+  const address = taskListUrl(filter);
+  const saveViews = (next: readonly SavedView[]): void => {
     try {
-      localStorage.setItem(VIEWS_KEY, JSON.stringify(next));
+      localStorage.setItem(VIEWS_STORAGE_KEY, JSON.stringify(next));
     } catch {
-      // If the browser forbids storage, they are only kept for this page.
+      // If the browser blocks storage, the views last only while the page is open.
     }
     setViews(next);
   };
-  const own = views.find((view) => view.address === address);
-  const isKnown = own !== undefined || STANDARD.some((view) => view.address === address);
+  const currentView = views.find((view) => view.address === address);
+  const isKnown = currentView !== undefined || BUILT_IN_VIEWS.some((view) => view.address === address);
   return (
     <nav class="views" aria-label="Views">
-      {[...STANDARD, ...views].map((view) => (
+      {[...BUILT_IN_VIEWS, ...views].map((view) => (
         <a
           key={view.address}
           class="button button-chip"
@@ -241,13 +257,13 @@ function SavedViews({ filter }: { readonly filter: TaskListFilter }) {
           {view.name}
         </a>
       ))}
-      {isKnown || views.length >= VIEWS_MAX ? null : (
-        <Button kind="plain" onClick={() => keep(withView(views, filter))}>
+      {isKnown || views.length >= SAVED_VIEWS_MAX ? null : (
+        <Button kind="plain" onClick={() => saveViews(addSavedView(views, filter))}>
           Save this view
         </Button>
       )}
-      {own === undefined ? null : (
-        <Button kind="plain" onClick={() => keep(views.filter((view) => view !== own))}>
+      {currentView === undefined ? null : (
+        <Button kind="plain" onClick={() => saveViews(views.filter((view) => view !== currentView))}>
           Forget this view
         </Button>
       )}
@@ -255,15 +271,15 @@ function SavedViews({ filter }: { readonly filter: TaskListFilter }) {
   );
 }
 
-const STANDARD: readonly View[] = [
-  { name: 'All', address: listAddress({}) },
-  { name: 'Failing', address: listAddress({ state: 'failing' }) },
-  { name: 'Next run', address: listAddress({ order: 'next' }) },
+const BUILT_IN_VIEWS: readonly SavedView[] = [
+  { name: 'All', address: taskListUrl({}) },
+  { name: 'Failing', address: taskListUrl({ state: 'failing' }) },
+  { name: 'Next run', address: taskListUrl({ order: 'next' }) },
 ];
 
-function stored(): readonly View[] {
+function loadSavedViews(): readonly SavedView[] {
   try {
-    return readViews(localStorage.getItem(VIEWS_KEY));
+    return parseSavedViews(localStorage.getItem(VIEWS_STORAGE_KEY));
   } catch {
     return [];
   }
@@ -271,12 +287,12 @@ function stored(): readonly View[] {
 
 const STATES = ['failing', 'scheduled', 'paused', 'completed', 'cancelled'] as const;
 
-/** The filter is part of the address. Typed text is added to the address after a short pause. */
+/** The filter controls of the task list. The filter is stored in the URL, and typed text is debounced. */
 function FilterBar({ filter }: { readonly filter: TaskListFilter }) {
-  const [typed, setTyped] = useTypedFilter(filter, listAddress);
+  const [typed, setTyped] = useDebouncedFilter(filter, taskListUrl);
   return (
     <search class="filters">
-      <Field label="Name">
+      <FormField label="Name">
         {(control) => (
           <input
             {...control}
@@ -286,8 +302,8 @@ function FilterBar({ filter }: { readonly filter: TaskListFilter }) {
             onInput={(event) => setTyped({ ...typed, name: event.currentTarget.value })}
           />
         )}
-      </Field>
-      <Field label="Tag">
+      </FormField>
+      <FormField label="Tag">
         {(control) => (
           <input
             {...control}
@@ -297,8 +313,8 @@ function FilterBar({ filter }: { readonly filter: TaskListFilter }) {
             onInput={(event) => setTyped({ ...typed, tag: event.currentTarget.value })}
           />
         )}
-      </Field>
-      <Field label="State">
+      </FormField>
+      <FormField label="State">
         {(control) => (
           <select
             {...control}
@@ -313,8 +329,8 @@ function FilterBar({ filter }: { readonly filter: TaskListFilter }) {
             ))}
           </select>
         )}
-      </Field>
-      <Field label="Order">
+      </FormField>
+      <FormField label="Order">
         {(control) => (
           <select
             {...control}
@@ -326,7 +342,7 @@ function FilterBar({ filter }: { readonly filter: TaskListFilter }) {
             <option value="next">next run</option>
           </select>
         )}
-      </Field>
+      </FormField>
     </search>
   );
 }

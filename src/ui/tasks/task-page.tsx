@@ -1,50 +1,54 @@
 import { Fragment } from 'preact';
 import { useEffect } from 'preact/hooks';
 import {
-  type LastRunAnswer,
-  type PageAnswer,
-  type PreviewAnswer,
-  type ReadTask,
-  type RecordAnswer,
-  readTask,
-  type TaskAnswer,
+  type HistoryRecordResponse,
+  type LastRunResponse,
+  type PaginatedResponse,
+  parseTaskResponse,
+  type SchedulePreviewResponse,
+  type TaskResponse,
+  type TaskWithBody,
 } from '../api/answers.ts';
-import type { Client } from '../api/client.ts';
-import { indented } from '../api/json-text.ts';
-import { useAnswer } from '../api/use-answer.ts';
-import { awayTargetOf, TargetAway, useAwayTargets } from '../cluster/away-targets.tsx';
-import { SchedulingPaused, useSchedulingPaused } from '../cluster/scheduling-paused.tsx';
+import type { ApiClient } from '../api/client.ts';
+import { prettyPrintJson } from '../api/json-text.ts';
+import { useFetch } from '../api/use-answer.ts';
+import { findDownTarget, TargetDownAlert, useDownTargets } from '../cluster/away-targets.tsx';
+import { SchedulingPausedAlert, useSchedulingPaused } from '../cluster/scheduling-paused.tsx';
 import { LiveBadge } from '../live/live-badge.tsx';
 import { useReloadOn } from '../live/live-events.ts';
-import type { Page } from '../page.ts';
+import type { PageContext } from '../page.ts';
 import { StateBadge } from '../parts/badge.tsx';
 import { CopyButton } from '../parts/copy-button.tsx';
-import { Instant } from '../parts/instant.tsx';
-import { isolated, taskLabel } from '../parts/names.ts';
-import { ProblemNotice } from '../parts/notice.tsx';
+import { Timestamp } from '../parts/instant.tsx';
+import { isolateBidi, taskLabel } from '../parts/names.ts';
+import { ProblemAlert } from '../parts/notice.tsx';
 import { LoadingPage } from '../parts/placeholders.tsx';
-import { nextWords, type relativeTime } from '../parts/relative-time.ts';
+import { type formatRelativeTime, nextRunFormatter } from '../parts/relative-time.ts';
 import { TaskName } from '../parts/task-name.tsx';
 import { useTitle } from '../parts/title.ts';
-import { listAddress } from '../route.ts';
-import { Executions, RunChart } from './executions.tsx';
-import { policiesInWords, policiesOf } from './policy-form.ts';
-import { isMissed, spanInWords, wordsOf } from './record-words.ts';
-import { lastRunWords } from './run-words.ts';
+import { taskListUrl } from '../route.ts';
+import { RunChart, RunList } from './executions.tsx';
+import { describePolicies, policiesOf } from './policy-form.ts';
+import { describeHistoryRecord, formatDueTimeRange, isMissed } from './record-words.ts';
+import { describeRunDetails } from './run-words.ts';
 import { SchedulePreview, ScheduleText } from './schedule-views.tsx';
 import { TaskActions } from './task-actions.tsx';
 
-/** A regular refresh in addition to the live events, because their connection may break. */
-const ASKED_ANYWAY_EVERY_MS = 15_000;
+/** The task is also polled, because the live event stream may disconnect. */
+const FALLBACK_POLL_INTERVAL_MS = 15_000;
 
-export function TaskPage({ page, taskId }: { readonly page: Page; readonly taskId: string }) {
+export function TaskPage({ page, taskId }: { readonly page: PageContext; readonly taskId: string }) {
   const { client, events } = page;
   const path = `v1/tasks/${taskId}`;
-  const { value: task, problem, reload } = useAnswer<ReadTask>(client, path, {}, ASKED_ANYWAY_EVERY_MS, readTask);
+  const {
+    value: task,
+    problem,
+    reload,
+  } = useFetch<TaskWithBody>(client, path, {}, FALLBACK_POLL_INTERVAL_MS, parseTaskResponse);
   useReloadOn(events, (event) => event.task_id === taskId, reload);
-  const held = useSchedulingPaused(page);
-  const known = useAwayTargets(page);
-  useTitle(isolated(task ? taskLabel(task) : `Task ${taskId}`));
+  const isSchedulingPaused = useSchedulingPaused(page);
+  const downTargets = useDownTargets(page);
+  useTitle(isolateBidi(task ? taskLabel(task) : `Task ${taskId}`));
   if (task === null) {
     if (problem === null) return <LoadingPage title="Task" />;
     return problem.code === 'task_not_found' ? (
@@ -55,10 +59,10 @@ export function TaskPage({ page, taskId }: { readonly page: Page; readonly taskI
         </p>
       </>
     ) : (
-      <ProblemNotice problem={problem} />
+      <ProblemAlert problem={problem} />
     );
   }
-  const away = task.finished_at === null ? awayTargetOf(task, known) : undefined;
+  const downTarget = task.finished_at === null ? findDownTarget(task, downTargets) : undefined;
   return (
     <>
       <div class="title-row">
@@ -69,32 +73,40 @@ export function TaskPage({ page, taskId }: { readonly page: Page; readonly taskI
           <StateBadge state={task.state} />
           <LiveBadge events={events} />
         </div>
-        <TaskActions client={client} task={task} done={reload} />
+        <TaskActions client={client} task={task} onDone={reload} />
       </div>
-      {problem === null ? null : <ProblemNotice problem={problem} />}
-      {held ? <SchedulingPaused /> : null}
-      {away === undefined ? null : <TargetAway page={page} target={away} done={known.reload} />}
+      {problem === null ? null : <ProblemAlert problem={problem} />}
+      {isSchedulingPaused ? <SchedulingPausedAlert /> : null}
+      {downTarget === undefined ? null : (
+        <TargetDownAlert page={page} target={downTarget} onDone={downTargets.reload} />
+      )}
       <div class="task-columns">
         <div class="stack">
           <RunChart page={page} taskId={taskId} />
-          <Executions
+          <RunList
             page={page}
             taskId={taskId}
-            isPaused={held || task.state === 'paused'}
-            everyMs={ASKED_ANYWAY_EVERY_MS}
+            isPaused={isSchedulingPaused || task.state === 'paused'}
+            intervalMs={FALLBACK_POLL_INTERVAL_MS}
           />
         </div>
         <div class="stack">
-          <Facts task={task} nextInWords={nextWords(held, away !== undefined)} />
+          <TaskDetails task={task} formatNextRun={nextRunFormatter(isSchedulingPaused, downTarget !== undefined)} />
           <NextTimes client={client} task={task} />
-          <Records page={page} task={task} />
+          <TaskHistory page={page} task={task} />
         </div>
       </div>
     </>
   );
 }
 
-function Facts({ task, nextInWords }: { readonly task: ReadTask; readonly nextInWords: typeof relativeTime }) {
+function TaskDetails({
+  task,
+  formatNextRun,
+}: {
+  readonly task: TaskWithBody;
+  readonly formatNextRun: typeof formatRelativeTime;
+}) {
   const { callback, retry } = task;
   const headers = Object.entries(callback.headers);
   return (
@@ -102,10 +114,10 @@ function Facts({ task, nextInWords }: { readonly task: ReadTask; readonly nextIn
       <dl class="facts">
         <dt>Next</dt>
         <dd>
-          <Instant
+          <Timestamp
             at={task.next_at}
             full
-            words={nextInWords}
+            format={formatNextRun}
             none={task.state === 'paused' ? 'paused' : 'no more runs'}
           />
         </dd>
@@ -113,7 +125,7 @@ function Facts({ task, nextInWords }: { readonly task: ReadTask; readonly nextIn
           <Fragment key={next}>
             <dt>Backfill</dt>
             <dd>
-              {next === through ? 'one more run' : 'goes on'}, next for <Instant at={next} full />
+              {next === through ? 'one more run' : 'goes on'}, next for <Timestamp at={next} full />
             </dd>
           </Fragment>
         ))}
@@ -127,7 +139,7 @@ function Facts({ task, nextInWords }: { readonly task: ReadTask; readonly nextIn
         </dd>
         <dt>Calls</dt>
         <dd class="mono small">
-          {callback.method} {callback.url} <CopyButton text={callback.url} what="the URL" />
+          {callback.method} {callback.url} <CopyButton text={callback.url} subject="the URL" />
         </dd>
         {headers.length === 0 ? null : (
           <>
@@ -145,7 +157,7 @@ function Facts({ task, nextInWords }: { readonly task: ReadTask; readonly nextIn
           <>
             <dt>Body</dt>
             <dd>
-              <pre class="code small">{indented(task.bodyText)}</pre>
+              <pre class="code small">{prettyPrintJson(task.bodyText)}</pre>
             </dd>
           </>
         )}
@@ -159,10 +171,10 @@ function Facts({ task, nextInWords }: { readonly task: ReadTask; readonly nextIn
         <dd>{task.timeout} for each attempt</dd>
         <dt>Delivery</dt>
         <dd>{task.delivery.replaceAll('_', ' ')}</dd>
-        {policiesInWords(policiesOf(task)).map(([label, words]) => (
+        {describePolicies(policiesOf(task)).map(([label, description]) => (
           <Fragment key={label}>
             <dt>{label}</dt>
-            <dd>{words}</dd>
+            <dd>{description}</dd>
           </Fragment>
         ))}
         {task.tags.length === 0 ? null : (
@@ -170,7 +182,7 @@ function Facts({ task, nextInWords }: { readonly task: ReadTask; readonly nextIn
             <dt>Tags</dt>
             <dd class="task-name">
               {task.tags.map((tag) => (
-                <a key={tag} class="tag" href={listAddress({ tag })}>
+                <a key={tag} class="tag" href={taskListUrl({ tag })}>
                   {tag}
                 </a>
               ))}
@@ -187,13 +199,13 @@ function Facts({ task, nextInWords }: { readonly task: ReadTask; readonly nextIn
           <>
             <dt>Key</dt>
             <dd class="mono small">
-              {task.key} <CopyButton text={task.key} what="the key" />
+              {task.key} <CopyButton text={task.key} subject="the key" />
             </dd>
           </>
         )}
         <dt>Id</dt>
         <dd class="mono small">
-          {task.id} <CopyButton text={task.id} what="the id" />
+          {task.id} <CopyButton text={task.id} subject="the id" />
         </dd>
         <dt>Version</dt>
         <dd class="number">{task.version}</dd>
@@ -202,38 +214,43 @@ function Facts({ task, nextInWords }: { readonly task: ReadTask; readonly nextIn
   );
 }
 
-/** The result of the newest run. It shows whether a completed task succeeded or gave up. */
-function LastRun({ run }: { readonly run: LastRunAnswer | null }) {
+/** Shows the result of the latest run, which reveals whether a completed task succeeded or gave up. */
+function LastRun({ run }: { readonly run: LastRunResponse | null }) {
   if (run === null) return <span class="quiet">none yet</span>;
-  const words = lastRunWords(run);
+  const description = describeRunDetails(run);
   return (
-    <span title={words}>
-      <StateBadge state={run.state} attempts={run.attempts} /> <Instant at={run.ended_at ?? run.scheduled_at} />
-      {words === '' ? null : <div class="small quiet">{words}</div>}
+    <span title={description}>
+      <StateBadge state={run.state} attempts={run.attempts} /> <Timestamp at={run.ended_at ?? run.scheduled_at} />
+      {description === '' ? null : <div class="small quiet">{description}</div>}
     </span>
   );
 }
 
-/** The next runs of the task, by all of its policies. */
-function NextTimes({ client, task }: { readonly client: Client; readonly task: TaskAnswer }) {
+/** Previews the task's next runs, with all of its policies applied. */
+function NextTimes({ client, task }: { readonly client: ApiClient; readonly task: TaskResponse }) {
   const path = task.finished_at === null ? `v1/tasks/${task.id}/preview` : null;
-  const { value, reload } = useAnswer<PreviewAnswer>(client, path, {}, 0);
+  const { value, reload } = useFetch<SchedulePreviewResponse>(client, path, {}, 0);
   useEffect(reload, [reload, task.next_at, task.version, task.open_executions]);
-  // A single time is shown already.
+  // A single due time without remarks is already shown in the task details.
   const isKnown = value?.next.length === 1 && value.next[0]?.note === undefined && value.note === undefined;
   if (path === null || value === null || isKnown) return null;
   return (
     <section class="card card-body" aria-labelledby="next-times">
       <h2 id="next-times">Next times</h2>
-      <SchedulePreview answer={value} schedule={task.schedule} />
+      <SchedulePreview preview={value} schedule={task.schedule} />
     </section>
   );
 }
 
-/** The history of the task itself, including missed due times. */
-function Records({ page, task }: { readonly page: Page; readonly task: TaskAnswer }) {
+/** Shows the task's own history, including missed due times. */
+function TaskHistory({ page, task }: { readonly page: PageContext; readonly task: TaskResponse }) {
   const path = `v1/tasks/${task.id}/events`;
-  const { value, reload } = useAnswer<PageAnswer<RecordAnswer>>(page.client, path, {}, ASKED_ANYWAY_EVERY_MS);
+  const { value, reload } = useFetch<PaginatedResponse<HistoryRecordResponse>>(
+    page.client,
+    path,
+    {},
+    FALLBACK_POLL_INTERVAL_MS,
+  );
   useReloadOn(page.events, (event) => event.task_id === task.id, reload);
   if (value === null) return null;
   return (
@@ -245,12 +262,12 @@ function Records({ page, task }: { readonly page: Page; readonly task: TaskAnswe
             key={`${record.at} ${value.items.length - position}`}
             class={isMissed(record) ? 'record-missed' : undefined}
           >
-            <div>{wordsOf(record)}</div>
+            <div>{describeHistoryRecord(record)}</div>
             <div class="quiet small">
-              <Instant at={record.at} /> · by {record.by}
+              <Timestamp at={record.at} /> · by {record.by}
             </div>
             {record.from === undefined || record.through === undefined ? null : (
-              <div class="small number">{spanInWords(Date.parse(record.from), Date.parse(record.through))}</div>
+              <div class="small number">{formatDueTimeRange(Date.parse(record.from), Date.parse(record.through))}</div>
             )}
           </li>
         ))}

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Compile } from 'typebox/compile';
 import { clusterTraceRoute } from '../../../src/http/routes/trace-operation.ts';
-import { merged } from '../../../src/trace/merging.ts';
+import { mergeByTime } from '../../../src/trace/merging.ts';
 import { assertProblem, createTestServer } from '../serving.ts';
 
 test('/v1/debug/trace matches its schema and marks a member that does not respond', async () => {
@@ -45,7 +45,7 @@ test('/v1/debug/trace rejects a malformed cursor', async () => {
 test('trace records of several nodes are merged by time, preserving each node’s order', () => {
   const lists = [[1, 5, 4].map((atMs) => ({ atMs, of: 'a' })), [2, 3, 6].map((atMs) => ({ atMs, of: 'b' })), []];
   assert.deepEqual(
-    merged(lists).map(({ atMs, of }) => `${of}${atMs}`),
+    mergeByTime(lists).map(({ atMs, of }) => `${of}${atMs}`),
     ['a1', 'b2', 'b3', 'a5', 'a4', 'b6'],
   );
 });

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TraceHistory } from '../../../src/node/log/past-steps.ts';
-import type { MoveLine } from '../../../src/trace/format.ts';
+import type { TransitionLine } from '../../../src/trace/format.ts';
 
-const transition = (atMs: number, to: string): MoveLine => ({
+const transition = (atMs: number, to: string): TransitionLine => ({
   ...{ what: 'move', line: 0, atMs, node: 'n1', machine: 'node', of: 'n1', event: '', from: '', to },
 });
 

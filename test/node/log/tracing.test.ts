@@ -15,7 +15,7 @@ import { encodeEntry } from '../../../src/tasks/entry-text.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
 import type { StepLine } from '../../../src/trace/format.ts';
 import { LINE_ENTRY_CHARS_MAX } from '../../../src/trace/public-line.ts';
-import { replayRole } from '../../../src/trace/role-replay.ts';
+import { replayRoleMachine } from '../../../src/trace/role-replay.ts';
 import { createSteppedClock } from '../stepped-clock.ts';
 
 function createSoleVoter(): {
@@ -66,7 +66,7 @@ test('a disabled tracer still records elections in the history, and samples othe
   for (let at = 0; at < 2 * TRACE_HISTORY_RECORDS_PER_SECOND; at += 1) run(propose('y'.repeat(at === 1 ? 5_000 : 10)));
   const { lines, skipped } = tracer.readHistory({ fromMs: 0, untilMs: 10 }, 10_000_000);
   assert.equal(skipped, 0);
-  const moves = lines.flatMap((line) => (line.what === 'step' ? replayRole(line) : []));
+  const moves = lines.flatMap((line) => (line.what === 'step' ? replayRoleMachine(line) : []));
   assert.ok(moves.some(({ event, to }) => event.type === 'VOTES_WON' && to.role === 'leader'));
   assert.ok(
     lines.length >= TRACE_HISTORY_RECORDS_PER_SECOND && lines.length < TRACE_HISTORY_RECORDS_PER_SECOND + 5,
@@ -87,7 +87,7 @@ test('the tracer records the role transitions and writes of a single-voter elect
   run({ type: 'tick', monotonicMs: 1, random: 0 });
   run(propose('x'));
   const lines = readSteps(tracer);
-  const moves = lines.flatMap(replayRole).map(({ event, to }) => `${event.type} ${to.role}`);
+  const moves = lines.flatMap(replayRoleMachine).map(({ event, to }) => `${event.type} ${to.role}`);
   assert.deepEqual(moves.slice(0, 3), ['ELECTION_DUE preCandidate', 'PRE_VOTES_WON candidate', 'VOTES_WON leader']);
   const wrote = lines.flatMap((line) => line.wrote ?? []);
   assert.deepEqual(
