@@ -1,30 +1,30 @@
-/** The only way for the outer layers to get the time. The pure rooms receive it as input (I9). */
+/** The only source of time for the outer layers. The pure modules receive the time as an input (I9). */
 export interface Clock {
   /** Wall-clock time in unix milliseconds. It may jump forward or back. */
   nowMs(): number;
-  /** Milliseconds since an arbitrary start. It never goes back, so it is used for durations and leases. */
+  /** Milliseconds since an arbitrary origin. The value never decreases, so it is used for durations and leases. */
   monotonicMs(): number;
   /**
-   * Calls `run` once, but never during this call. The delay can be any number ≥ 0; with Infinity, it never fires. A
+   * Calls `run` once, and never synchronously. The delay can be any number ≥ 0; with Infinity, the timer never fires. A
    * system timer may fire up to a millisecond early, so code that must not act early has to check the clock again.
    */
   setTimer(delayMs: number, run: () => void): Timer;
-  /** Calls `run` once, in the next turn of the event loop. By then, everything that has already arrived was read. */
+  /** Calls `run` once in the next event loop iteration, after all I/O that has already arrived has been read. */
   nextTurn(run: () => void): void;
 }
 
-export const nextTurnOf = (clock: Clock): Promise<void> => new Promise((turned) => clock.nextTurn(turned));
+export const waitForNextTurn = (clock: Clock): Promise<void> => new Promise((resolve) => clock.nextTurn(resolve));
 
 /**
- * For long work on the event loop: await the returned function after each step. Every `everyMs`, it lets other work run
- * first.
+ * Cooperative yielding for long work on the event loop. Await the returned function after each step: it yields to other
+ * work once every `intervalMs`.
  */
-export function givingTurns(everyMs: number): () => Promise<void> {
-  let beganMs = performance.now();
+export function createPeriodicYield(intervalMs: number): () => Promise<void> {
+  let startedAtMs = performance.now();
   return async () => {
-    if (performance.now() - beganMs < everyMs) return;
-    await new Promise<void>((turned) => setImmediate(turned));
-    beganMs = performance.now();
+    if (performance.now() - startedAtMs < intervalMs) return;
+    await new Promise<void>((resolve) => setImmediate(resolve));
+    startedAtMs = performance.now();
   };
 }
 
@@ -32,7 +32,9 @@ export interface Timer {
   cancel(): void;
 }
 
-/** Node fires a longer setTimeout immediately: one of 30 days fired after 2 ms. */
+/**
+ * The longest delay that setTimeout supports. Node fires longer timers immediately: one of 30 days fired after 2 ms.
+ */
 export const NODE_TIMER_MS_MAX = 2 ** 31 - 1;
 
 const NEVER: Timer = { cancel() {} };
@@ -47,9 +49,9 @@ function setTimer(delayMs: number, run: () => void): Timer {
   const firesAtMs = performance.now() + delayMs;
   let handle: NodeJS.Timeout;
   const arm = (): void => {
-    const leftMs = firesAtMs - performance.now();
-    if (leftMs > NODE_TIMER_MS_MAX) handle = setTimeout(arm, NODE_TIMER_MS_MAX);
-    else handle = setTimeout(run, Math.max(0, leftMs));
+    const remainingMs = firesAtMs - performance.now();
+    if (remainingMs > NODE_TIMER_MS_MAX) handle = setTimeout(arm, NODE_TIMER_MS_MAX);
+    else handle = setTimeout(run, Math.max(0, remainingMs));
   };
   arm();
   return { cancel: () => clearTimeout(handle) };

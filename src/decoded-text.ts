@@ -1,23 +1,23 @@
 /**
  * Decodes a text file in the encodings that common tools write. Windows writes UTF-16 (PowerShell's `>`, "Unicode" in
- * Notepad) and puts a byte-order mark before UTF-8. Older code pages cannot be recognized. Their special characters
- * become `UNDECODED`, and the code that reads the text refuses such lines.
+ * Notepad) and prefixes UTF-8 with a byte-order mark. Legacy code pages cannot be detected. Their special characters
+ * become `UNDECODABLE_MARKER`, and callers reject lines that contain it.
  */
 export function decodeText(bytes: Uint8Array): string {
-  const encoding = encodingOf(bytes);
+  const encoding = detectEncoding(bytes);
   try {
     // The decoder removes the byte-order mark.
     return new TextDecoder(encoding, { fatal: true }).decode(bytes);
   } catch {
-    return new TextDecoder(encoding).decode(bytes).replaceAll('\uFFFD', UNDECODED);
+    return new TextDecoder(encoding).decode(bytes).replaceAll('\uFFFD', UNDECODABLE_MARKER);
   }
 }
 
 /**
- * Checks the byte-order mark. If there is none, the first character tells: in UTF-16, an ASCII character has a zero
- * byte next to it (RFC 4627 §3).
+ * Detects the encoding from the byte-order mark, or else from the first character: in UTF-16, an ASCII character has a
+ * zero byte (RFC 4627 §3).
  */
-export function encodingOf(bytes: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
+export function detectEncoding(bytes: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
   const [first, second] = [bytes[0], bytes[1]];
   if ((first === 0xff && second === 0xfe) || (second === 0 && first !== 0)) return 'utf-16le';
   if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0 && second !== undefined)) return 'utf-16be';
@@ -25,10 +25,10 @@ export function encodingOf(bytes: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be'
 }
 
 /**
- * Stands for bytes that cannot be decoded. U+FFFD would not do, because texts that somebody else decoded wrongly have it
- * already. Two second halves of surrogate pairs never follow each other in a decoded text.
+ * The placeholder for bytes that cannot be decoded. U+FFFD is unsuitable, because text that another program decoded
+ * incorrectly already contains it. Two consecutive low surrogates never occur in decoded text.
  */
-export const UNDECODED = '\uDC00\uDC00';
+export const UNDECODABLE_MARKER = '\uDC00\uDC00';
 
-/** Converts all line ends to `\n`. Windows uses two characters, and old Macs only `\r`. */
-export const plainLineEnds = (text: string): string => text.replace(/\r\n?/g, '\n');
+/** Converts CRLF (Windows) and CR (classic Mac OS) line endings to `\n`. */
+export const normalizeLineEndings = (text: string): string => text.replace(/\r\n?/g, '\n');

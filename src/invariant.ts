@@ -1,6 +1,6 @@
 /**
- * The invariants are numbered as in docs/inside.md. If one is broken, this throws, and the node stops with exit code 70
- * and logs the number.
+ * The invariants, numbered as in docs/inside.md. A violation throws, and the node logs the number and exits with code
+ * 70.
  */
 export type InvariantId = 'I1' | 'I2' | 'I3' | 'I4' | 'I5' | 'I6' | 'I7' | 'I8' | 'I9' | 'I10' | 'I11';
 
@@ -23,7 +23,7 @@ export function unreachable(value: never): never {
 }
 
 /**
- * Whether an error is certainly a bug in the program. A disk never causes such an error, so the operator need not check
+ * Whether an error is certainly a bug in xcron. A disk fault never causes such an error, so the operator need not check
  * the disk.
  */
 export const isBug = (error: Error): boolean =>

@@ -1,5 +1,5 @@
-/** Undefined if the text is not JSON. */
-export function parsedJson(text: string): unknown {
+/** Parses JSON, or returns undefined if the text is not valid JSON. */
+export function tryParseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {

@@ -1,34 +1,35 @@
 /**
- * A parser for Server-Sent Events (WHATWG HTML §9.2.6). The command line and the web page use it. The page cannot use
- * the browser's EventSource, which cannot send a token.
+ * A parser for Server-Sent Events (WHATWG HTML §9.2.6), used by the CLI and the dashboard. The dashboard cannot use the
+ * browser's EventSource, which cannot send a token.
  */
 export interface ServerSentEvent {
-  /** The id to continue after if the connection ends here. */
+  /** The id from which to resume if the connection ends after this event. */
   readonly lastId: string;
   readonly event: string;
   readonly data: string;
 }
 
 export interface ServerSentEventReader {
-  /** Takes the next piece of the text, which may end anywhere, and returns the events that are now complete. */
+  /** Parses the next chunk of the stream, which may end anywhere, and returns the events that it completes. */
   push(text: string): readonly ServerSentEvent[];
-  /** Empty before the first event. A block without data also changes it. */
+  /** The last event id, which is empty before the first event. A block without data also updates it. */
   readonly lastId: string;
 }
 
 /**
- * The limit for one event. The server's events are far smaller, so a longer one means that this is not an event stream.
+ * The size limit for one event. The server's events are far smaller, so a longer one means that the input is not an
+ * event stream.
  */
 const BLOCK_CHARS_MAX = 1_048_576;
 
 export function createServerSentEventReader(): ServerSentEventReader {
-  let unread = '';
+  let buffer = '';
   let lastId = '';
   let id = '';
   let event = '';
   let data: string[] = [];
 
-  function take(line: string): void {
+  function parseLine(line: string): void {
     const colon = line.indexOf(':');
     // A line that begins with a colon is a comment.
     if (colon === 0) return;
@@ -41,10 +42,11 @@ export function createServerSentEventReader(): ServerSentEventReader {
 
   function dispatch(): ServerSentEvent | null {
     lastId = id;
-    const whole = data.length === 0 ? null : { lastId, event: event === '' ? 'message' : event, data: data.join('\n') };
+    const completed =
+      data.length === 0 ? null : { lastId, event: event === '' ? 'message' : event, data: data.join('\n') };
     event = '';
     data = [];
-    return whole;
+    return completed;
   }
 
   return {
@@ -52,19 +54,19 @@ export function createServerSentEventReader(): ServerSentEventReader {
       return lastId;
     },
     push(text) {
-      unread += text;
+      buffer += text;
       const events: ServerSentEvent[] = [];
-      // A carriage return at the very end may be the first half of a line end.
-      const lines = unread.split(/\r\n|\n|\r(?!$)/);
-      unread = lines.pop() ?? '';
+      // A trailing carriage return may be the first half of a CRLF.
+      const lines = buffer.split(/\r\n|\n|\r(?!$)/);
+      buffer = lines.pop() ?? '';
       for (const line of lines) {
-        if (line !== '') take(line);
+        if (line !== '') parseLine(line);
         else {
-          const whole = dispatch();
-          if (whole !== null) events.push(whole);
+          const completed = dispatch();
+          if (completed !== null) events.push(completed);
         }
       }
-      if (unread.length + data.reduce((sum, one) => sum + one.length, 0) > BLOCK_CHARS_MAX)
+      if (buffer.length + data.reduce((sum, one) => sum + one.length, 0) > BLOCK_CHARS_MAX)
         throw new RangeError('an event without an end');
       return events;
     },

@@ -1,3 +1,3 @@
-/** Writes a path so that a command with it can be copied into a shell. */
-export const shellWord = (path: string): string =>
+/** Quotes a path if necessary, so that a command containing it can be pasted into a shell. */
+export const shellQuote = (path: string): string =>
   /^[\w./:@%+=-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;

@@ -1,13 +1,13 @@
-/** A map is copied after this many additions, or as many as it has entries, whichever is more. */
-export const RENEWED_AFTER = 256;
+/** A `YoungMap` copies its Map after this many insertions, or after as many as it has entries if that is more. */
+export const INSERTIONS_PER_COPY_MIN = 256;
 
 /**
- * A map for values that come and go by the thousand, such as requests under way.
+ * A map that keeps its table in V8's young generation, for high-churn values such as in-flight requests.
  *
- * A Map moves to a new table after many deletions. If the table is in V8's old generation, so is the next one
- * (`OrderedHashTable::Rehash` in V8's `ordered-hash-table.cc`), and those that are left behind still point to their
- * values. So every value survives until the next full collection, however short its use was. A copy is young again.
- * An iteration may go on in the former copy, so nothing may be added during one.
+ * A Map rehashes into a new table after many deletions. If the table is in the old generation, so is its successor
+ * (`OrderedHashTable::Rehash` in V8's `ordered-hash-table.cc`), and the abandoned tables still reference their values.
+ * Every value then survives until the next full collection, however briefly it was used. A copy of the Map is young
+ * again. An iterator may continue over the previous copy, so nothing may be inserted during an iteration.
  */
 export class YoungMap<K, V> {
   #map = new Map<K, V>();
@@ -24,7 +24,7 @@ export class YoungMap<K, V> {
   }
   set(key: K, value: V): void {
     this.#added += 1;
-    if (this.#added > Math.max(RENEWED_AFTER, this.#map.size)) {
+    if (this.#added > Math.max(INSERTIONS_PER_COPY_MIN, this.#map.size)) {
       this.#added = 0;
       this.#map = new Map(this.#map);
     }

@@ -5,8 +5,8 @@ const SURROGATES = 0x800;
 const CODE_POINTS = 0x110000;
 
 /**
- * Any character that can stand in a text. fast-check has the same under the name `binary`, but first makes a table of all
- * of them, which takes a process more than a second and 150 MB.
+ * An arbitrary for any Unicode scalar value. fast-check offers the same as `binary`, but first builds a table of all of
+ * them, which takes over a second and 150 MB per process.
  */
 export const anyCharacter = fc
   .nat(CODE_POINTS - SURROGATES - 1)

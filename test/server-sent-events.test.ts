@@ -6,7 +6,7 @@ import { createServerSentEventReader } from '../src/server-sent-events.ts';
 const STREAM =
   'retry: 1000\nid: a\n\n: hello\nid: b\nevent: made\ndata: {"x":1}\r\n\r\ndata:one\ndata: two\rid\r\revent: lost\n\nid: c\n\ndata\n\n';
 
-test('an event stream is read as the standard says, wherever it is cut', () => {
+test('the SSE parser follows the standard wherever the stream is split into chunks', () => {
   const expected = [
     { lastId: 'b', event: 'made', data: '{"x":1}' },
     { lastId: '', event: 'message', data: 'one\ntwo' },
@@ -23,7 +23,7 @@ test('an event stream is read as the standard says, wherever it is cut', () => {
   );
 });
 
-test('what has no end is no event', () => {
+test('the SSE parser throws when an unterminated event exceeds the size limit', () => {
   const reader = createServerSentEventReader();
   assert.throws(() => {
     for (let at = 0; at < 100; at += 1) reader.push(`data: ${'x'.repeat(20_000)}\n`);

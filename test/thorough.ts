@@ -1,4 +1,4 @@
 import fc from 'fast-check';
 
-/** True in `npm run verify`, where tests that draw their cases at random try more of them. */
+/** True in `npm run verify`, where randomized tests run more cases. */
 export const isThorough = fc.readConfigureGlobal().numRuns !== undefined;

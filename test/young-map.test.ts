@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createRandom } from '../src/sim/random.ts';
-import { RENEWED_AFTER, YoungMap } from '../src/young-map.ts';
+import { INSERTIONS_PER_COPY_MIN, YoungMap } from '../src/young-map.ts';
 
-test('a young map has the entries of a Map in their order, however often it was copied', () => {
+test('a YoungMap has the same entries and order as a Map across many copies', () => {
   const random = createRandom(1, 'young map');
   const [young, plain] = [new YoungMap<number, number>(), new Map<number, number>()];
-  for (let step = 0; step < 20 * RENEWED_AFTER; step += 1) {
+  for (let step = 0; step < 20 * INSERTIONS_PER_COPY_MIN; step += 1) {
     const key = Math.floor(random.between(0, 100));
     const isAdded = random.chance(0.6);
     assert.deepEqual([young.has(key), young.get(key), young.size], [plain.has(key), plain.get(key), plain.size]);

@@ -3,24 +3,24 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { removeOwn } from '../scripts/remove-own.mjs';
 
 /**
- * Runs beside a bench, and outlives it. A bench that was killed cannot end its servers or remove its folders, so this
- * process does it. Each line on stdin names one of them, with "+" when it begins and "-" when the bench has dealt with
- * it. The end of stdin means that the bench is gone.
+ * A cleanup process that outlives a benchmark. A killed benchmark cannot stop its servers or remove its directories, so
+ * this process does. Each line on stdin names one resource, with "+" when it is created and "-" when the benchmark has
+ * released it. EOF on stdin means that the benchmark has exited.
  */
-const left = new Set<string>();
+const resources = new Set<string>();
 for await (const line of createInterface({ input: process.stdin })) {
-  if (line.startsWith('+')) left.add(line.slice(1));
-  else left.delete(line.slice(1));
+  if (line.startsWith('+')) resources.add(line.slice(1));
+  else resources.delete(line.slice(1));
 }
-const pids = [...left].map(Number).filter(Number.isInteger);
-for (const pid of pids) tryTo(() => process.kill(pid, 'SIGKILL'));
-// A server may still be writing for a moment, and its folder would not be empty then.
-for (const folder of [...left].filter((one) => Number.isNaN(Number(one))))
-  for (let tries = 0; tries < 20 && !tryTo(() => removeOwn(folder)); tries += 1) await pause(100);
+const pids = [...resources].map(Number).filter(Number.isInteger);
+for (const pid of pids) attempt(() => process.kill(pid, 'SIGKILL'));
+// Retry, because a server may still be writing for a moment, which leaves its directory non-empty.
+for (const folder of [...resources].filter((one) => Number.isNaN(Number(one))))
+  for (let attempts = 0; attempts < 20 && !attempt(() => removeOwn(folder)); attempts += 1) await pause(100);
 
-function tryTo(act: () => void): boolean {
+function attempt(action: () => void): boolean {
   try {
-    act();
+    action();
     return true;
   } catch {
     return false;

@@ -1,42 +1,42 @@
 import assert from 'node:assert/strict';
-import { CREATE, metric, type Running } from './measuring.ts';
+import { CREATE_TASK_REQUEST, type RunningServer, readMetric } from './measuring.ts';
 
 /**
- * Checks that a load which only counts HTTP statuses cannot make. A throughput figure counts only if every answered
- * creation is a task that exists, also after the node was killed, and if the answers contain what they should.
+ * Checks that a load generator cannot make by counting HTTP statuses. A throughput figure is valid only if the
+ * responses are correct and every acknowledged creation exists as a task, even after the node is killed.
  */
-const SAMPLE = 100;
-const COUNTED_WITHIN_MS = 10_000;
+const SAMPLE_SIZE = 100;
+const COUNT_TIMEOUT_MS = 10_000;
 
-/** Creates SAMPLE tasks, checks each answer, and returns their ids. */
-export async function sampled(port: number): Promise<readonly string[]> {
+/** Creates SAMPLE_SIZE tasks, checks each response, and returns their ids. */
+export async function createSampleTasks(port: number): Promise<readonly string[]> {
   const ids = new Set<string>();
-  for (let sent = 0; sent < SAMPLE; sent += 1) {
-    const answer = await fetch(`http://127.0.0.1:${port}${CREATE.path}`, {
+  for (let sent = 0; sent < SAMPLE_SIZE; sent += 1) {
+    const response = await fetch(`http://127.0.0.1:${port}${CREATE_TASK_REQUEST.path}`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
-      body: CREATE.body,
+      body: CREATE_TASK_REQUEST.body,
     });
-    const { code, data } = (await answer.json()) as {
+    const { code, data } = (await response.json()) as {
       readonly code: number;
       readonly data?: { readonly task_id: string };
     };
-    assert.ok(answer.status === 200 && code === 0 && data !== undefined, `a creation was answered with code ${code}`);
+    assert.ok(response.status === 200 && code === 0 && data !== undefined, `a creation returned code ${code}`);
     ids.add(data.task_id);
   }
-  assert.equal(ids.size, SAMPLE, 'two tasks were given one id');
+  assert.equal(ids.size, SAMPLE_SIZE, 'two tasks have the same id');
   return [...ids];
 }
 
 /**
- * Reads each task back, and checks how many tasks exist: at least `answered`, and at most `answered + unanswered`,
- * because a request without an answer may have created a task or not.
+ * Reads each task back, and checks the task count: at least `acknowledged` and at most `acknowledged + unacknowledged`,
+ * because a request without a response may or may not have created a task.
  */
-export async function areThere(
-  node: Running,
+export async function assertTasksExist(
+  node: RunningServer,
   ids: readonly string[],
-  answered: number,
-  unanswered: number,
+  acknowledged: number,
+  unacknowledged: number,
 ): Promise<void> {
   for (const id of ids) {
     const found = await fetch(`http://127.0.0.1:${node.port}/xcron/queryTask?task_id=${id}`);
@@ -44,17 +44,17 @@ export async function areThere(
       readonly code: number;
       readonly data?: { readonly task_id: string };
     };
-    assert.ok(code === 0 && data?.task_id === id, `task ${id} was acknowledged, and is answered with code ${code}`);
+    assert.ok(code === 0 && data?.task_id === id, `task ${id} was acknowledged, but reading it returns code ${code}`);
   }
-  const untilMs = performance.now() + COUNTED_WITHIN_MS;
-  let count = await metric(node.port, 'xcron_tasks\\{state="scheduled"\\}');
-  // The counts in the metrics are those of the last flush, so they may lag behind.
-  while (count < answered && performance.now() < untilMs) {
-    await new Promise((looked) => setTimeout(looked, 100));
-    count = await metric(node.port, 'xcron_tasks\\{state="scheduled"\\}');
+  const untilMs = performance.now() + COUNT_TIMEOUT_MS;
+  let count = await readMetric(node.port, 'xcron_tasks\\{state="scheduled"\\}');
+  // The metrics show the counts of the last flush, so they may lag.
+  while (count < acknowledged && performance.now() < untilMs) {
+    await new Promise((resolve) => setTimeout(resolve, 100));
+    count = await readMetric(node.port, 'xcron_tasks\\{state="scheduled"\\}');
   }
   assert.ok(
-    count >= answered && count <= answered + unanswered,
-    `${answered} creations were answered, ${count} tasks are there`,
+    count >= acknowledged && count <= acknowledged + unacknowledged,
+    `${acknowledged} creations were acknowledged, ${count} tasks exist`,
   );
 }

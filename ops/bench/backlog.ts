@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { checkOut } from '../checks/released/checkout.ts';
+import { checkOutRelease } from '../checks/released/checkout.ts';
 import { SCENARIOS, type Setup } from './backlog/scenarios.ts';
-import { folderUntil } from './own-servers.ts';
+import { createTempDir } from './own-servers.ts';
 
 /**
  * Measures whether a backlog delays other callbacks, in the working tree and in the last release without per-target
@@ -39,9 +39,9 @@ export async function benchBacklog(args: readonly string[]): Promise<void> {
     return;
   }
   const { names, factor, hasBaseline } = options;
-  await using end = new AsyncDisposableStack();
-  const baselineRoot = hasBaseline ? join(folderUntil(end, 'baseline'), BASELINE) : null;
-  if (baselineRoot !== null) checkOut(BASELINE, baselineRoot);
+  await using cleanup = new AsyncDisposableStack();
+  const baselineRoot = hasBaseline ? join(createTempDir(cleanup, 'baseline'), BASELINE) : null;
+  if (baselineRoot !== null) checkOutRelease(BASELINE, baselineRoot);
   const setup: Setup = {
     current: join(ROOT, ENTRY_POINT),
     baseline: baselineRoot === null ? null : join(baselineRoot, ENTRY_POINT),

@@ -7,9 +7,9 @@ import { fastify } from 'fastify';
 import { removeOwn } from '../scripts/remove-own.mjs';
 
 /**
- * The upper bound that createTask is compared with: the least that any acknowledged write has to do. It takes HTTP
- * requests, writes them to SQLite with one FULL commit per turn (one row for each waiting request), and answers. It has
- * no consensus and no tasks, checks nothing but the JSON, and has no index but the primary key. It prints its port.
+ * The baseline for createTask: the minimum work of any acknowledged write. It accepts HTTP requests, writes them to
+ * SQLite with one FULL commit per turn (one row per waiting request), and responds. It has no consensus and no tasks,
+ * validates only the JSON syntax, and has no index except the primary key. It prints its port.
  */
 const directory = mkdtempSync(join(tmpdir(), 'xcron-bare-'));
 const database = new Database(join(directory, 'log.db'));
@@ -27,37 +27,39 @@ const insertAll = database.transaction((bodies: readonly string[]) => {
 });
 const CHECKPOINT_TURNS = 200;
 
-let waiting: { body: string; answer: (text: string) => void }[] = [];
+let waiting: { body: string; respond: (text: string) => void }[] = [];
 let turns = 0;
 let taskId = 0;
 
-function turn(): void {
-  const taken = waiting;
+function commitBatch(): void {
+  const batch = waiting;
   waiting = [];
-  // The sketch was told to stop while requests were waiting, which is normal when a load ends.
+  // The server was stopped while requests were waiting, which is normal at the end of a load.
   if (!database.open) return;
-  insertAll(taken.map(({ body }) => body));
-  for (const { answer } of taken) {
+  insertAll(batch.map(({ body }) => body));
+  for (const { respond } of batch) {
     taskId += 1;
-    answer(`{"uuid":"0","code":0,"data":{"task_id":"${taskId}"}}`);
+    respond(`{"uuid":"0","code":0,"data":{"task_id":"${taskId}"}}`);
   }
   turns += 1;
   if (turns % CHECKPOINT_TURNS === 0) database.pragma('wal_checkpoint(PASSIVE)');
 }
 
-const take = (body: string, answer: (text: string) => void): void => {
-  if (waiting.push({ body, answer }) === 1) setImmediate(turn);
+const enqueue = (body: string, respond: (text: string) => void): void => {
+  if (waiting.push({ body, respond }) === 1) setImmediate(commitBatch);
 };
 
-/** `node:http` alone, or `fastify` as xcron uses it: with its routing, its body parsing and a schema. */
-async function serverOf(http: string): Promise<Server> {
+/**
+ * Creates a bare `node:http` server, or a `fastify` server as xcron uses it: with routing, body parsing and a schema.
+ */
+async function createHttpServer(http: string): Promise<Server> {
   if (http === 'fastify') {
     const app = fastify();
     const schema = {
       body: { type: 'object', required: ['type', 'format', 'callback'], properties: { format: { type: 'string' } } },
     };
     app.post('/xcron/createTask', { schema }, (request, reply) => {
-      take(JSON.stringify(request.body), (text) => reply.type('application/json').send(text));
+      enqueue(JSON.stringify(request.body), (text) => reply.type('application/json').send(text));
     });
     await app.ready();
     return app.server;
@@ -68,7 +70,7 @@ async function serverOf(http: string): Promise<Server> {
     request.on('end', () => {
       const body = Buffer.concat(chunks).toString();
       JSON.parse(body);
-      take(body, (text) => {
+      enqueue(body, (text) => {
         response.writeHead(200, { 'content-type': 'application/json', 'content-length': text.length });
         response.end(text);
       });
@@ -76,7 +78,7 @@ async function serverOf(http: string): Promise<Server> {
   });
 }
 
-const server = await serverOf(process.argv[2] ?? 'node:http');
+const server = await createHttpServer(process.argv[2] ?? 'node:http');
 server.listen(0, '127.0.0.1', () => {
   const address = server.address();
   console.log(JSON.stringify({ port: typeof address === 'object' ? address?.port : 0 }));
@@ -88,5 +90,5 @@ process.on('SIGTERM', () => {
   removeOwn(directory);
   process.exit(0);
 });
-// The bench is gone.
+// Exit when the benchmark has exited.
 process.stdin.resume().once('end', () => process.kill(process.pid, 'SIGTERM'));

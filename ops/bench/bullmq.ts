@@ -1,33 +1,41 @@
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { Pool } from 'undici';
-import { freePort } from '../scripts/free-port.ts';
-import { folderUntil, serverUntil } from './own-servers.ts';
-import { answerOrders, inParts, install, type Jobs, type Order, type Queue, queueUntil } from './queue-process.ts';
+import { findFreePort } from '../scripts/free-port.ts';
+import { createTempDir, spawnServer } from './own-servers.ts';
+import {
+  addInBatches,
+  installPackages,
+  type JobBatch,
+  type QueueCommand,
+  type QueueProcess,
+  serveCommands,
+  startQueueProcess,
+} from './queue-process.ts';
 
 /**
- * BullMQ, on a Redis that fsyncs each write before it answers: what another product reaches with the same promise.
- * Queue and worker share one process, as they do in an xcron node.
+ * BullMQ on a Redis that fsyncs every write before responding: a comparison with the same durability guarantee. The
+ * queue and the worker share one process, as they do in an xcron node.
  */
 const PACKAGES = ['bullmq@6.7.12', 'ioredis@5'];
-const WORKER = '--work';
-const ONLY_ADD = '--only-add';
+const WORKER_FLAG = '--work';
+const ONLY_ADD_FLAG = '--only-add';
 export const CONCURRENCY = 64;
 const YEAR_MS = 365 * 86_400_000;
 const RETRIES = { attempts: 5, backoff: { type: 'exponential', delay: 1_000 } };
 
-if (process.argv[2] === WORKER)
-  await work(process.argv[3] ?? '', Number(process.argv[4]), process.argv[5] !== ONLY_ADD);
+if (process.argv[2] === WORKER_FLAG)
+  await runQueueProcess(process.argv[3] ?? '', Number(process.argv[4]), process.argv[5] !== ONLY_ADD_FLAG);
 
-/** Calls `take` with the jobs that `bullMqOn` adds, 64 at a time. */
-export async function takeFromBullMq(folder: string, port: number, take: (job: Jobs) => void): Promise<void> {
-  const { Worker } = createRequire(join(folder, 'package.json'))('bullmq') as Package;
+/** Calls `handle` for the jobs that `startBullMqQueue` adds, with a concurrency of 64. */
+export async function consumeBullMq(folder: string, port: number, handle: (job: JobBatch) => void): Promise<void> {
+  const { Worker } = createRequire(join(folder, 'package.json'))('bullmq') as BullMqModule;
   const options = { connection: { host: '127.0.0.1', port }, concurrency: CONCURRENCY };
-  await new Worker('calls', async ({ data }) => take(data), options).waitUntilReady();
+  await new Worker('calls', async ({ data }) => handle(data), options).waitUntilReady();
 }
 
 /** The part of BullMQ's API that this file uses. */
-interface Package {
+interface BullMqModule {
   readonly Queue: new (
     name: string,
     options: object,
@@ -37,64 +45,68 @@ interface Package {
   };
   readonly Worker: new (
     name: string,
-    take: (job: { readonly data: Jobs }) => Promise<void>,
+    handle: (job: { readonly data: JobBatch }) => Promise<void>,
     options: object,
   ) => { waitUntilReady(): Promise<unknown> };
 }
 
-async function work(folder: string, port: number, hasWorker: boolean): Promise<void> {
-  const { Queue, Worker } = createRequire(join(folder, 'package.json'))('bullmq') as Package;
+async function runQueueProcess(folder: string, port: number, hasWorker: boolean): Promise<void> {
+  const { Queue, Worker } = createRequire(join(folder, 'package.json'))('bullmq') as BullMqModule;
   const connection = { host: '127.0.0.1', port };
   const queue = new Queue('calls', { connection });
   let pool: Pool | null = null;
-  const call = async ({ url, body }: Jobs): Promise<void> => {
+  const call = async ({ url, body }: JobBatch): Promise<void> => {
     const { origin, pathname } = new URL(url);
     pool ??= new Pool(origin, { connections: CONCURRENCY, pipelining: 1 });
     const headers = { 'content-type': 'application/json' };
-    const { statusCode, body: answer } = await pool.request({ path: pathname, method: 'POST', headers, body });
-    await answer.dump();
-    if (statusCode >= 300) throw new Error(`answered ${statusCode}`);
+    const { statusCode, body: response } = await pool.request({ path: pathname, method: 'POST', headers, body });
+    await response.dump();
+    if (statusCode >= 300) throw new Error(`status ${statusCode}`);
   };
   if (hasWorker)
     await new Worker('calls', ({ data }) => call(data), { connection, concurrency: CONCURRENCY }).waitUntilReady();
 
-  async function addEach(atOnce: number, seconds: number): Promise<number> {
+  async function addEach(concurrency: number, seconds: number): Promise<number> {
     const data = { url: 'http://127.0.0.1:9/run', body: '{"report":"daily","n":1}' };
     const until = performance.now() + seconds * 1_000;
     let count = 0;
     const loop = async (): Promise<void> => {
       for (; performance.now() < until; count += 1) await queue.add('call', data, { ...RETRIES, delay: YEAR_MS });
     };
-    await Promise.all(Array.from({ length: atOnce }, loop));
+    await Promise.all(Array.from({ length: concurrency }, loop));
     return count;
   }
 
-  answerOrders((order: Order) => {
-    if (order.kind === 'single') return addEach(order.atOnce, order.seconds);
-    const { url, body, dueAtMs, count } = order;
-    return inParts(count, (size) => {
+  serveCommands((command: QueueCommand) => {
+    if (command.kind === 'single') return addEach(command.concurrency, command.seconds);
+    const { url, body, dueAtMs, count } = command;
+    return addInBatches(count, (size) => {
       const opts = { ...RETRIES, delay: dueAtMs - Date.now() };
       return queue.addBulk(Array.from({ length: size }, () => ({ name: 'call', data: { url, body }, opts })));
     });
   });
 }
 
-export async function bullMqUntil(end: AsyncDisposableStack, redis: string): Promise<Queue> {
-  return bullMqOn(end, await redisUntil(end, redis));
+export async function startBullMq(cleanup: AsyncDisposableStack, redis: string): Promise<QueueProcess> {
+  return startBullMqQueue(cleanup, await startRedis(cleanup, redis));
 }
 
-/** Where the packages are, and the port of Redis. */
-type Place = readonly [folder: string, port: string];
+/** The directory with the installed packages, and the port of Redis. */
+type RedisLocation = readonly [folder: string, port: string];
 
-export async function redisUntil(end: AsyncDisposableStack, redis: string): Promise<Place> {
-  const folder = folderUntil(end, 'bullmq');
-  await install(folder, PACKAGES);
-  const port = String(await freePort());
+export async function startRedis(cleanup: AsyncDisposableStack, redis: string): Promise<RedisLocation> {
+  const folder = createTempDir(cleanup, 'bullmq');
+  await installPackages(folder, PACKAGES);
+  const port = String(await findFreePort());
   const flags = ['--port', port, '--bind', '127.0.0.1', '--dir', folder, '--save', ''];
-  serverUntil(end, redis, [...flags, '--appendonly', 'yes', '--appendfsync', 'always']);
+  spawnServer(cleanup, redis, [...flags, '--appendonly', 'yes', '--appendfsync', 'always']);
   return [folder, port];
 }
 
-/** With `onlyAdd`, the jobs wait for a worker elsewhere. */
-export const bullMqOn = (end: AsyncDisposableStack, place: Place, onlyAdd = false): Promise<Queue> =>
-  queueUntil(end, import.meta.filename, [WORKER, ...place, ...(onlyAdd ? [ONLY_ADD] : [])]);
+/** Starts a queue process. With `onlyAdd`, it runs no worker, so the jobs wait for a worker in another process. */
+export const startBullMqQueue = (
+  cleanup: AsyncDisposableStack,
+  location: RedisLocation,
+  onlyAdd = false,
+): Promise<QueueProcess> =>
+  startQueueProcess(cleanup, import.meta.filename, [WORKER_FLAG, ...location, ...(onlyAdd ? [ONLY_ADD_FLAG] : [])]);

@@ -1,30 +1,32 @@
 import { fork } from 'node:child_process';
 import { createServer } from 'node:net';
-import { onRequests, pathOf } from '../faults/plain-request.ts';
+import { pathOf, readRequests } from '../faults/plain-request.ts';
 
 /**
- * The target of all callbacks, in a process of its own. The path of a callback is the time at which it was due, so that
- * the calls of every product are judged alike.
+ * The target of all callbacks, in a separate process. A callback's path is its due time, so that lateness is measured
+ * the same way for every product.
  */
-export interface Target {
+export interface BenchTarget {
   readonly origin: string;
-  /** Resolves when this many calls have come since now. */
-  next(count: number): Promise<Arrived>;
+  /** Resolves when `count` more calls have arrived. */
+  waitForCalls(count: number): Promise<LatenessStats>;
 }
 
-export interface Arrived {
+export interface LatenessStats {
   readonly medianLateMs: number;
-  /** One in a hundred was later than this. */
+  /** The 99th percentile of lateness. */
   readonly p99LateMs: number;
   readonly lastLateMs: number;
 }
 
-const RECEIVER = '--receive';
+const RECEIVER_FLAG = '--receive';
 
-if (process.argv[2] === RECEIVER) receive();
+if (process.argv[2] === RECEIVER_FLAG) receive();
 
-/** Returns what notes a call by the time at which it was due. The process that has forked this one gets the figures. */
-export function noteCalls(): (dueAtMs: number) => void {
+/**
+ * Returns a function that records the lateness of a call from its due time. The parent process receives the statistics.
+ */
+export function createLatenessRecorder(): (dueAtMs: number) => void {
   let expected = 0;
   let lateMs: number[] = [];
   process.on('message', (count: number) => {
@@ -33,21 +35,21 @@ export function noteCalls(): (dueAtMs: number) => void {
   });
   process.on('disconnect', () => process.exit(0));
   return (dueAtMs) => {
-    // Date.now() has no fractions, and a node on its own is late by few milliseconds.
+    // Date.now() has only millisecond resolution, and a single node is late by just a few milliseconds.
     lateMs.push(performance.timeOrigin + performance.now() - dueAtMs);
     if (lateMs.length !== expected) return;
     const lastLateMs = lateMs.at(-1) ?? 0;
     lateMs.sort((a, b) => a - b);
     const [medianLateMs = 0, p99LateMs = 0] = [0.5, 0.99].map((share) => lateMs[Math.floor(expected * share)]);
-    process.send?.({ medianLateMs, p99LateMs, lastLateMs } satisfies Arrived);
+    process.send?.({ medianLateMs, p99LateMs, lastLateMs } satisfies LatenessStats);
   };
 }
 
 function receive(): void {
-  const note = noteCalls();
+  const record = createLatenessRecorder();
   const server = createServer((socket) =>
-    onRequests(socket, (head) => {
-      note(Number(pathOf(head).slice(1)));
+    readRequests(socket, (head) => {
+      record(Number(pathOf(head).slice(1)));
       socket.write('HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n');
     }),
   );
@@ -57,20 +59,24 @@ function receive(): void {
   });
 }
 
-export const targetUntil = (end: AsyncDisposableStack): Promise<Target> =>
-  notingUntil(end, import.meta.filename, [RECEIVER]);
+export const startTarget = (cleanup: AsyncDisposableStack): Promise<BenchTarget> =>
+  startRecorderProcess(cleanup, import.meta.filename, [RECEIVER_FLAG]);
 
-/** Runs `file` in a process of its own. It has to call `noteCalls`, and to send its port, or 0 if it has none. */
-export async function notingUntil(end: AsyncDisposableStack, file: string, args: readonly string[]): Promise<Target> {
+/** Forks `file`, which must call `createLatenessRecorder` and send its port, or 0 if it has none. */
+export async function startRecorderProcess(
+  cleanup: AsyncDisposableStack,
+  file: string,
+  args: readonly string[],
+): Promise<BenchTarget> {
   const receiver = fork(file, args);
-  end.defer(() => receiver.disconnect());
-  const said = <T>(): Promise<T> =>
+  cleanup.defer(() => receiver.disconnect());
+  const nextMessage = <T>(): Promise<T> =>
     new Promise((resolve) => receiver.once('message', (message) => resolve(message as T)));
   return {
-    origin: `http://127.0.0.1:${await said<number>()}`,
-    next(count) {
+    origin: `http://127.0.0.1:${await nextMessage<number>()}`,
+    waitForCalls(count) {
       receiver.send(count);
-      return said<Arrived>();
+      return nextMessage<LatenessStats>();
     },
   };
 }

@@ -8,26 +8,26 @@ import type { Configuration, Entry, InstanceId, MemberId, NodeId } from '../../s
 import { memberId } from '../../src/raft/types.ts';
 
 /**
- * The cost of the pure consensus core: one event of the role machine, and turns of 64 entries, on a single voter and on
- * a leader with two followers.
+ * Measures the pure Raft core: one event of the role machine, and turns of 64 entries on a single voter and on a leader
+ * with two followers.
  */
-const TIMES = 200_000;
+const ITERATIONS = 200_000;
 const TURNS = 10_000;
 const ENTRIES = 64;
 const ENTRY_BYTES = 200;
 const TIMINGS = { heartbeatMs: 80, electionTimeoutMinMs: 400, electionTimeoutMaxMs: 800 };
 
-function microseconds(times: number, run: () => void): number {
+function measureMicroseconds(times: number, run: () => void): number {
   for (let at = 0; at < times / 10; at += 1) run();
-  const began = performance.now();
+  const startedAtMs = performance.now();
   for (let at = 0; at < times; at += 1) run();
-  return ((performance.now() - began) * 1_000) / times;
+  return ((performance.now() - startedAtMs) * 1_000) / times;
 }
 
 const instance = 'i1' as InstanceId;
 const idOf = (name: string): MemberId => memberId(name as NodeId, instance);
 
-/** Creates one core per name. Their disk and network take no time. */
+/** Creates one Raft core per name. Their disks and network have no latency. */
 function createCores(...names: readonly string[]): Map<MemberId, RaftCore> {
   const configuration: Configuration = {
     members: names.map((name) => ({ nodeId: name as NodeId, instance, kind: 'voter' })),
@@ -36,13 +36,13 @@ function createCores(...names: readonly string[]): Map<MemberId, RaftCore> {
 }
 
 function createCore(self: MemberId, configuration: Configuration): RaftCore {
-  const nothing: LogReader = { read: () => [] as Entry[], termAt: () => undefined };
+  const emptyLog: LogReader = { read: () => [] as Entry[], termAt: () => undefined };
   return createRaftCore(
     {
       self,
       hardState: { term: 0, votedFor: null },
       configurations: [{ index: 0, configuration }],
-      log: nothing,
+      log: emptyLog,
       base: { index: 0, term: 0 },
       lastIndex: 0,
       lastTerm: 0,
@@ -55,21 +55,21 @@ function createCore(self: MemberId, configuration: Configuration): RaftCore {
 }
 
 /**
- * Gives inputs to one core, and then delivers all messages that follow until none is left. A member receives all its
- * waiting messages in one turn.
+ * Feeds inputs to one core, then delivers the resulting messages until none remain. A member receives all its pending
+ * messages in one turn.
  */
 function run(cores: ReadonlyMap<MemberId, RaftCore>, first: RaftCore, ...inputs: readonly Input[]): void {
   const mailboxes = new Map<RaftCore, Message[]>();
-  take(cores, mailboxes, first, inputs);
+  stepCore(cores, mailboxes, first, inputs);
   while (mailboxes.size > 0) {
     for (const [core, messages] of mailboxes) {
       mailboxes.delete(core);
-      take(cores, mailboxes, core, [{ type: 'receive', messages }]);
+      stepCore(cores, mailboxes, core, [{ type: 'receive', messages }]);
     }
   }
 }
 
-function take(
+function stepCore(
   cores: ReadonlyMap<MemberId, RaftCore>,
   mailboxes: Map<RaftCore, Message[]>,
   core: RaftCore,
@@ -96,7 +96,7 @@ function post(cores: ReadonlyMap<MemberId, RaftCore>, mailboxes: Map<RaftCore, M
   else waiting.push(message);
 }
 
-function turnOfEntries(...names: readonly string[]): number {
+function measureTurn(...names: readonly string[]): number {
   const cores = createCores(...names);
   const [leader] = cores.values();
   if (leader === undefined) throw new Error('a cluster has members');
@@ -108,7 +108,7 @@ function turnOfEntries(...names: readonly string[]): number {
     data: 'x'.repeat(ENTRY_BYTES),
   }));
   const before = leader.commitIndex;
-  const cost = microseconds(TURNS, () => run(cores, leader, { type: 'propose', proposals }));
+  const cost = measureMicroseconds(TURNS, () => run(cores, leader, { type: 'propose', proposals }));
   if (leader.commitIndex - before !== (TURNS + TURNS / 10) * ENTRIES) throw new Error('not everything was committed');
   return cost;
 }
@@ -117,12 +117,12 @@ export function benchCore(): void {
   const self = idOf('n1');
   const leader = createRoleSnapshot('leader', { self, term: 3, votedFor: self, leader: self });
   const proposed: RaftRoleEvent = { type: 'PROPOSED' };
-  const event = microseconds(TIMES, () => transitionRole(leader, proposed));
+  const event = measureMicroseconds(ITERATIONS, () => transitionRole(leader, proposed));
   console.log(`one event of the role machine: ${event.toFixed(2)} µs (goal < 4)`);
-  const alone = turnOfEntries('n1');
+  const singleVoter = measureTurn('n1');
   console.log(
-    `a turn of ${ENTRIES} entries, from proposed to applied, a sole voter: ${alone.toFixed(1)} µs (goal < 100)`,
+    `a turn of ${ENTRIES} entries, from proposed to applied, a sole voter: ${singleVoter.toFixed(1)} µs (goal < 100)`,
   );
-  const three = turnOfEntries('n1', 'n2', 'n3');
+  const three = measureTurn('n1', 'n2', 'n3');
   console.log(`the same by a leader with two followers, their steps included: ${three.toFixed(1)} µs (goal < 100)`);
 }

@@ -1,77 +1,76 @@
-import { areThere, sampled } from './answers.ts';
+import { assertTasksExist, createSampleTasks } from './answers.ts';
 import type { LoadResult } from './load.ts';
-import { CREATE, load, median, startBareSketch } from './measuring.ts';
-import { folderUntil, nodeIn } from './own-servers.ts';
+import { CREATE_TASK_REQUEST, median, runHttpLoad, startBaselineServer } from './measuring.ts';
+import { createTempDir, startNodeIn } from './own-servers.ts';
 
 /**
- * createTask on one node, compared with the bare sketch of the same path (bare-sketch.ts). They take turns, so that
- * both find the disk in the same condition.
+ * Compares createTask on one node with the minimal baseline server (`bare-sketch.ts`). The two alternate, so that both
+ * see the same disk conditions.
  */
 const ROUNDS = 3;
 const SECONDS = 5;
 const RATIO_MIN = 0.7;
 
-interface Clients {
+interface ClientConfig {
   readonly connections: number;
   /** Opens a new connection for each request. */
   readonly closing: boolean;
 }
-const CLIENTS: readonly Clients[] = [
+const CLIENTS: readonly ClientConfig[] = [
   ...[1, 16, 64, 256].map((connections) => ({ connections, closing: false })),
   { connections: 64, closing: true },
 ];
 
-const loadOf = (port: number, { connections, closing }: Clients): Promise<LoadResult> =>
-  load(port, connections, SECONDS, { ...CREATE, closing });
+const runLoad = (port: number, { connections, closing }: ClientConfig): Promise<LoadResult> =>
+  runHttpLoad(port, connections, SECONDS, { ...CREATE_TASK_REQUEST, closing });
 
-async function reachedBySketch(http: 'node:http' | 'fastify', clients: Clients): Promise<LoadResult> {
-  const sketch = await startBareSketch(http);
-  const result = await loadOf(sketch.port, clients);
+async function measureBaseline(http: 'node:http' | 'fastify', clients: ClientConfig): Promise<LoadResult> {
+  const sketch = await startBaselineServer(http);
+  const result = await runLoad(sketch.port, clients);
   await sketch.stop();
   return result;
 }
 
 /**
- * Kills the node right after the load, starts it again on the same data, and checks that every task it acknowledged
- * exists.
+ * Runs the load against a node, kills it, restarts it on the same data, and checks that every acknowledged task exists.
  */
-async function reachedByNode(clients: Clients): Promise<LoadResult> {
-  await using end = new AsyncDisposableStack();
-  const directory = folderUntil(end, 'create');
-  const node = await nodeIn(end, directory);
-  const result = await loadOf(node.port, clients);
-  const ids = await sampled(node.port);
+async function measureNode(clients: ClientConfig): Promise<LoadResult> {
+  await using cleanup = new AsyncDisposableStack();
+  const directory = createTempDir(cleanup, 'create');
+  const node = await startNodeIn(cleanup, directory);
+  const result = await runLoad(node.port, clients);
+  const ids = await createSampleTasks(node.port);
   await node.stop('SIGKILL');
-  const again = await nodeIn(end, directory);
-  // When a load ends, each connection has one request without an answer. That happens twice: after the warm-up and
+  const restarted = await startNodeIn(cleanup, directory);
+  // When a load ends, each connection has one request without a response. That happens twice: after the warm-up and
   // after the measurement.
-  await areThere(again, ids, result.answered + ids.length, 2 * clients.connections);
-  await again.stop();
+  await assertTasksExist(restarted, ids, result.responses + ids.length, 2 * clients.connections);
+  await restarted.stop();
   return result;
 }
 
-const inWords = ({ perSecond, p50Ms, p99Ms }: LoadResult): string =>
+const formatResult = ({ perSecond, p50Ms, p99Ms }: LoadResult): string =>
   `${perSecond}/s (p50 ${p50Ms.toFixed(2)} ms, p99 ${p99Ms.toFixed(1)} ms)`;
 
 export async function benchCreate(): Promise<void> {
   for (const clients of CLIENTS) {
     const { connections, closing } = clients;
-    const who = closing ? `${connections} clients, a connection for each request` : `${connections} connections`;
+    const label = closing ? `${connections} clients, a connection for each request` : `${connections} connections`;
     const toBare: number[] = [];
     const toFastify: number[] = [];
     for (let round = 1; round <= ROUNDS; round += 1) {
-      const bare = await reachedBySketch('node:http', clients);
-      const framework = await reachedBySketch('fastify', clients);
-      const xcron = await reachedByNode(clients);
+      const bare = await measureBaseline('node:http', clients);
+      const framework = await measureBaseline('fastify', clients);
+      const xcron = await measureNode(clients);
       toBare.push(xcron.perSecond / bare.perSecond);
       toFastify.push(xcron.perSecond / framework.perSecond);
       console.log(
-        `createTask, ${who}, round ${round}: bare sketch on node:http ${inWords(bare)}; on fastify ${inWords(framework)}; xcron ${inWords(xcron)}, ${xcron.errors} errors`,
+        `createTask, ${label}, round ${round}: bare sketch on node:http ${formatResult(bare)}; on fastify ${formatResult(framework)}; xcron ${formatResult(xcron)}, ${xcron.errors} errors`,
       );
     }
     const goal = connections === 64 && !closing ? ` (goal ≥ ${RATIO_MIN})` : '';
     console.log(
-      `createTask, ${who}: ${median(toBare).toFixed(2)} of the bare sketch on node:http${goal}, ${median(toFastify).toFixed(2)} of the one on fastify`,
+      `createTask, ${label}: ${median(toBare).toFixed(2)} of the bare sketch on node:http${goal}, ${median(toFastify).toFixed(2)} of the one on fastify`,
     );
   }
 }

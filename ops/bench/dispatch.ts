@@ -6,10 +6,9 @@ import { createSsrfGuard, parseCidrs } from '../../src/dispatch/address-guard.ts
 import { createSender } from '../../src/dispatch/sender.ts';
 
 /**
- * The cost of xcron's sender compared with undici alone: POSTs per second to a receiver in a child process over 64
- * connections, as a ratio to a bare loop on undici's Pool. The rounds alternate, because the speed of the machine
- * drifts, and the median pair counts. The CPU time per request is printed as well: on a machine with other work it says
- * more than the rate.
+ * Compares xcron's sender with plain undici: POSTs per second to a receiver in a child process over 64 connections, as
+ * a ratio to a bare loop on undici's Pool. The rounds alternate because the machine's speed drifts, and the median pair
+ * is the result. CPU time per request is printed too, because it is more reliable than the rate on a busy machine.
  *
  *   node ops/bench/dispatch.ts
  */
@@ -17,13 +16,13 @@ const CONNECTIONS = 64;
 const ROUND_MS = 2_000;
 const ROUNDS = 5;
 const RATIO_MIN = 0.6;
-interface Measured {
+interface Measurement {
   readonly perSecond: number;
   /** CPU time of this process per request. */
   readonly cpuUs: number;
 }
 
-const shown = ({ perSecond, cpuUs }: Measured): string =>
+const formatMeasurement = ({ perSecond, cpuUs }: Measurement): string =>
   `${Math.round(perSecond).toLocaleString('en')}/s ${cpuUs.toFixed(0)} µs`;
 const BODY = '{"hello":"world","n":12345}';
 
@@ -46,11 +45,11 @@ async function runBench(): Promise<void> {
   const sink = fork(import.meta.filename);
   const port = await new Promise<number>((resolve) => sink.once('message', (message) => resolve(Number(message))));
   const origin = `http://127.0.0.1:${port}`;
-  const pairs: { readonly bare: Measured; readonly sender: Measured }[] = [];
-  await bareRound(origin, 500);
-  await senderRound(origin, 500);
+  const pairs: { readonly bare: Measurement; readonly sender: Measurement }[] = [];
+  await measureUndici(origin, 500);
+  await measureSender(origin, 500);
   for (let round = 0; round < ROUNDS; round += 1) {
-    pairs.push({ bare: await bareRound(origin, ROUND_MS), sender: await senderRound(origin, ROUND_MS) });
+    pairs.push({ bare: await measureUndici(origin, ROUND_MS), sender: await measureSender(origin, ROUND_MS) });
   }
   sink.disconnect();
   const rateRatio = (pair: (typeof pairs)[number]): number => pair.sender.perSecond / pair.bare.perSecond;
@@ -58,7 +57,7 @@ async function runBench(): Promise<void> {
   for (const pair of pairs) {
     const cpu = (pair.bare.cpuUs / pair.sender.cpuUs).toFixed(2);
     console.log(
-      `undici ${shown(pair.bare)}  sender ${shown(pair.sender)}  rate ${rateRatio(pair).toFixed(2)}  cpu ${cpu}`,
+      `undici ${formatMeasurement(pair.bare)}  sender ${formatMeasurement(pair.sender)}  rate ${rateRatio(pair).toFixed(2)}  cpu ${cpu}`,
     );
   }
   const [median] = pairs.slice(ROUNDS >> 1);
@@ -68,7 +67,7 @@ async function runBench(): Promise<void> {
 }
 
 /** Runs `once` in CONNECTIONS parallel loops for `forMs`, and measures the rate and the CPU time per request. */
-async function measure(forMs: number, once: () => Promise<void>): Promise<Measured> {
+async function measure(forMs: number, once: () => Promise<void>): Promise<Measurement> {
   const cpuBefore = process.cpuUsage();
   const startedMs = performance.now();
   let count = 0;
@@ -84,7 +83,7 @@ async function measure(forMs: number, once: () => Promise<void>): Promise<Measur
   return { perSecond, cpuUs: (cpu.user + cpu.system) / count };
 }
 
-async function bareRound(origin: string, forMs: number): Promise<Measured> {
+async function measureUndici(origin: string, forMs: number): Promise<Measurement> {
   const pool = new Pool(origin, { connections: CONNECTIONS, pipelining: 1 });
   const headers = ['content-type', 'application/json'];
   const measured = await measure(
@@ -107,7 +106,7 @@ async function bareRound(origin: string, forMs: number): Promise<Measured> {
   return measured;
 }
 
-async function senderRound(origin: string, forMs: number): Promise<Measured> {
+async function measureSender(origin: string, forMs: number): Promise<Measurement> {
   const none = parseCidrs([]);
   if (!none.ok) throw new Error(none.error.message);
   const { value: empty } = none;

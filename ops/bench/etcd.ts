@@ -2,11 +2,11 @@ import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { freePort } from '../scripts/free-port.ts';
+import { findFreePort } from '../scripts/free-port.ts';
 import type { LoadResult } from './load.ts';
-import { folderUntil, serverUntil } from './own-servers.ts';
+import { createTempDir, spawnServer } from './own-servers.ts';
 
-/** Three etcd members on this machine, with default settings: what another product reaches with the same promise. */
+/** Three local etcd members with default settings: a comparison with the same durability guarantee. */
 const KEY = Buffer.from('task');
 const VALUE = Buffer.from('{"type":1,"format":"0 0 1 1 *","callback":{"url":"http://127.0.0.1:9/run"}}');
 
@@ -21,57 +21,57 @@ const PUT_REQUEST = Buffer.from([0x0a, KEY.length, ...KEY, 0x12, VALUE.length, .
 /** gRPC puts a flag for compression and four bytes of length before each message. */
 const GRPC_PUT = Buffer.from([0, 0, 0, 0, PUT_REQUEST.length, ...PUT_REQUEST]);
 
-async function revisionAt(port: number): Promise<number> {
-  const answer = await fetch(`http://127.0.0.1:${port}${PUT.path}`, { method: 'POST', body: PUT.body });
-  return Number(((await answer.json()) as { header: { revision: string } }).header.revision);
+async function readRevision(port: number): Promise<number> {
+  const response = await fetch(`http://127.0.0.1:${port}${PUT.path}`, { method: 'POST', body: PUT.body });
+  return Number(((await response.json()) as { header: { revision: string } }).header.revision);
 }
 
 /**
- * Puts over gRPC, all on one connection as etcd's own client does it. The load comes from h2load, which is written in C
- * like wrk.
+ * Measures puts over gRPC on a single connection, as etcd's own client uses it. The load generator is h2load, which is
+ * written in C like wrk.
  */
-export async function putsByGrpc(
+export async function measureGrpcPuts(
   h2load: string,
   port: number,
-  atOnce: number,
+  concurrency: number,
   seconds: number,
 ): Promise<Pick<LoadResult, 'perSecond' | 'p99Ms'>> {
-  await using end = new AsyncDisposableStack();
-  const folder = folderUntil(end, 'h2load');
+  await using cleanup = new AsyncDisposableStack();
+  const folder = createTempDir(cleanup, 'h2load');
   const [data, log] = [join(folder, 'put'), join(folder, 'log')];
   writeFileSync(data, GRPC_PUT);
-  const before = await revisionAt(port);
+  const before = await readRevision(port);
   await promisify(execFile)(h2load, [
-    ...['--clients=1', `--max-concurrent-streams=${atOnce}`, '--warm-up-time=1', `--duration=${seconds}`],
+    ...['--clients=1', `--max-concurrent-streams=${concurrency}`, '--warm-up-time=1', `--duration=${seconds}`],
     ...['--header=content-type: application/grpc', '--header=te: trailers', `--data=${data}`, `--log-file=${log}`],
     `http://127.0.0.1:${port}/etcdserverpb.KV/Put`,
   ]);
-  // Each line has the start, the status, and the microseconds until the answer.
+  // Each line has the start time, the status, and the latency in microseconds.
   const lines = readFileSync(log, 'utf8').trim().split('\n');
   const tookUs = Float64Array.from(lines, (line) => Number(line.split('\t')[2])).sort();
   // gRPC reports errors with status 200.
-  const written = (await revisionAt(port)) - before;
-  if (written < tookUs.length) throw new Error(`${tookUs.length} answers, and ${written} puts in etcd`);
+  const written = (await readRevision(port)) - before;
+  if (written < tookUs.length) throw new Error(`${tookUs.length} responses, but ${written} puts in etcd`);
   return { perSecond: tookUs.length / seconds, p99Ms: (tookUs[Math.floor(tookUs.length * 0.99)] ?? 0) / 1_000 };
 }
 
-async function leads(port: number): Promise<boolean> {
+async function isLeader(port: number): Promise<boolean> {
   try {
-    const answer = await fetch(`http://127.0.0.1:${port}/v3/maintenance/status`, { method: 'POST', body: '{}' });
-    const { header, leader } = (await answer.json()) as { header?: { member_id: string }; leader?: string };
+    const response = await fetch(`http://127.0.0.1:${port}/v3/maintenance/status`, { method: 'POST', body: '{}' });
+    const { header, leader } = (await response.json()) as { header?: { member_id: string }; leader?: string };
     return leader !== undefined && leader !== '0' && leader === header?.member_id;
   } catch {
     return false;
   }
 }
 
-/** Resolves to the port of the leader. */
-export async function etcdUntil(end: AsyncDisposableStack, program: string): Promise<number> {
-  const folder = folderUntil(end, 'etcd');
+/** Starts a three-member etcd cluster and resolves to the leader's port. */
+export async function startEtcd(cleanup: AsyncDisposableStack, program: string): Promise<number> {
+  const folder = createTempDir(cleanup, 'etcd');
   const members: { name: string; client: string; peer: string; port: number }[] = [];
   for (const name of ['e1', 'e2', 'e3']) {
-    const port = await freePort();
-    const [client, peer] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${await freePort()}`];
+    const port = await findFreePort();
+    const [client, peer] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${await findFreePort()}`];
     members.push({ name, client, peer, port });
   }
   const all = members.map(({ name, peer }) => `${name}=${peer}`).join(',');
@@ -79,10 +79,10 @@ export async function etcdUntil(end: AsyncDisposableStack, program: string): Pro
     const where = ['--name', name, '--data-dir', join(folder, name), '--initial-cluster', all];
     const peers = ['--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer];
     const clients = ['--listen-client-urls', client, '--advertise-client-urls', client];
-    return serverUntil(end, program, [...where, ...peers, ...clients]);
+    return spawnServer(cleanup, program, [...where, ...peers, ...clients]);
   });
   for (;;) {
     if (children.some(({ exitCode }) => exitCode !== null)) throw new Error('etcd ended');
-    for (const { port } of members) if (await leads(port)) return port;
+    for (const { port } of members) if (await isLeader(port)) return port;
   }
 }

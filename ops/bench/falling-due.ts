@@ -1,24 +1,24 @@
 import { request } from 'undici';
-import type { Running } from './measuring.ts';
-import { MANY_AT_ONCE } from './queue-process.ts';
+import type { RunningServer } from './measuring.ts';
+import { BULK_BATCH_SIZE } from './queue-process.ts';
 
-/** Creates the tasks whose callbacks a bench measures. */
+/** Creates the tasks whose callbacks a benchmark measures. */
 
 export const BODY = { hello: 'world', n: 12345 };
 export const YEAR_MS = 365 * 86_400_000;
 
-/** Creates tasks that are due one after the other, `everyMs` apart, and resolves to how many a second were taken. */
-export async function createMany(
-  node: Pick<Running, 'port'>,
+/** Creates tasks with due times `intervalMs` apart, and resolves to the number created per second. */
+export async function createBulkTasks(
+  node: Pick<RunningServer, 'port'>,
   count: number,
   url: (dueAtMs: number) => string,
   dueAtMs: number,
-  everyMs = 0,
+  intervalMs = 0,
 ) {
-  const began = performance.now();
-  for (let from = 0; from < count; from += MANY_AT_ONCE) {
-    const tasks = Array.from({ length: Math.min(MANY_AT_ONCE, count - from) }, (_, at) => {
-      const dueMs = dueAtMs + (from + at) * everyMs;
+  const startedAtMs = performance.now();
+  for (let from = 0; from < count; from += BULK_BATCH_SIZE) {
+    const tasks = Array.from({ length: Math.min(BULK_BATCH_SIZE, count - from) }, (_, at) => {
+      const dueMs = dueAtMs + (from + at) * intervalMs;
       return { schedule: new Date(dueMs).toISOString(), callback: { url: url(dueMs), body: BODY } };
     });
     const { statusCode, body } = await request(`http://127.0.0.1:${node.port}/v1/tasks/bulk`, {
@@ -26,20 +26,20 @@ export async function createMany(
       headers: { 'content-type': 'application/json' },
       body: JSON.stringify({ tasks }),
     });
-    const answer = await body.text();
-    if (statusCode !== 200 || answer.includes('"refused"')) throw new Error(`not created: ${answer.slice(0, 500)}`);
+    const response = await body.text();
+    if (statusCode !== 200 || response.includes('"refused"')) throw new Error(`not created: ${response.slice(0, 500)}`);
   }
-  return (count * 1_000) / (performance.now() - began);
+  return (count * 1_000) / (performance.now() - startedAtMs);
 }
 
 /**
- * Creates tasks that fall due once all of them are there. How long that takes here is found by creating as many for next
- * year.
+ * Creates tasks that become due only after all of them exist. The creation time is estimated by first creating the same
+ * number for next year.
  */
-export async function dueSoon(create: (dueAtMs: number) => Promise<unknown>): Promise<number> {
-  const began = Date.now();
-  await create(began + YEAR_MS);
-  const dueAtMs = Date.now() + 3 * (Date.now() - began) + 1_000;
+export async function createDueSoon(create: (dueAtMs: number) => Promise<unknown>): Promise<number> {
+  const startedAtMs = Date.now();
+  await create(startedAtMs + YEAR_MS);
+  const dueAtMs = Date.now() + 3 * (Date.now() - startedAtMs) + 1_000;
   await create(dueAtMs);
   if (Date.now() > dueAtMs) throw new Error('this machine is too busy to create tasks before they are due');
   return dueAtMs;

@@ -10,9 +10,9 @@ import type { SchedulerNode } from '../../src/node/api.ts';
 import type { Task } from '../../src/tasks/task.ts';
 
 /**
- * The cost of xcron's HTTP server compared with node:http: createTask calls per second over 64 keep-alive connections,
- * on a node that commits at once, as a ratio to a bare server that answers the same bytes. The rounds alternate,
- * because the speed of the machine drifts, and the median pair counts.
+ * Compares xcron's HTTP server with node:http: createTask calls per second over 64 keep-alive connections, on a node
+ * that commits instantly, as a ratio to a bare server that returns the same bytes. The rounds alternate because the
+ * machine's speed drifts, and the median pair is the result.
  *
  *   node ops/bench/http.ts
  */
@@ -31,36 +31,33 @@ const REQUEST = [
   '',
   BODY,
 ].join('\r\n');
-const ANSWER = '{"uuid":"00000000-0000-4000-8000-000000000000","code":0,"data":{"task_id":"289057701458138645"}}';
+const RESPONSE = '{"uuid":"00000000-0000-4000-8000-000000000000","code":0,"data":{"task_id":"289057701458138645"}}';
 
 interface Round {
   readonly perSecond: number;
-  /**
-   * CPU time of this process, the server, per request. It is shown because other work on the machine changes it less
-   * than the rate.
-   */
+  /** The server process's CPU time per request. Other load on the machine affects it less than the rate. */
   readonly cpuMicros: number;
 }
 interface Pair {
   readonly bare: Round;
   readonly ours: Round;
 }
-const shown = ({ perSecond, cpuMicros }: Round): string =>
+const formatRound = ({ perSecond, cpuMicros }: Round): string =>
   `${Math.round(perSecond).toLocaleString('en')}/s (${cpuMicros.toFixed(1)} µs CPU)`;
 const ratioOf = ({ bare, ours }: Pair): number => ours.perSecond / bare.perSecond;
 
 if (process.send === undefined) await runBench();
-else process.on('message', (port) => void loadRound(Number(port)).then((round) => process.send?.(round)));
+else process.on('message', (port) => void runLoadRound(Number(port)).then((round) => process.send?.(round)));
 
 async function runBench(): Promise<void> {
   const load = fork(import.meta.filename);
   const measure = (port: number): Promise<Round> =>
     new Promise((resolve) => {
       const cpuBefore = process.cpuUsage();
-      load.once('message', (told) => {
-        const { answers, perSecond } = told as { readonly answers: number; readonly perSecond: number };
+      load.once('message', (message) => {
+        const { responses, perSecond } = message as { readonly responses: number; readonly perSecond: number };
         const { user, system } = process.cpuUsage(cpuBefore);
-        resolve({ perSecond, cpuMicros: (user + system) / answers });
+        resolve({ perSecond, cpuMicros: (user + system) / responses });
       });
       load.send(port);
     });
@@ -69,13 +66,13 @@ async function runBench(): Promise<void> {
     request.on('data', (chunk: Buffer) => chunks.push(chunk));
     request.on('end', () => {
       JSON.parse(Buffer.concat(chunks).toString('utf8'));
-      response.writeHead(200, { 'content-type': 'application/json; charset=utf-8', 'content-length': ANSWER.length });
-      response.end(ANSWER);
+      response.writeHead(200, { 'content-type': 'application/json; charset=utf-8', 'content-length': RESPONSE.length });
+      response.end(RESPONSE);
     });
   });
   await new Promise<void>((resolve) => bare.listen(0, '127.0.0.1', resolve));
   const { port: barePort } = bare.address() as AddressInfo;
-  const ours = serveOurs();
+  const ours = createXcronServer();
   const { port } = await ours.listen('127.0.0.1', 0);
   await measure(barePort);
   await measure(port);
@@ -89,7 +86,7 @@ async function runBench(): Promise<void> {
   await ours.close();
   pairs.sort((a, b) => ratioOf(a) - ratioOf(b));
   for (const pair of pairs) {
-    console.log(`node:http ${shown(pair.bare)}  xcron ${shown(pair.ours)}  ${ratioOf(pair).toFixed(2)}`);
+    console.log(`node:http ${formatRound(pair.bare)}  xcron ${formatRound(pair.ours)}  ${ratioOf(pair).toFixed(2)}`);
   }
   const median = pairs[ROUNDS >> 1];
   const ratio = median === undefined ? 0 : ratioOf(median);
@@ -97,7 +94,7 @@ async function runBench(): Promise<void> {
   process.exitCode = ratio >= RATIO_MIN ? 0 : 1;
 }
 
-function serveOurs() {
+function createXcronServer() {
   const none = parseCidrs([]);
   if (!none.ok) throw new Error(none.error.message);
   const rules = { allowLoopback: true, allow: none.value, deny: none.value, own: [], localAddresses: [] };
@@ -123,10 +120,10 @@ function serveOurs() {
   });
 }
 
-/** Uses raw sockets, so that the client costs little and the server is what is measured. */
-async function loadRound(port: number): Promise<{ readonly answers: number; readonly perSecond: number }> {
+/** Runs one round of load over raw sockets, so that the client is cheap and the server is the bottleneck. */
+async function runLoadRound(port: number): Promise<{ readonly responses: number; readonly perSecond: number }> {
   const startedMs = performance.now();
-  let answers = 0;
+  let responses = 0;
   const one = (): Promise<void> =>
     new Promise((resolve, reject) => {
       const socket = connect(port, '127.0.0.1', () => socket.write(REQUEST));
@@ -136,15 +133,15 @@ async function loadRound(port: number): Promise<{ readonly answers: number; read
       socket.on('close', resolve);
       socket.on('data', (chunk: Buffer) => {
         text += chunk.toString('latin1');
-        // The answer ends with `"}}`, which occurs nowhere else in it.
+        // The response ends with `"}}`, which occurs nowhere else in it.
         if (!text.endsWith('"}}')) return;
         if (!text.startsWith('HTTP/1.1 200') || !text.includes('"code":0')) return reject(new Error(text));
         text = '';
-        answers += 1;
+        responses += 1;
         if (performance.now() - startedMs < ROUND_MS) socket.write(REQUEST);
         else socket.destroy();
       });
     });
   await Promise.all(Array.from({ length: CONNECTIONS }, one));
-  return { answers, perSecond: answers / ((performance.now() - startedMs) / 1_000) };
+  return { responses, perSecond: responses / ((performance.now() - startedMs) / 1_000) };
 }

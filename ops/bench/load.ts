@@ -1,11 +1,12 @@
 import { createConnection, type Socket } from 'node:net';
 
 /**
- * An HTTP load over raw sockets, in its own process: `node ops/bench/load.ts
- * '{"port":…,"connections":64,"seconds":5,…}'`. Prints one JSON line. It uses raw sockets because an HTTP client
- * library would take more of the second core than the server under test.
+ * An HTTP load generator that runs as a separate process and prints one line of JSON. It uses raw sockets, because an
+ * HTTP client library would use more of the second core than the server under test.
+ *
+ *   node ops/bench/load.ts '{"port":…,"connections":64,"seconds":5,…}'
  */
-export interface Load {
+export interface LoadOptions {
   readonly port: number;
   readonly connections: number;
   readonly seconds: number;
@@ -13,14 +14,14 @@ export interface Load {
   readonly body: string;
   /** Opens a new connection for each request. */
   readonly closing?: boolean;
-  /** A text that every good answer contains. */
+  /** A string that every successful response contains. */
   readonly expect: string;
 }
 
 export interface LoadResult {
-  /** `requests` counts the measured requests, `answered` counts all answers, also those of the warm-up. */
+  /** `requests` counts the measured requests. The next field counts all responses, including those of the warm-up. */
   readonly requests: number;
-  readonly answered: number;
+  readonly responses: number;
   readonly errors: number;
   readonly perSecond: number;
   readonly p50Ms: number;
@@ -28,15 +29,15 @@ export interface LoadResult {
   readonly maxMs: number;
 }
 
-const load = JSON.parse(process.argv[2] ?? '{}') as Load;
+const load = JSON.parse(process.argv[2] ?? '{}') as LoadOptions;
 const request = Buffer.from(
   `POST ${load.path} HTTP/1.1\r\nhost: 127.0.0.1:${load.port}\r\ncontent-type: application/json\r\ncontent-length: ${Buffer.byteLength(load.body)}\r\n${load.closing === true ? 'connection: close\r\n' : ''}\r\n${load.body}`,
 );
-const WARM_MS = 1_000;
+const WARM_UP_MS = 1_000;
 const latenciesMs: number[] = [];
 let errors = 0;
-let answered = 0;
-const measureFrom = performance.now() + WARM_MS;
+let responses = 0;
+const measureFrom = performance.now() + WARM_UP_MS;
 const until = measureFrom + load.seconds * 1_000;
 
 function connect(): Promise<void> {
@@ -59,7 +60,7 @@ function connect(): Promise<void> {
       const length = Number(/content-length: (\d+)/i.exec(received)?.[1] ?? 0);
       if (received.length < head + 4 + length) return;
       const now = performance.now();
-      answered += 1;
+      responses += 1;
       if (!received.includes(load.expect)) errors += 1;
       if (sentAt >= measureFrom) latenciesMs.push(now - sentAt);
       if (now >= until) {
@@ -75,15 +76,15 @@ function connect(): Promise<void> {
 
 await Promise.all(Array.from({ length: load.connections }, connect));
 latenciesMs.sort((a, b) => a - b);
-const at = (share: number): number =>
+const percentile = (share: number): number =>
   latenciesMs[Math.min(latenciesMs.length - 1, Math.floor(latenciesMs.length * share))] ?? 0;
 const result: LoadResult = {
   requests: latenciesMs.length,
-  answered,
+  responses,
   errors,
   perSecond: Math.round(latenciesMs.length / load.seconds),
-  p50Ms: at(0.5),
-  p99Ms: at(0.99),
+  p50Ms: percentile(0.5),
+  p99Ms: percentile(0.99),
   maxMs: latenciesMs.at(-1) ?? 0,
 };
 console.log(JSON.stringify(result));

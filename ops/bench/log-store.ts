@@ -7,8 +7,8 @@ import { openLogStore } from '../../src/store/log/sqlite-log-store.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 
 /**
- * The cost of the log: persists per second and the time of each, by entries per persist; then the time of checkpoints,
- * compaction and a start. `node ops/bench/log-store.ts [seconds per size]`; TMPDIR chooses the disk.
+ * Measures the log store: the rate and latency of persists by batch size, then the duration of checkpoints, compaction
+ * and startup. Run `node ops/bench/log-store.ts [seconds per size]`; TMPDIR selects the disk.
  */
 const SIZES = [1, 16, 128, 1024] as const;
 const ENTRY_BYTES = 300;

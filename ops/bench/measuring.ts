@@ -3,14 +3,14 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { nodeFlags } from '../../src/cli/launch/runtime.mjs';
-import type { Load, LoadResult } from './load.ts';
-import { hasWrk, loadByWrk } from './wrk.ts';
+import type { LoadOptions, LoadResult } from './load.ts';
+import { hasWrk, runWrk } from './wrk.ts';
 
-/** Starts the processes that the benches measure, and reads their metrics. */
+/** Starts the processes that the benchmarks measure, and reads their metrics. */
 
 const file = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 
-export interface Running {
+export interface RunningServer {
   readonly port: number;
   readonly pid: number;
   /** Time from the start of the process until it reported that it is ready. */
@@ -18,8 +18,8 @@ export interface Running {
   stop(signal?: 'SIGTERM' | 'SIGKILL'): Promise<void>;
 }
 
-async function running(child: ChildProcess, portOf: (output: string) => number | null): Promise<Running> {
-  const began = performance.now();
+async function waitForServer(child: ChildProcess, portOf: (output: string) => number | null): Promise<RunningServer> {
+  const startedAtMs = performance.now();
   let output = '';
   const ended = once(child, 'exit');
   child.stdout?.setEncoding('utf8').on('data', (text: string) => {
@@ -31,13 +31,13 @@ async function running(child: ChildProcess, portOf: (output: string) => number |
   let port = portOf(output);
   while (port === null) {
     if (child.exitCode !== null) throw new Error(`ended with ${child.exitCode}:\n${output}`);
-    await new Promise((looked) => setTimeout(looked, 2));
+    await new Promise((resolve) => setTimeout(resolve, 2));
     port = portOf(output);
   }
   return {
     port,
     pid: child.pid ?? 0,
-    readyMs: performance.now() - began,
+    readyMs: performance.now() - startedAtMs,
     async stop(signal = 'SIGTERM') {
       child.kill(signal);
       await ended;
@@ -45,26 +45,27 @@ async function running(child: ChildProcess, portOf: (output: string) => number |
   };
 }
 
-export function startBareSketch(http: 'node:http' | 'fastify'): Promise<Running> {
+export function startBaselineServer(http: 'node:http' | 'fastify'): Promise<RunningServer> {
   const child = spawn(process.execPath, [file('bare-sketch.ts'), http], { stdio: ['pipe', 'pipe', 'inherit'] });
-  return running(child, (output) => (output.includes('\n') ? (JSON.parse(output) as { port: number }).port : null));
+  return waitForServer(child, (output) =>
+    output.includes('\n') ? (JSON.parse(output) as { port: number }).port : null,
+  );
 }
 
 /** Starts a node through the launcher, as `npm start` does. */
-export function startNode(dataDirectory: string, more: readonly string[] = []): Promise<Running> {
+export function startNode(dataDirectory: string, more: readonly string[] = []): Promise<RunningServer> {
   const flags = ['serve', '--http-port', '0', '--data-dir', dataDirectory, ...more];
-  // With these flags the launcher runs the node in its own process instead of a child process, so a signal reaches the
-  // node itself.
+  // With these flags the launcher runs the node in-process instead of in a child, so signals reach the node directly.
   const child = spawn(process.execPath, [...nodeFlags(['serve']), file('../../src/cli/xcron.mjs'), ...flags], {
     stdio: ['ignore', 'pipe', 'pipe'],
   });
-  return running(child, (output) => {
+  return waitForServer(child, (output) => {
     const port = /listens on http:\/\/127\.0\.0\.1:(\d+)/.exec(output)?.[1];
     return port !== undefined && output.includes('"msg":"ready"') ? Number(port) : null;
   });
 }
 
-export const CREATE = {
+export const CREATE_TASK_REQUEST = {
   path: '/xcron/createTask',
   body: JSON.stringify({
     type: 1,
@@ -74,20 +75,20 @@ export const CREATE = {
   expect: '"code":0',
 };
 
-export async function load(
+export async function runHttpLoad(
   port: number,
   connections: number,
   seconds: number,
-  request: Pick<Load, 'path' | 'body' | 'expect' | 'closing'> = CREATE,
+  request: Pick<LoadOptions, 'path' | 'body' | 'expect' | 'closing'> = CREATE_TASK_REQUEST,
 ): Promise<LoadResult> {
-  const what: Load = { port, connections, seconds, ...request };
-  if (await hasWrk()) return loadByWrk(what);
-  const { stdout } = await promisify(execFile)(process.execPath, [file('load.ts'), JSON.stringify(what)]);
+  const options: LoadOptions = { port, connections, seconds, ...request };
+  if (await hasWrk()) return runWrk(options);
+  const { stdout } = await promisify(execFile)(process.execPath, [file('load.ts'), JSON.stringify(options)]);
   return JSON.parse(stdout) as LoadResult;
 }
 
-export const rssMb = async (port: number): Promise<number> =>
-  (await metric(port, 'process_resident_memory_bytes')) / 2 ** 20;
+export const readRssMb = async (port: number): Promise<number> =>
+  (await readMetric(port, 'process_resident_memory_bytes')) / 2 ** 20;
 
 export function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b);
@@ -95,7 +96,7 @@ export function median(values: readonly number[]): number {
   return (below + above) / 2;
 }
 
-export async function metric(port: number, name: string): Promise<number> {
+export async function readMetric(port: number, name: string): Promise<number> {
   const page = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
   return Number(new RegExp(`^${name} (\\S+)$`, 'm').exec(page)?.[1] ?? Number.NaN);
 }

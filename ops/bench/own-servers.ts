@@ -7,29 +7,36 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { startNatsServer } from '../scripts/nats-server.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
-import { type Running, startNode } from './measuring.ts';
+import { type RunningServer, startNode } from './measuring.ts';
 
-/** Servers and folders that last as long as the measurement they are for, also if it fails or is killed. */
-export function folderUntil(end: AsyncDisposableStack, name: string): string {
+/**
+ * Creates a directory that is removed when the measurement ends, even if it fails or is killed. The servers below are
+ * scoped the same way.
+ */
+export function createTempDir(cleanup: AsyncDisposableStack, name: string): string {
   const folder = mkdtempSync(join(tmpdir(), `xcron-bench-${name}-`));
-  endedUntil(end, folder, () => removeOwn(folder));
+  registerCleanup(cleanup, folder, () => removeOwn(folder));
   return folder;
 }
 
-let caretaker: Socket | null = null;
+let cleanupPipe: Socket | null = null;
 
-/** `what` is a folder or the id of a process. If this process is killed, after-a-kill.ts deals with it. */
-function endedUntil(end: AsyncDisposableStack, what: string | number, act: () => void | Promise<void>): void {
-  caretaker ??= startCaretaker();
-  caretaker.write(`+${what}\n`);
-  end.defer(async () => {
-    await act();
-    caretaker?.write(`-${what}\n`);
+/** `resource` is a directory or a process id. If this process is killed, `after-a-kill.ts` releases it. */
+function registerCleanup(
+  cleanup: AsyncDisposableStack,
+  resource: string | number,
+  release: () => void | Promise<void>,
+): void {
+  cleanupPipe ??= startCleanupProcess();
+  cleanupPipe.write(`+${resource}\n`);
+  cleanup.defer(async () => {
+    await release();
+    cleanupPipe?.write(`-${resource}\n`);
   });
 }
 
-function startCaretaker(): Socket {
-  // Ctrl-C reaches the whole process group, and must not end this one.
+function startCleanupProcess(): Socket {
+  // Detached, because Ctrl-C signals the whole process group and must not stop the cleanup process.
   const child = spawn(process.execPath, [fileURLToPath(new URL('after-a-kill.ts', import.meta.url))], {
     stdio: ['pipe', 'ignore', 'ignore'],
     detached: true,
@@ -40,48 +47,50 @@ function startCaretaker(): Socket {
   return input;
 }
 
-export function serverUntil(
-  end: AsyncDisposableStack,
+export function spawnServer(
+  cleanup: AsyncDisposableStack,
   program: string,
   flags: readonly string[],
   options: SpawnOptions = {},
 ): ChildProcess {
   const child = spawn(program, flags, { stdio: 'ignore', ...options });
   const ended = once(child, 'exit');
-  endedUntil(end, child.pid ?? 0, async () => {
-    // PostgreSQL ends its own processes on this signal, and would wait for its clients on SIGTERM.
+  registerCleanup(cleanup, child.pid ?? 0, async () => {
+    // On SIGINT, PostgreSQL terminates its backends. On SIGTERM it would wait for its clients.
     child.kill('SIGINT');
     await ended;
   });
   return child;
 }
 
-export async function nodeIn(
-  end: AsyncDisposableStack,
+export async function startNodeIn(
+  cleanup: AsyncDisposableStack,
   folder: string,
   flags: readonly string[] = [],
-): Promise<Running> {
+): Promise<RunningServer> {
   const node = await startNode(folder, flags);
-  endedUntil(end, node.pid, () => node.stop('SIGKILL'));
+  registerCleanup(cleanup, node.pid, () => node.stop('SIGKILL'));
   return node;
 }
 
-export async function nodeUntil(end: AsyncDisposableStack): Promise<readonly Running[]> {
-  return [await nodeIn(end, folderUntil(end, 'node'))];
+export async function startBenchNode(cleanup: AsyncDisposableStack): Promise<readonly RunningServer[]> {
+  return [await startNodeIn(cleanup, createTempDir(cleanup, 'node'))];
 }
 
-/** Three nodes, the leader first. */
-export async function clusterUntil(end: AsyncDisposableStack): Promise<readonly Running[]> {
-  const folder = folderUntil(end, 'cluster');
+/** Starts three nodes and returns them with the leader first. */
+export async function startBenchCluster(cleanup: AsyncDisposableStack): Promise<readonly RunningServer[]> {
+  const folder = createTempDir(cleanup, 'cluster');
   const nats = await startNatsServer();
-  endedUntil(end, nats.pid, () => nats.kill('SIGKILL'));
+  registerCleanup(cleanup, nats.pid, () => nats.kill('SIGKILL'));
   const names = ['n1', 'n2', 'n3'];
   const flags = ['--cluster', 'bench', '--nats-url', nats.url, '--peers', names.join(',')];
-  const nodes = await Promise.all(names.map((name) => nodeIn(end, join(folder, name), ['--node-id', name, ...flags])));
-  let leader: Running | undefined;
+  const nodes = await Promise.all(
+    names.map((name) => startNodeIn(cleanup, join(folder, name), ['--node-id', name, ...flags])),
+  );
+  let leader: RunningServer | undefined;
   while (leader === undefined) {
-    const answer = await fetch(`http://127.0.0.1:${nodes[0]?.port}/v1/cluster`);
-    const { leader_id } = (await answer.json()) as { readonly leader_id: string | null };
+    const response = await fetch(`http://127.0.0.1:${nodes[0]?.port}/v1/cluster`);
+    const { leader_id } = (await response.json()) as { readonly leader_id: string | null };
     leader = nodes[names.indexOf(leader_id ?? '')];
   }
   return [leader, ...nodes.filter((node) => node !== leader)];

@@ -1,52 +1,52 @@
 import { cpus, loadavg } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Pool } from 'undici';
-import { ensureSystemTools, NATS_SERVER, programPath, thisMachine } from '../scripts/system-tools.ts';
-import { bullMqUntil } from './bullmq.ts';
-import { type Target, targetUntil } from './calls.ts';
-import { etcdUntil, PUT, putsByGrpc } from './etcd.ts';
-import { BODY, createMany, dueSoon, YEAR_MS } from './falling-due.ts';
+import { ensureSystemTools, findProgram, localMachine, NATS_SERVER } from '../scripts/system-tools.ts';
+import { startBullMq } from './bullmq.ts';
+import { type BenchTarget, startTarget } from './calls.ts';
+import { measureGrpcPuts, PUT, startEtcd } from './etcd.ts';
+import { BODY, createBulkTasks, createDueSoon, YEAR_MS } from './falling-due.ts';
 import type { LoadResult } from './load.ts';
-import { load, median, metric, type Running } from './measuring.ts';
-import { clusterUntil, nodeUntil } from './own-servers.ts';
-import { initdbPath, pgBossUntil } from './pg-boss.ts';
-import type { Queue } from './queue-process.ts';
+import { median, type RunningServer, readMetric, runHttpLoad } from './measuring.ts';
+import { startBenchCluster, startBenchNode } from './own-servers.ts';
+import { findInitdb, startPgBoss } from './pg-boss.ts';
+import type { QueueProcess } from './queue-process.ts';
 
 /**
- * xcron compared with other products that also write to disk before they answer. Both sides of a row are warm and take
- * turns, so that other work on the machine affects both. Products that are not installed are left out and named.
+ * Compares xcron with other products that also write to disk before responding. Both sides of a row are warmed up and
+ * alternate, so that other load on the machine affects both. Products that are not installed are skipped and listed.
  */
 interface Sizes {
   readonly rounds: number;
   readonly seconds: number;
   readonly tasks: number;
 }
-const FULL: Sizes = { rounds: 3, seconds: 2, tasks: 10_000 };
+const FULL_SIZES: Sizes = { rounds: 3, seconds: 2, tasks: 10_000 };
 
 const XCRON = 'xcron';
 const CONNECTIONS = 64;
 const MANY_CONNECTIONS = 256;
 const STEADY_PER_SECOND = 500;
 const STEADY_SHARE = 0.3;
-/** No round begins after this time, so that the bench also ends on a busy machine. */
+/** No round starts after this time, so that the benchmark also finishes on a busy machine. */
 const ROUNDS_MS_MAX = 45_000;
 
 type Measure<T> = () => Promise<T>;
 /** The results of each side in one round. */
 type Round<T> = Readonly<Record<string, T>>;
 
-export const MISSING = {
+export const INSTALL_HINTS = {
   etcd: 'etcd: "apt-get install etcd-server", or a release from its project',
   h2load: 'etcd over gRPC, which needs h2load: "apt-get install nghttp2-client", or "brew install nghttp2"',
   redis: 'Redis with BullMQ: "apt-get install redis-server", or "brew install redis"',
   postgres: 'PostgreSQL with pg-boss: "apt-get install postgresql", or "brew install postgresql"',
 };
 
-/** The first round only warms all sides up. */
-async function inTurns<T>(rounds: number, sides: Round<Measure<T>>): Promise<readonly Round<T>[]> {
-  const began = performance.now();
+/** Measures the sides alternately. The first round is a warm-up and is discarded. */
+async function runAlternating<T>(rounds: number, sides: Round<Measure<T>>): Promise<readonly Round<T>[]> {
+  const startedAtMs = performance.now();
   const done: Round<T>[] = [];
-  while (done.length < 2 || (done.length <= rounds && performance.now() - began < ROUNDS_MS_MAX)) {
+  while (done.length < 2 || (done.length <= rounds && performance.now() - startedAtMs < ROUNDS_MS_MAX)) {
     const round: Record<string, T> = {};
     for (const [side, measure] of Object.entries(sides)) round[side] = await measure();
     done.push(round);
@@ -54,7 +54,7 @@ async function inTurns<T>(rounds: number, sides: Round<Measure<T>>): Promise<rea
   return done.slice(1);
 }
 
-const shown = (value: number): string =>
+const formatValue = (value: number): string =>
   value >= 100 ? Math.round(value).toLocaleString('en') : value.toPrecision(value < 1 ? 2 : 3);
 
 /** Prints a row for each side that xcron is compared with. */
@@ -66,63 +66,71 @@ function print(work: string, unit: string, rounds: readonly Round<number>[]): vo
     const theirs = valuesOf(peer);
     const ratios = ours.map((value, at) => value / (theirs[at] ?? Number.NaN));
     const range = `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)} in ${rounds.length}`;
-    const figures = `${shown(median(ours))}${unit} | ${peer}: ${shown(median(theirs))}${unit}`;
+    const figures = `${formatValue(median(ours))}${unit} | ${peer}: ${formatValue(median(theirs))}${unit}`;
     console.log(`| ${work} | ${figures} | ${median(ratios).toFixed(2)} | ${range} |`);
   }
 }
 
-/** One figure of what each side has measured. */
-const only = <Name extends string>(
+/** Extracts one metric from each side's results. */
+const selectMetric = <Name extends string>(
   name: Name,
   rounds: readonly Round<Record<Name, number>>[],
 ): readonly Round<number>[] =>
   rounds.map((round) => Object.fromEntries(Object.entries(round).map(([side, figures]) => [side, figures[name]])));
 
-async function creations(nodes: readonly Running[], connections: number, seconds: number): Promise<LoadResult> {
+async function measureCreations(
+  nodes: readonly RunningServer[],
+  connections: number,
+  seconds: number,
+): Promise<LoadResult> {
   const decisions = async (): Promise<number> =>
-    (await Promise.all(nodes.map(({ port }) => metric(port, 'xcron_proposals_total')))).reduce((a, b) => a + b, 0);
+    (await Promise.all(nodes.map(({ port }) => readMetric(port, 'xcron_proposals_total')))).reduce((a, b) => a + b, 0);
   const before = await decisions();
-  const result = await load(nodes[0]?.port ?? 0, connections, seconds);
-  // createTask reports errors with status 200, and wrk only looks at statuses.
+  const result = await runHttpLoad(nodes[0]?.port ?? 0, connections, seconds);
+  // createTask reports errors with status 200, and wrk checks only statuses.
   const decided = (await decisions()) - before;
-  if (decided < result.answered) throw new Error(`${result.answered} answers, and ${decided} decisions in the log`);
+  if (decided < result.responses) throw new Error(`${result.responses} responses, but ${decided} decisions in the log`);
   return result;
 }
 
-async function besideEtcd({ rounds, seconds }: Sizes, program: string, h2load: string | null): Promise<void> {
-  await using end = new AsyncDisposableStack();
-  const port = await etcdUntil(end, program);
-  const nodes = await clusterUntil(end);
+async function compareWithEtcd({ rounds, seconds }: Sizes, program: string, h2load: string | null): Promise<void> {
+  await using cleanup = new AsyncDisposableStack();
+  const port = await startEtcd(cleanup, program);
+  const nodes = await startBenchCluster(cleanup);
   for (const connections of [1, CONNECTIONS, MANY_CONNECTIONS]) {
     const put = async (): Promise<LoadResult> => {
-      const result = await load(port, connections, seconds, PUT);
-      if (result.errors > 0) console.error(`etcd: ${result.errors} puts failed or were answered too late`);
+      const result = await runHttpLoad(port, connections, seconds, PUT);
+      if (result.errors > 0) console.error(`etcd: ${result.errors} puts failed or timed out`);
       return result;
     };
     const isMany = connections === MANY_CONNECTIONS;
-    const reached = await inTurns<Pick<LoadResult, 'perSecond' | 'p99Ms'>>(rounds, {
+    const results = await runAlternating<Pick<LoadResult, 'perSecond' | 'p99Ms'>>(rounds, {
       'etcd put': put,
       ...(isMany && h2load !== null
-        ? { 'etcd put by gRPC': () => putsByGrpc(h2load, port, connections, seconds) }
+        ? { 'etcd put by gRPC': () => measureGrpcPuts(h2load, port, connections, seconds) }
         : {}),
-      [XCRON]: () => creations(nodes, connections, seconds),
+      [XCRON]: () => measureCreations(nodes, connections, seconds),
     });
     const work = `createTask, 3 nodes, ${connections} at once`;
-    print(work, '/s', only('perSecond', reached));
-    if (isMany) print(`${work}: 99 of 100 answered within`, ' ms', only('p99Ms', reached));
+    print(work, '/s', selectMetric('perSecond', results));
+    if (isMany) print(`${work}: 99 of 100 answered within`, ' ms', selectMetric('p99Ms', results));
   }
 }
 
-/** How many callbacks a second leave when all are due at one instant. */
-async function burst(count: number, target: Target, create: (dueAtMs: number) => Promise<unknown>): Promise<number> {
-  const all = target.next(count);
-  await dueSoon(create);
+/** Measures callbacks per second when all are due at the same instant. */
+async function measureBurst(
+  count: number,
+  target: BenchTarget,
+  create: (dueAtMs: number) => Promise<unknown>,
+): Promise<number> {
+  const all = target.waitForCalls(count);
+  await createDueSoon(create);
   return (count * 1_000) / (await all).lastLateMs;
 }
 
-async function byUndici(tasks: number, target: Target): Promise<number> {
+async function measureUndici(tasks: number, target: BenchTarget): Promise<number> {
   const pool = new Pool(target.origin, { connections: CONNECTIONS, pipelining: 1 });
-  const all = target.next(tasks);
+  const all = target.waitForCalls(tasks);
   const path = `/${Date.now()}`;
   const headers = { 'content-type': 'application/json' };
   let left = tasks;
@@ -138,108 +146,117 @@ async function byUndici(tasks: number, target: Target): Promise<number> {
   return (tasks * 1_000) / (await all).lastLateMs;
 }
 
-async function besideQueues(
+async function compareWithQueues(
   sizes: Sizes,
   redis: string | null,
   initdb: string | null,
   onlyBulk: boolean,
 ): Promise<void> {
-  await using end = new AsyncDisposableStack();
+  await using cleanup = new AsyncDisposableStack();
   const { rounds, seconds, tasks } = sizes;
-  const target = await targetUntil(end);
-  const nodes = await nodeUntil(end);
+  const target = await startTarget(cleanup);
+  const nodes = await startBenchNode(cleanup);
   const [node] = nodes;
   if (node === undefined) return;
   const urlOf = (dueAtMs: number): string => `${target.origin}/${dueAtMs}`;
-  const order = (dueAtMs: number) =>
+  const createCommand = (dueAtMs: number) =>
     ({ kind: 'many', count: tasks, dueAtMs, url: urlOf(dueAtMs), body: JSON.stringify(BODY) }) as const;
-  const many = (queue: Queue) => (): Promise<number> => queue.ask(order(Date.now() + YEAR_MS));
-  const boss = initdb === null ? null : await pgBossUntil(end, initdb);
-  const bullMq = redis === null ? null : await bullMqUntil(end, redis);
+  const many = (queue: QueueProcess) => (): Promise<number> => queue.measure(createCommand(Date.now() + YEAR_MS));
+  const boss = initdb === null ? null : await startPgBoss(cleanup, initdb);
+  const bullMq = redis === null ? null : await startBullMq(cleanup, redis);
 
-  const bulk = await inTurns(rounds, {
+  const bulk = await runAlternating(rounds, {
     ...(boss === null ? {} : { 'pg-boss insert': many(boss) }),
     ...(bullMq === null ? {} : { 'BullMQ addBulk': many(bullMq) }),
-    [XCRON]: () => createMany(node, tasks, urlOf, Date.now() + YEAR_MS),
+    [XCRON]: () => createBulkTasks(node, tasks, urlOf, Date.now() + YEAR_MS),
   });
   print('bulk creation, 1 node', '/s', bulk);
   if (onlyBulk) return;
 
   if (bullMq !== null) {
-    const single = await inTurns(rounds, {
-      'BullMQ add': () => bullMq.ask({ kind: 'single', atOnce: CONNECTIONS, seconds }),
-      [XCRON]: async () => (await creations(nodes, CONNECTIONS, seconds)).perSecond,
+    const single = await runAlternating(rounds, {
+      'BullMQ add': () => bullMq.measure({ kind: 'single', concurrency: CONNECTIONS, seconds }),
+      [XCRON]: async () => (await measureCreations(nodes, CONNECTIONS, seconds)).perSecond,
     });
     print(`createTask, 1 node, ${CONNECTIONS} at once`, '/s', single);
   }
 
-  const bursts = await inTurns(rounds, {
-    'undici alone': () => byUndici(tasks, target),
-    ...(bullMq === null ? {} : { BullMQ: () => burst(tasks, target, (dueAtMs) => bullMq.ask(order(dueAtMs))) }),
-    [XCRON]: () => burst(tasks, target, (dueAtMs) => createMany(node, tasks, urlOf, dueAtMs)),
+  const bursts = await runAlternating(rounds, {
+    'undici alone': () => measureUndici(tasks, target),
+    ...(bullMq === null
+      ? {}
+      : { BullMQ: () => measureBurst(tasks, target, (dueAtMs) => bullMq.measure(createCommand(dueAtMs))) }),
+    [XCRON]: () => measureBurst(tasks, target, (dueAtMs) => createBulkTasks(node, tasks, urlOf, dueAtMs)),
   });
   print(`${tasks.toLocaleString('en')} due at one instant, 1 node`, '/s', bursts);
 }
 
-/** Whoever sits behind a load balancer mostly meets a node that does not lead. */
-async function throughFollower({ rounds, tasks }: Sizes): Promise<void> {
-  await using end = new AsyncDisposableStack();
-  const [leader, follower] = await clusterUntil(end);
+/** Measures bulk creation through a follower, which is what a client behind a load balancer usually reaches. */
+async function measureThroughFollower({ rounds, tasks }: Sizes): Promise<void> {
+  await using cleanup = new AsyncDisposableStack();
+  const [leader, follower] = await startBenchCluster(cleanup);
   if (leader === undefined || follower === undefined) return;
-  const through = (node: Running) => (): Promise<number> =>
-    createMany(node, tasks, () => 'http://127.0.0.1:9/', Date.now() + YEAR_MS);
-  const reached = await inTurns(rounds, { 'through the leader': through(leader), [XCRON]: through(follower) });
-  print('bulk creation, 3 nodes, through a follower', '/s', reached);
+  const through = (node: RunningServer) => (): Promise<number> =>
+    createBulkTasks(node, tasks, () => 'http://127.0.0.1:9/', Date.now() + YEAR_MS);
+  const results = await runAlternating(rounds, { 'through the leader': through(leader), [XCRON]: through(follower) });
+  print('bulk creation, 3 nodes, through a follower', '/s', results);
 }
 
-interface Steady {
+interface SteadyLoadResult {
   readonly lateMs: number;
   readonly cpuMs: number;
 }
 
-async function steadily(count: number, nodes: readonly Running[], target: Target): Promise<Steady> {
+async function measureSteadyLoad(
+  count: number,
+  nodes: readonly RunningServer[],
+  target: BenchTarget,
+): Promise<SteadyLoadResult> {
   const [first] = nodes;
   if (first === undefined) throw new Error('no node');
   const cpuSeconds = async (): Promise<number> =>
-    (await Promise.all(nodes.map(({ port }) => metric(port, 'process_cpu_seconds_total')))).reduce((a, b) => a + b, 0);
+    (await Promise.all(nodes.map(({ port }) => readMetric(port, 'process_cpu_seconds_total')))).reduce(
+      (a, b) => a + b,
+      0,
+    );
   const urlOf = (dueAtMs: number): string => `${target.origin}/${dueAtMs}`;
-  const all = target.next(count);
-  const dueAtMs = await dueSoon((atMs) => createMany(first, count, urlOf, atMs, 1_000 / STEADY_PER_SECOND));
+  const all = target.waitForCalls(count);
+  const dueAtMs = await createDueSoon((atMs) => createBulkTasks(first, count, urlOf, atMs, 1_000 / STEADY_PER_SECOND));
   await pause(Math.max(0, dueAtMs - Date.now()));
   const before = await cpuSeconds();
   const { medianLateMs } = await all;
   return { lateMs: medianLateMs, cpuMs: ((await cpuSeconds()) - before) * (1_000 / count) };
 }
 
-async function steady({ rounds, tasks }: Sizes): Promise<void> {
+async function compareSteadyLoad({ rounds, tasks }: Sizes): Promise<void> {
   const count = tasks * STEADY_SHARE;
-  await using end = new AsyncDisposableStack();
-  const target = await targetUntil(end);
-  const [three, one] = [await clusterUntil(end), await nodeUntil(end)];
-  const reached = await inTurns(rounds, {
-    '1 node': () => steadily(count, one, target),
-    [XCRON]: () => steadily(count, three, target),
+  await using cleanup = new AsyncDisposableStack();
+  const target = await startTarget(cleanup);
+  const [three, one] = [await startBenchCluster(cleanup), await startBenchNode(cleanup)];
+  const results = await runAlternating(rounds, {
+    '1 node': () => measureSteadyLoad(count, one, target),
+    [XCRON]: () => measureSteadyLoad(count, three, target),
   });
   const work = `at a steady ${STEADY_PER_SECOND} a second, 3 nodes`;
-  print(`median lateness ${work}`, ' ms', only('lateMs', reached));
-  print(`processor time of a run ${work}`, ' ms', only('cpuMs', reached));
+  print(`median lateness ${work}`, ' ms', selectMetric('lateMs', results));
+  print(`processor time of a run ${work}`, ' ms', selectMetric('cpuMs', results));
 }
 
-/** With `onlyBulk`, it prints the rows about tasks that are created in bulk, and no others. */
-export async function benchPeers(onlyBulk: boolean, sizes = FULL): Promise<void> {
-  if (!(await ensureSystemTools([NATS_SERVER], thisMachine, 'the bench needs'))) throw new Error('no nats-server');
-  const [etcd, redis, initdb] = [programPath('etcd'), programPath('redis-server'), initdbPath()];
-  const h2load = programPath('h2load');
-  const busy = (): string => `${cpus().length} cores, load ${loadavg()[0]?.toFixed(1)}`;
-  console.log(`before: ${busy()}\n`);
+/** Runs the comparisons. With `onlyBulk`, prints only the rows about bulk creation. */
+export async function benchPeers(onlyBulk: boolean, sizes = FULL_SIZES): Promise<void> {
+  if (!(await ensureSystemTools([NATS_SERVER], localMachine, 'the bench needs'))) throw new Error('no nats-server');
+  const [etcd, redis, initdb] = [findProgram('etcd'), findProgram('redis-server'), findInitdb()];
+  const h2load = findProgram('h2load');
+  const describeLoad = (): string => `${cpus().length} cores, load ${loadavg()[0]?.toFixed(1)}`;
+  console.log(`before: ${describeLoad()}\n`);
   console.log('| work | xcron | beside it | ratio, median | its range in how many rounds |\n|---|---|---|---|---|');
-  if (etcd !== null && !onlyBulk) await besideEtcd(sizes, etcd, h2load);
-  await besideQueues(sizes, redis, initdb, onlyBulk);
-  await throughFollower(sizes);
-  if (!onlyBulk) await steady(sizes);
-  console.log(`\nafter: ${busy()}`);
-  if (etcd === null && !onlyBulk) console.log(`left out ${MISSING.etcd}`);
-  if (h2load === null && !onlyBulk) console.log(`left out ${MISSING.h2load}`);
-  if (redis === null) console.log(`left out ${MISSING.redis}`);
-  if (initdb === null) console.log(`left out ${MISSING.postgres}`);
+  if (etcd !== null && !onlyBulk) await compareWithEtcd(sizes, etcd, h2load);
+  await compareWithQueues(sizes, redis, initdb, onlyBulk);
+  await measureThroughFollower(sizes);
+  if (!onlyBulk) await compareSteadyLoad(sizes);
+  console.log(`\nafter: ${describeLoad()}`);
+  if (etcd === null && !onlyBulk) console.log(`left out ${INSTALL_HINTS.etcd}`);
+  if (h2load === null && !onlyBulk) console.log(`left out ${INSTALL_HINTS.h2load}`);
+  if (redis === null) console.log(`left out ${INSTALL_HINTS.redis}`);
+  if (initdb === null) console.log(`left out ${INSTALL_HINTS.postgres}`);
 }

@@ -4,41 +4,45 @@ import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
-import { freePort } from '../scripts/free-port.ts';
-import { programPath } from '../scripts/system-tools.ts';
-import { folderUntil, serverUntil } from './own-servers.ts';
-import { answerOrders, inParts, install, type Jobs, type Queue, queueUntil } from './queue-process.ts';
+import { findFreePort } from '../scripts/free-port.ts';
+import { findProgram } from '../scripts/system-tools.ts';
+import { createTempDir, spawnServer } from './own-servers.ts';
+import {
+  addInBatches,
+  installPackages,
+  type JobBatch,
+  type QueueProcess,
+  serveCommands,
+  startQueueProcess,
+} from './queue-process.ts';
 
-/**
- * pg-boss on a PostgreSQL with default settings, which writes each commit to disk. Only the creation of jobs is
- * measured.
- */
+/** pg-boss on PostgreSQL with default settings, which flush every commit to disk. Only job creation is measured. */
 const PACKAGES = ['pg-boss@12.40.0'];
-const CLIENT = '--insert';
+const CLIENT_FLAG = '--insert';
 const QUEUE = 'calls';
 
-if (process.argv[2] === CLIENT) await insert(process.argv[3] ?? '', Number(process.argv[4]));
+if (process.argv[2] === CLIENT_FLAG) await insert(process.argv[3] ?? '', Number(process.argv[4]));
 
 /** The part of pg-boss's API that this file uses. */
-interface Package {
+interface PgBossModule {
   readonly PgBoss: new (
     options: object,
   ) => {
-    on(event: 'error', take: (error: Error) => void): void;
+    on(event: 'error', handle: (error: Error) => void): void;
     start(): Promise<unknown>;
     createQueue(name: string): Promise<void>;
     insert(name: string, jobs: readonly object[]): Promise<unknown>;
     work(
       name: string,
       options: object,
-      take: (jobs: readonly { readonly data: Jobs }[]) => Promise<void>,
+      handle: (jobs: readonly { readonly data: JobBatch }[]) => Promise<void>,
     ): Promise<unknown>;
   };
 }
 
 async function openBoss(folder: string, port: number) {
   const main = createRequire(join(folder, 'package.json')).resolve('pg-boss');
-  const { PgBoss } = (await import(pathToFileURL(main).href)) as Package;
+  const { PgBoss } = (await import(pathToFileURL(main).href)) as PgBossModule;
   const boss = new PgBoss({ host: '127.0.0.1', port, user: 'postgres', database: 'postgres' });
   boss.on('error', (error) => console.error(`pg-boss: ${error.message}`));
   await boss.start();
@@ -46,52 +50,56 @@ async function openBoss(folder: string, port: number) {
   return boss;
 }
 
-/** Calls `take` with the jobs that `pgBossUntil` adds, 64 at a time. It looks for new ones as often as pg-boss can. */
-export async function takeFromPgBoss(folder: string, port: number, take: (job: Jobs) => void): Promise<void> {
+/** Calls `handle` for the jobs that `startPgBoss` adds, in batches of 64, polling as often as pg-boss allows. */
+export async function consumePgBoss(folder: string, port: number, handle: (job: JobBatch) => void): Promise<void> {
   const boss = await openBoss(folder, port);
   await boss.work(QUEUE, { batchSize: 64, pollingIntervalSeconds: 0.5 }, async (jobs) => {
-    for (const { data } of jobs) take(data);
+    for (const { data } of jobs) handle(data);
   });
 }
 
 async function insert(folder: string, port: number): Promise<void> {
   const boss = await openBoss(folder, port);
-  answerOrders((order) => {
-    if (order.kind === 'single') throw new Error('pg-boss is only asked for many at once');
-    const job = { data: { url: order.url, body: order.body }, startAfter: new Date(order.dueAtMs), retryLimit: 5 };
-    return inParts(order.count, (size) => boss.insert(QUEUE, Array<object>(size).fill(job)));
+  serveCommands((command) => {
+    if (command.kind === 'single') throw new Error('pg-boss is measured only with bulk inserts');
+    const job = {
+      data: { url: command.url, body: command.body },
+      startAfter: new Date(command.dueAtMs),
+      retryLimit: 5,
+    };
+    return addInBatches(command.count, (size) => boss.insert(QUEUE, Array<object>(size).fill(job)));
   });
 }
 
-/** Debian keeps the programs of each version in a folder that is not on PATH. */
-export const initdbPath = (): string | null =>
-  programPath('initdb') ?? globSync('/usr/lib/postgresql/*/bin/initdb').at(-1) ?? null;
+/** Debian installs each version's programs in a directory that is not on PATH. */
+export const findInitdb = (): string | null =>
+  findProgram('initdb') ?? globSync('/usr/lib/postgresql/*/bin/initdb').at(-1) ?? null;
 
-/** PostgreSQL does not run as root. Its packages make an account for it. */
-async function accountOf(): Promise<{ readonly uid: number; readonly gid: number } | null> {
+/** PostgreSQL refuses to run as root, so use the account that its packages create. */
+async function findPostgresAccount(): Promise<{ readonly uid: number; readonly gid: number } | null> {
   if (process.getuid?.() !== 0) return null;
   const idOf = async (flag: string): Promise<number> =>
     Number((await promisify(execFile)('id', [flag, 'postgres'])).stdout);
   return { uid: await idOf('-u'), gid: await idOf('-g') };
 }
 
-/** The folder of the package and the port of PostgreSQL are for `takeFromPgBoss`. */
-export async function pgBossUntil(
-  end: AsyncDisposableStack,
+/** Starts PostgreSQL and a pg-boss producer. `location` holds the arguments for `consumePgBoss`. */
+export async function startPgBoss(
+  cleanup: AsyncDisposableStack,
   initdb: string,
-): Promise<Queue & { readonly place: readonly [folder: string, port: string] }> {
-  const folder = folderUntil(end, 'pg-boss');
-  await install(folder, PACKAGES);
-  const data = folderUntil(end, 'postgres');
-  const account = await accountOf();
+): Promise<QueueProcess & { readonly location: readonly [folder: string, port: string] }> {
+  const folder = createTempDir(cleanup, 'pg-boss');
+  await installPackages(folder, PACKAGES);
+  const data = createTempDir(cleanup, 'postgres');
+  const account = await findPostgresAccount();
   if (account !== null) chownSync(data, account.uid, account.gid);
-  const as = { ...account, cwd: data };
+  const spawnOptions = { ...account, cwd: data };
   const settings = ['--auth=trust', '--username=postgres', '--encoding=UTF8', '--locale=C'];
-  await promisify(execFile)(initdb, ['-D', data, ...settings], as);
-  const port = await freePort();
+  await promisify(execFile)(initdb, ['-D', data, ...settings], spawnOptions);
+  const port = await findFreePort();
   const where = ['-D', data, '-p', String(port), '-c', 'listen_addresses=127.0.0.1', '-c', 'unix_socket_directories='];
-  const server = serverUntil(end, join(dirname(initdb), 'postgres'), where, {
-    ...as,
+  const server = spawnServer(cleanup, join(dirname(initdb), 'postgres'), where, {
+    ...spawnOptions,
     stdio: ['ignore', 'ignore', 'pipe'],
   });
   await new Promise<void>((ready, fail) => {
@@ -102,6 +110,6 @@ export async function pgBossUntil(
     });
     server.once('exit', () => fail(new Error(`PostgreSQL ended:\n${output}`)));
   });
-  const place = [folder, String(port)] as const;
-  return { ...(await queueUntil(end, import.meta.filename, [CLIENT, ...place])), place };
+  const location = [folder, String(port)] as const;
+  return { ...(await startQueueProcess(cleanup, import.meta.filename, [CLIENT_FLAG, ...location])), location };
 }

@@ -14,9 +14,10 @@ import type { TaskDefinition, TaskId } from '../../src/tasks/task.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 
 /**
- * The cost of the projection with many tasks on disk: inserting tasks, firing random ones, how long both block the
- * event loop, copying the file while tasks fire, and a restart. `node ops/bench/projection.ts [--tasks 1000000]
- * [--fires 100000]`
+ * Measures the projection with many tasks on disk: inserting tasks, firing random ones, how long both block the event
+ * loop, copying the file while tasks fire, and a restart.
+ *
+ *   node ops/bench/projection.ts [--tasks 1000000] [--fires 100000]
  */
 
 const { values } = parseArgs({
@@ -26,7 +27,7 @@ const TASKS = Number(values.tasks);
 const FIRES = Number(values.fires);
 if (!Number.isSafeInteger(TASKS) || TASKS < 1 || !Number.isSafeInteger(FIRES) || FIRES < 0)
   throw new RangeError('--tasks and --fires are whole numbers, --tasks at least 1');
-const PAIRS_PER_ENTRY = 100;
+const DECISIONS_PER_ENTRY = 100;
 const START_MS = Date.UTC(2027, 0, 1);
 const FIRST_ID = 10n ** 17n;
 
@@ -55,7 +56,7 @@ async function apply(projection: SqliteProjection, pairs: readonly LogDecision[]
   applyEntry(projection.entities, content);
   projection.markApplied(projection.appliedIndex + 1);
   await projection.waitForCapacity();
-  // A node's turn ends here, and the work of the flush runs in between.
+  // A node's turn would end here, which lets the flush make progress.
   await nextTurn();
 }
 
@@ -63,10 +64,10 @@ const MIB = 2 ** 20;
 const rssMib = (): string => `${(process.memoryUsage.rss() / MIB).toFixed(0)} MiB`;
 
 /**
- * Measures the longest turn of the event loop in processor time, which a busy machine does not stretch. It keeps the
- * loop turning.
+ * Tracks the longest event loop turn in CPU time, which a busy machine does not inflate. Keeps the loop spinning until
+ * stopped.
  */
-function longestTurn(): { stopMs(): number } {
+function trackLongestTurn(): { stopMs(): number } {
   let longestUs = 0;
   let before = process.threadCpuUsage();
   let handle = setImmediate(function turn() {
@@ -84,10 +85,10 @@ function longestTurn(): { stopMs(): number } {
 }
 
 /** Runs a phase, and prints its rate and the longest time that it blocked the event loop. */
-async function measured(what: string, rows: number, run: () => Promise<void>): Promise<void> {
+async function measurePhase(label: string, rows: number, run: () => Promise<void>): Promise<void> {
   const delay = monitorEventLoopDelay({ resolution: 1 });
   delay.enable();
-  const turns = longestTurn();
+  const turns = trackLongestTurn();
   const startedMs = performance.now();
   await run();
   const tookMs = performance.now() - startedMs;
@@ -95,12 +96,12 @@ async function measured(what: string, rows: number, run: () => Promise<void>): P
   delay.disable();
   const perSecond = Math.round((rows / tookMs) * 1_000).toLocaleString('en');
   const wall = `p99 ${(delay.percentile(99) / 1e6).toFixed(1)} ms, max ${(delay.max / 1e6).toFixed(1)} ms`;
-  const held = `loop held ${wall}, longest turn ${turnMs.toFixed(1)} ms of processor time`;
-  console.log(`${what}: ${(tookMs / 1_000).toFixed(2)} s, ${perSecond}/s; ${held}; rss ${rssMib()}`);
+  const blocked = `loop held ${wall}, longest turn ${turnMs.toFixed(1)} ms of processor time`;
+  console.log(`${label}: ${(tookMs / 1_000).toFixed(2)} s, ${perSecond}/s; ${blocked}; rss ${rssMib()}`);
 }
 
 /**
- * Claims the due run of each task, and settles it with success. That takes two entries, and then the tasks are due
+ * Claims the due run of each task and completes it successfully. That takes two entries, after which the tasks are due
  * again.
  */
 async function fire(projection: SqliteProjection, nths: readonly number[]): Promise<void> {
@@ -152,10 +153,9 @@ async function fire(projection: SqliteProjection, nths: readonly number[]): Prom
 }
 
 /**
- * Distinct tasks in an order without a pattern, the same in every run (a linear congruential generator with a full
- * period).
+ * Yields distinct task numbers in a deterministic pseudo-random order (a full-period linear congruential generator).
  */
-function* shuffled(count: number): Generator<number> {
+function* shuffleTasks(count: number): Generator<number> {
   const modulus = 2 ** Math.ceil(Math.log2(Math.max(2, TASKS)));
   let state = 1;
   for (let found = 0; found < count; ) {
@@ -166,11 +166,11 @@ function* shuffled(count: number): Generator<number> {
   }
 }
 
-async function fires(projection: SqliteProjection, count: number): Promise<void> {
+async function fireRandomTasks(projection: SqliteProjection, count: number): Promise<void> {
   let batch: number[] = [];
-  for (const nth of shuffled(count)) {
+  for (const nth of shuffleTasks(count)) {
     batch.push(nth);
-    if (batch.length < PAIRS_PER_ENTRY) continue;
+    if (batch.length < DECISIONS_PER_ENTRY) continue;
     await fire(projection, batch);
     batch = [];
   }
@@ -181,9 +181,9 @@ const directory = mkdtempSync(join(tmpdir(), 'xcron-bench-'));
 try {
   console.log(`${TASKS.toLocaleString('en')} tasks; node ${process.version}; rss at start ${rssMib()}`);
   let projection = await openProjection({ directory, clock: systemClock });
-  await measured('insert, flushed', TASKS, async () => {
-    for (let nth = 0; nth < TASKS; nth += PAIRS_PER_ENTRY) {
-      const nths = Array.from({ length: Math.min(PAIRS_PER_ENTRY, TASKS - nth) }, (_, at) => nth + at);
+  await measurePhase('insert, flushed', TASKS, async () => {
+    for (let nth = 0; nth < TASKS; nth += DECISIONS_PER_ENTRY) {
+      const nths = Array.from({ length: Math.min(DECISIONS_PER_ENTRY, TASKS - nth) }, (_, at) => nth + at);
       const pairs = nths.map(
         (task): LogDecision => ({
           requires: [],
@@ -203,25 +203,25 @@ try {
     await projection.flush();
   });
   console.log(`state.db ${(statSync(groupPaths(directory).state).size / MIB).toFixed(0)} MiB`);
-  await measured('random fires, flushed (a load, a claim and an outcome each)', FIRES, async () => {
-    await fires(projection, FIRES);
+  await measurePhase('random fires, flushed (a load, a claim and an outcome each)', FIRES, async () => {
+    await fireRandomTasks(projection, FIRES);
     await projection.flush();
   });
-  await measured('due, 100 pages of 100', 10_000, async () => {
+  await measurePhase('due, 100 pages of 100', 10_000, async () => {
     let after = null;
     for (let page = 0; page < 100; page += 1) {
       const due = await projection.dueAfter(after, START_MS + 300_000, 100);
       after = due.at(-1) ?? after;
     }
   });
-  await measured('random fires while the file is copied', FIRES, async () => {
+  await measurePhase('random fires while the file is copied', FIRES, async () => {
     const copied = projection.copyTo(join(directory, 'copy.db'));
-    await fires(projection, FIRES);
+    await fireRandomTasks(projection, FIRES);
     await projection.flush();
     await copied;
   });
   const before = await projection.stateHash();
-  await measured('close', 1, () => projection.close());
+  await measurePhase('close', 1, () => projection.close());
   const startedMs = performance.now();
   projection = await openProjection({ directory, clock: systemClock });
   console.log(`reopen: ${(performance.now() - startedMs).toFixed(0)} ms; rss ${rssMib()}`);

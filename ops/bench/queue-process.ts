@@ -3,66 +3,70 @@ import { once } from 'node:events';
 import { promisify } from 'node:util';
 
 /**
- * Runs the queue of another product in a process of its own, with the product's own client, as programs use it. The
- * bench installs the packages when it runs, because this project does not depend on them.
+ * Runs another product's queue in a separate process, through its own client, as applications use it. The benchmark
+ * installs the packages at run time, because this project does not depend on them.
  */
-export type Order =
-  | ({ readonly kind: 'many' } & Jobs)
-  | { readonly kind: 'single'; readonly atOnce: number; readonly seconds: number };
+export type QueueCommand =
+  | ({ readonly kind: 'many' } & JobBatch)
+  | { readonly kind: 'single'; readonly concurrency: number; readonly seconds: number };
 
-/** Jobs that are all due at the same instant, each a POST. */
-export interface Jobs {
+/** Jobs that are all due at the same instant. Each sends one POST. */
+export interface JobBatch {
   readonly count: number;
   readonly dueAtMs: number;
   readonly url: string;
   readonly body: string;
 }
 
-/** As many as one request to `/v1/tasks/bulk` accepts. */
-export const MANY_AT_ONCE = 1_000;
+/** The most tasks that one request to `/v1/tasks/bulk` accepts. */
+export const BULK_BATCH_SIZE = 1_000;
 
-export interface Queue {
-  /** Resolves to how many jobs a second were accepted. */
-  ask(order: Order): Promise<number>;
+export interface QueueProcess {
+  /** Runs a command and resolves to the number of jobs accepted per second. */
+  measure(command: QueueCommand): Promise<number>;
 }
 
-export async function install(folder: string, packages: readonly string[]): Promise<void> {
+export async function installPackages(folder: string, packages: readonly string[]): Promise<void> {
   await promisify(execFile)('npm', ['install', '--prefix', folder, '--no-audit', '--no-fund', ...packages]);
 }
 
-/** Runs `file` with these arguments. It has to call `answerOrders`. */
-export async function queueUntil(end: AsyncDisposableStack, file: string, args: readonly string[]): Promise<Queue> {
+/** Forks `file` with these arguments. The file must call `serveCommands`. */
+export async function startQueueProcess(
+  cleanup: AsyncDisposableStack,
+  file: string,
+  args: readonly string[],
+): Promise<QueueProcess> {
   const child = fork(file, args);
   const ended = once(child, 'exit');
-  end.defer(async () => {
+  cleanup.defer(async () => {
     child.kill('SIGKILL');
     await ended;
   });
   const failed = ended.then(([code]) => Promise.reject(new Error(`${file} ended with ${code}`)));
   failed.catch(() => undefined);
-  const said = async (): Promise<number> => Number((await Promise.race([once(child, 'message'), failed]))[0]);
-  await said();
+  const nextMessage = async (): Promise<number> => Number((await Promise.race([once(child, 'message'), failed]))[0]);
+  await nextMessage();
   return {
-    ask(order) {
-      const answer = said();
-      child.send(order);
-      return answer;
+    measure(command) {
+      const response = nextMessage();
+      child.send(command);
+      return response;
     },
   };
 }
 
-export function answerOrders(accept: (order: Order) => Promise<number>): void {
-  process.on('message', async (order: Order) => {
-    const began = performance.now();
-    const count = await accept(order);
-    process.send?.((count * 1_000) / (performance.now() - began));
+export function serveCommands(accept: (command: QueueCommand) => Promise<number>): void {
+  process.on('message', async (command: QueueCommand) => {
+    const startedAtMs = performance.now();
+    const count = await accept(command);
+    process.send?.((count * 1_000) / (performance.now() - startedAtMs));
   });
   process.on('disconnect', () => process.exit(0));
   process.send?.(0);
 }
 
-/** Calls `add` with the size of each part, one part after the other. */
-export async function inParts(count: number, add: (size: number) => Promise<unknown>): Promise<number> {
-  for (let left = count; left > 0; left -= MANY_AT_ONCE) await add(Math.min(left, MANY_AT_ONCE));
+/** Calls `add` sequentially with the size of each batch. */
+export async function addInBatches(count: number, add: (size: number) => Promise<unknown>): Promise<number> {
+  for (let left = count; left > 0; left -= BULK_BATCH_SIZE) await add(Math.min(left, BULK_BATCH_SIZE));
   return count;
 }

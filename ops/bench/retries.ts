@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url';
-import { programPath } from '../scripts/system-tools.ts';
+import { findProgram } from '../scripts/system-tools.ts';
 import { startSingleNode, startThreeNodes } from './backlog/fixture.ts';
 import { createWordUrls, formatTally, type Result, SCENARIOS } from './retries/scenarios.ts';
 import { END_SECOND, getLateness, SECOND_MS, Testbed } from './retries/testbed.ts';
@@ -22,9 +22,9 @@ const toFailure = (error: Error): Result => ({ observed: `failed: ${error.messag
 
 /** Resolves to the result of the control tasks, followed by those of the scenarios. */
 async function measure(nginx: string, isCluster: boolean): Promise<Result[]> {
-  await using end = new AsyncDisposableStack();
-  const { urls, killLeader } = await (isCluster ? startThreeNodes : startSingleNode)(end, PROGRAM);
-  const testbed = new Testbed(end, nginx, urls, (Math.ceil(Date.now() / SECOND_MS) + SETUP_SECONDS) * SECOND_MS);
+  await using cleanup = new AsyncDisposableStack();
+  const { urls, killLeader } = await (isCluster ? startThreeNodes : startSingleNode)(cleanup, PROGRAM);
+  const testbed = new Testbed(cleanup, nginx, urls, (Math.ceil(Date.now() / SECOND_MS) + SETUP_SECONDS) * SECOND_MS);
   const control = await testbed.startApp(() => 'succeed');
   const controlRuns = await testbed.createRecurring('control', createWordUrls(`${control.origin}/ok`, 20), 1);
   const evaluations: (() => Result | Promise<Result>)[] = [];
@@ -50,7 +50,7 @@ async function measure(nginx: string, isCluster: boolean): Promise<Result[]> {
 
 /** `args` may select a topology. By default both run, one after the other. */
 export async function benchRetries(args: readonly string[]): Promise<void> {
-  const nginx = programPath('nginx');
+  const nginx = findProgram('nginx');
   if (nginx === null) {
     console.error('this bench needs nginx: run "sudo apt-get install nginx-light" or "brew install nginx"');
     process.exitCode = 1;

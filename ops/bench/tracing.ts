@@ -1,69 +1,72 @@
 import { TRACE_WATCH_MS_MAX } from '../../src/node/limits.ts';
-import { load, median, type Running } from './measuring.ts';
-import { folderUntil, nodeIn } from './own-servers.ts';
+import { median, type RunningServer, runHttpLoad } from './measuring.ts';
+import { createTempDir, startNodeIn } from './own-servers.ts';
 
 /**
- * The cost of tracing for createTask. One node runs with tracing off, on, on and off again, so that all runs use the
- * same disk and the same compiled code, and the growing state slows both kinds equally. This is measured with a trace
- * that is only kept, and with one that is also read as the debugger page does.
+ * Measures the overhead of tracing on createTask. One node runs with tracing off, on, on and off again, so that all
+ * runs share the same disk and compiled code, and the growing state slows both modes equally. This is done with a trace
+ * that is only recorded, and with one that is also polled as the debugger page does.
  */
 const ROUNDS = 5;
 const SECONDS = 3;
 const CONNECTIONS = 64;
 const COST_MAX = 0.05;
-/** As often as the debugger page asks. */
-const LOOK_EVERY_MS = 250;
+/** The polling interval of the debugger page. */
+const POLL_INTERVAL_MS = 250;
 
-type Kind = 'off' | 'kept' | 'watched';
+type TraceMode = 'off' | 'kept' | 'watched';
 
-async function turnTrace(node: Running, on: boolean): Promise<void> {
-  const answer = await fetch(`http://127.0.0.1:${node.port}/v1/cluster/trace`, {
+async function setTracing(node: RunningServer, on: boolean): Promise<void> {
+  const response = await fetch(`http://127.0.0.1:${node.port}/v1/cluster/trace`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify({ on }),
   });
-  if (!answer.ok) throw new Error(`the trace was not turned ${on ? 'on' : 'off'}: ${await answer.text()}`);
+  if (!response.ok) throw new Error(`the trace was not turned ${on ? 'on' : 'off'}: ${await response.text()}`);
 }
 
-/** Resolves to the number of lines that were read. */
-async function look(node: Running, until: AbortSignal): Promise<number> {
+/** Polls the trace until aborted, and resolves to the number of records read. */
+async function pollTrace(node: RunningServer, until: AbortSignal): Promise<number> {
   let cursor = '';
   let lines = 0;
   while (!until.aborted) {
     const page = await fetch(`http://127.0.0.1:${node.port}/v1/debug/trace?after=${encodeURIComponent(cursor)}`);
-    const seen = (await page.json()) as { readonly cursor: string; readonly items: readonly unknown[] };
-    cursor = seen.cursor;
-    lines += seen.items.length;
-    await new Promise((rested) => setTimeout(rested, LOOK_EVERY_MS));
+    const body = (await page.json()) as { readonly cursor: string; readonly items: readonly unknown[] };
+    cursor = body.cursor;
+    lines += body.items.length;
+    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
   }
   return lines;
 }
 
-async function reached(node: Running, kind: Kind): Promise<{ readonly perSecond: number; readonly seen: number }> {
-  await turnTrace(node, kind !== 'off');
-  const looking = new AbortController();
-  const looked = kind === 'watched' ? look(node, looking.signal) : Promise.resolve(0);
-  const { perSecond, errors } = await load(node.port, CONNECTIONS, SECONDS);
-  looking.abort();
-  const seen = await looked;
-  // A trace only ends some time after it was last read. Wait for that, so that the next run starts without it.
-  if (kind === 'watched') await new Promise((over) => setTimeout(over, TRACE_WATCH_MS_MAX));
+async function measure(
+  node: RunningServer,
+  kind: TraceMode,
+): Promise<{ readonly perSecond: number; readonly seen: number }> {
+  await setTracing(node, kind !== 'off');
+  const polling = new AbortController();
+  const recordCount = kind === 'watched' ? pollTrace(node, polling.signal) : Promise.resolve(0);
+  const { perSecond, errors } = await runHttpLoad(node.port, CONNECTIONS, SECONDS);
+  polling.abort();
+  const seen = await recordCount;
+  // Tracing stops only some time after the last read. Wait for that, so that the next run starts without it.
+  if (kind === 'watched') await new Promise((resolve) => setTimeout(resolve, TRACE_WATCH_MS_MAX));
   if (errors > 0) throw new Error(`${errors} creations failed`);
   return { perSecond, seen };
 }
 
 export async function benchTracing(): Promise<void> {
-  await using end = new AsyncDisposableStack();
-  const node = await nodeIn(end, folderUntil(end, 'tracing'));
-  await load(node.port, CONNECTIONS, SECONDS);
+  await using cleanup = new AsyncDisposableStack();
+  const node = await startNodeIn(cleanup, createTempDir(cleanup, 'tracing'));
+  await runHttpLoad(node.port, CONNECTIONS, SECONDS);
   for (const kind of ['kept', 'watched'] as const) {
     const ratios: number[] = [];
     for (let round = 1; round <= ROUNDS; round += 1) {
       const [before, first, second, after] = [
-        await reached(node, 'off'),
-        await reached(node, kind),
-        await reached(node, kind),
-        await reached(node, 'off'),
+        await measure(node, 'off'),
+        await measure(node, kind),
+        await measure(node, kind),
+        await measure(node, 'off'),
       ];
       const ratio = (first.perSecond + second.perSecond) / (before.perSecond + after.perSecond);
       ratios.push(ratio);

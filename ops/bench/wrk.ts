@@ -4,25 +4,26 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { removeOwn } from '../scripts/remove-own.mjs';
-import { ensureSystemTools, type SystemTool, thisMachine } from '../scripts/system-tools.ts';
-import type { Load, LoadResult } from './load.ts';
+import { ensureSystemTools, localMachine, type SystemTool } from '../scripts/system-tools.ts';
+import type { LoadOptions, LoadResult } from './load.ts';
 
 /**
- * The load from wrk, a client written in C. It takes half as much of the second core as load.ts does, and the server's
- * own threads need that core too. It only looks at HTTP statuses; `create.ts` checks the content of the answers.
+ * Generates load with wrk, which is written in C. It uses half as much of the second core as `load.ts`, and the
+ * server's own threads need that core too. wrk checks only HTTP statuses; `create.ts` checks the content of the
+ * responses.
  */
 const WRK: SystemTool = {
   command: 'wrk',
   debianPackage: 'wrk',
-  elsewhere: 'install it ("brew install wrk")',
+  installHint: 'install it ("brew install wrk")',
   neededFor: 'a load that costs little',
 };
 
 let ready: Promise<boolean> | null = null;
 
-/** Resolves to false if wrk is missing. Then the load comes from load.ts, and a printed line says so. */
+/** Resolves to false, and prints a warning, if wrk is missing. The load then comes from `load.ts`. */
 export function hasWrk(): Promise<boolean> {
-  ready ??= ensureSystemTools([WRK], thisMachine, 'the benches want').then((has) => {
+  ready ??= ensureSystemTools([WRK], localMachine, 'the benches want').then((has) => {
     if (!has)
       console.log(
         'without wrk the load comes from ops/bench/load.ts, which itself takes twice as much: figures are lower',
@@ -32,10 +33,10 @@ export function hasWrk(): Promise<boolean> {
   return ready;
 }
 
-const WARM_SECONDS = 1;
+const WARM_UP_SECONDS = 1;
 
 /** The body becomes a Lua string between `[=[` and `]=]`, so it must not contain `]=]`. */
-const scriptOf = (load: Load): string => `
+const buildScript = (load: LoadOptions): string => `
 wrk.method = 'POST'
 wrk.path = '${load.path}'
 wrk.headers['content-type'] = 'application/json'
@@ -49,7 +50,7 @@ function done(summary, latency)
 end
 `;
 
-interface Told {
+interface WrkSummary {
   readonly requests: number;
   readonly us: number;
   readonly p50Us: number;
@@ -58,22 +59,22 @@ interface Told {
   readonly errors: number;
 }
 
-export async function loadByWrk(load: Load): Promise<LoadResult> {
+export async function runWrk(load: LoadOptions): Promise<LoadResult> {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-wrk-'));
   const script = join(folder, 'post.lua');
-  writeFileSync(script, scriptOf(load));
-  const run = async (seconds: number): Promise<Told> => {
+  writeFileSync(script, buildScript(load));
+  const run = async (seconds: number): Promise<WrkSummary> => {
     const { connections, port } = load;
     const flags = ['--threads=1', `--connections=${connections}`, `--duration=${seconds}s`, `--script=${script}`];
     const { stdout } = await promisify(execFile)('wrk', [...flags, `http://127.0.0.1:${port}`]);
-    return JSON.parse(stdout.slice(stdout.lastIndexOf('{'))) as Told;
+    return JSON.parse(stdout.slice(stdout.lastIndexOf('{'))) as WrkSummary;
   };
   try {
-    const warm = await run(WARM_SECONDS);
+    const warm = await run(WARM_UP_SECONDS);
     const { requests, us, p50Us, p99Us, maxUs, errors } = await run(load.seconds);
     return {
       requests,
-      answered: requests + warm.requests,
+      responses: requests + warm.requests,
       errors: errors + warm.errors,
       perSecond: Math.round(requests / (us / 1e6)),
       p50Ms: p50Us / 1_000,

@@ -8,13 +8,13 @@ import { type NatsCluster, openNatsCluster } from '../../test/whole/nats-cluster
 import { until } from '../../test/whole/serving.ts';
 import { openSink, type Sink } from '../../test/whole/sink.ts';
 
-/** The pages of a cluster of real processes, in a real Chromium. */
+/** Tests the dashboard of a cluster of real processes in Chromium. */
 
 let browser: Browser;
 let cluster: NatsCluster;
 let sink: Sink;
 before(async () => {
-  // One after the other, because a starting browser takes processor time that nodes need to keep their leader.
+  // Start sequentially, because a starting browser takes CPU time that the nodes need to keep their leader.
   browser = await openBrowser();
   sink = await openSink();
   cluster = await openNatsCluster(['n1', 'n2', 'n3']);
@@ -27,19 +27,19 @@ after(async () => {
 
 const EVERY_SECOND = { schedule: '@every 1s' };
 
-test('leadership is handed over from the page, and the page shows it by itself', async (t) => {
+test('the cluster page transfers leadership, drains a node, and updates without a reload', async (t) => {
   const { page, pageErrors } = await openPage(t, browser, `${cluster.node('n2').url}/#/cluster`);
-  const leading = page.getByRole('row').filter({ has: page.getByText('leader', { exact: true }) });
-  await leading.waitFor();
+  const leaderRow = page.getByRole('row').filter({ has: page.getByText('leader', { exact: true }) });
+  await leaderRow.waitFor();
   await page.getByText('live', { exact: true }).waitFor();
   await assertAccessible(page, 'cluster');
   const dialog = page.getByRole('dialog');
   /**
-   * On a busy machine the leader may change by itself. Then this is refused or no longer offered, and has to be
-   * repeated.
+   * On a busy machine the leader may change by itself. The transfer is then refused or no longer offered, and must be
+   * retried.
    */
-  const handOver = async (): Promise<readonly [from: string, to: string] | null> => {
-    const leader = (await leading.locator('strong').textContent()) ?? '';
+  const transferLeadership = async (): Promise<readonly [from: string, to: string] | null> => {
+    const leader = (await leaderRow.locator('strong').textContent()) ?? '';
     const next = ['n1', 'n2', 'n3'].find((nodeId) => nodeId !== leader) ?? '';
     try {
       await page.getByRole('button', { name: `Make leader: ${next}` }).click({ timeout: 5_000 });
@@ -55,11 +55,11 @@ test('leadership is handed over from the page, and the page shows it by itself',
       return null;
     }
   };
-  let handed = await handOver();
-  for (let again = 0; again < 3 && handed === null; again += 1) handed = await handOver();
-  assert.ok(handed !== null, 'no leader stays long enough to let another lead');
-  const [leader, next] = handed;
-  await leading.filter({ hasText: next }).waitFor();
+  let transfer = await transferLeadership();
+  for (let attempt = 0; attempt < 3 && transfer === null; attempt += 1) transfer = await transferLeadership();
+  assert.ok(transfer !== null, 'no leader lasted long enough for a transfer');
+  const [leader, next] = transfer;
+  await leaderRow.filter({ hasText: next }).waitFor();
   await page.getByText('a leader was elected for term').first().waitFor();
 
   await page.getByRole('button', { name: `Drain: ${leader}` }).click();
@@ -73,36 +73,37 @@ test('leadership is handed over from the page, and the page shows it by itself',
   assert.deepEqual(pageErrors, []);
 });
 
-test('a task that is paused on its page does not fire; all scheduling is held and let go on the cluster’s', async (t) => {
+test('the dashboard pauses a single task, and pauses and resumes all scheduling', async (t) => {
   const { url } = cluster.node('n1');
   const callback = { url: sink.url };
-  const [held, other] = await Promise.all([
+  const [pausedTask, other] = await Promise.all([
     createTask(url, { ...EVERY_SECOND, name: 'held', callback }),
     createTask(url, { ...EVERY_SECOND, name: 'other', callback }),
   ]);
-  const fires = (taskId: string): number => sink.received.filter((one) => one.taskId === taskId).length;
-  const fired = (taskId: string, more: number): Promise<void> => {
-    const before = fires(taskId);
+  const countFires = (taskId: string): number => sink.received.filter((one) => one.taskId === taskId).length;
+  const waitForFires = (taskId: string, more: number): Promise<void> => {
+    const before = countFires(taskId);
     return until(
-      () => fires(taskId) >= before + more,
-      () => `${fires(taskId)} fires`,
+      () => countFires(taskId) >= before + more,
+      () => `${countFires(taskId)} fires`,
     );
   };
-  await fired(held.taskId, 1);
-  const { page, pageErrors } = await openPage(t, browser, `${url}/#/tasks/${held.taskId}`);
+  await waitForFires(pausedTask.taskId, 1);
+  const { page, pageErrors } = await openPage(t, browser, `${url}/#/tasks/${pausedTask.taskId}`);
   await page.getByRole('button', { name: 'Pause', exact: true }).click();
   await page.getByText('Paused. No callbacks are sent until you resume it.').waitFor();
-  const paused = fires(held.taskId);
-  await fired(other.taskId, 2);
-  assert.equal(fires(held.taskId), paused);
+  const paused = countFires(pausedTask.taskId);
+  await waitForFires(other.taskId, 2);
+  assert.equal(countFires(pausedTask.taskId), paused);
 
   await page.getByRole('link', { name: 'Cluster' }).click();
   await page.getByRole('button', { name: 'Pause all scheduling' }).click();
   const dialog = page.getByRole('dialog');
   await dialog.getByRole('button', { name: 'Pause all scheduling' }).click();
-  // Compares the whole sentence. The question before it also contains "nothing is sent", while callbacks still leave.
+  // Match the whole sentence: the preceding confirmation prompt also contains "nothing is sent", while callbacks are
+  // still sent.
   await dialog.getByText('All scheduling is paused: nothing is sent.').waitFor();
-  const whole = sink.received.length;
+  const total = sink.received.length;
   await dialog.getByRole('button', { name: 'Close' }).click();
   await page.getByText('All scheduling is paused', { exact: true }).waitFor();
   // Waits until the task would have been due.
@@ -111,7 +112,7 @@ test('a task that is paused on its page does not fire; all scheduling is held an
     () => Date.now() > Date.parse(value.next_at) + 500,
     () => `${value.next_at} does not come`,
   );
-  assert.equal(sink.received.length, whole);
+  assert.equal(sink.received.length, total);
   await page.getByRole('link', { name: 'Tasks', exact: true }).click();
   await page.getByText('waiting: all scheduling is paused').first().waitFor();
   await page.getByRole('link', { name: 'other' }).click();
@@ -120,8 +121,8 @@ test('a task that is paused on its page does not fire; all scheduling is held an
   await page.getByRole('button', { name: 'Resume all scheduling' }).click();
   await dialog.getByRole('button', { name: 'Resume all scheduling' }).click();
   await dialog.getByText('Scheduling is resumed.').waitFor();
-  await fired(other.taskId, 1);
-  // The page counts from the same log.
+  await waitForFires(other.taskId, 1);
+  // The page's statistics come from the same log.
   await dialog.getByRole('button', { name: 'Close' }).click();
   await page.getByText('succeeded: 200').first().waitFor();
   await page.getByRole('link', { name: 'Now' }).click();
@@ -131,28 +132,28 @@ test('a task that is paused on its page does not fire; all scheduling is held an
   assert.deepEqual(pageErrors, []);
 });
 
-test('nodes that go away while they are watched are said to be silent, and in the end the page’s own, too', async (t) => {
+test('the cluster page shows killed nodes as unresponsive, and finally its own node', async (t) => {
   /**
-   * Opening a page needs a core for a second, which may cause a change of leaders. Then the page of another node has to
-   * be watched.
+   * Opening a page occupies a core for a second, which may trigger an election. The test then retries with another
+   * node.
    */
-  const besideLeader = async () => {
+  const openFollowerPage = async () => {
     const leader = await cluster.leader();
-    const [asked = '', other = ''] = ['n1', 'n2', 'n3'].filter((nodeId) => nodeId !== leader);
-    const { page } = await openPage(t, browser, `${cluster.node(asked).url}/#/cluster`);
+    const [viewer = '', other = ''] = ['n1', 'n2', 'n3'].filter((nodeId) => nodeId !== leader);
+    const { page } = await openPage(t, browser, `${cluster.node(viewer).url}/#/cluster`);
     const row = (nodeId: string) => page.getByRole('row', { name: new RegExp(`^${nodeId} `) });
     try {
       await row(leader).getByText('leader').waitFor({ timeout: 5_000 });
-      return { leader, asked, other, page, row };
+      return { leader, viewer, other, page, row };
     } catch (error) {
       if (!(error instanceof errors.TimeoutError)) throw error;
       return null;
     }
   };
-  let watched = await besideLeader();
-  for (let again = 0; again < 3 && watched === null; again += 1) watched = await besideLeader();
-  assert.ok(watched !== null, 'no leader stays long enough to be watched');
-  const { leader, asked, other, page, row } = watched;
+  let watched = await openFollowerPage();
+  for (let attempt = 0; attempt < 3 && watched === null; attempt += 1) watched = await openFollowerPage();
+  assert.ok(watched !== null, 'no leader lasted long enough to be observed');
+  const { leader, viewer, other, page, row } = watched;
   await cluster.kill(leader, 'SIGKILL');
   await row(leader).getByText('no answer', { exact: true }).waitFor();
   await row(leader)
@@ -162,14 +163,14 @@ test('nodes that go away while they are watched are said to be silent, and in th
   assert.notEqual(await cluster.leader(), leader);
   await page.getByRole('row').getByText('leader').waitFor();
   await cluster.kill(other, 'SIGKILL');
-  const age = new RegExp(`^This is what ${asked} knew at \\d\\d:\\d\\d$`);
+  const age = new RegExp(`^This is what ${viewer} knew at \\d\\d:\\d\\d$`);
   await page.getByText(age).waitFor();
   await page.getByText('no leader', { exact: true }).waitFor();
-  const { page: late } = await openPage(t, browser, `${cluster.node(asked).url}/#/tasks`);
+  const { page: late } = await openPage(t, browser, `${cluster.node(viewer).url}/#/tasks`);
   await late.getByRole('link', { name: 'held' }).waitFor();
   await late.getByText(age).waitFor();
   await assertAccessible(late, 'tasks without a leader');
-  await cluster.kill(asked, 'SIGKILL');
+  await cluster.kill(viewer, 'SIGKILL');
   await page.getByText('The node does not answer').waitFor();
   const same = await page.getByRole('link', { name: leader, exact: true }).getAttribute('href');
   assert.match(same ?? '', /^http:.+\/#\/cluster$/);

@@ -6,32 +6,32 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { connect } from '../../src/client/client.ts';
-import { childWithOutput, until } from '../../test/whole/serving.ts';
+import { captureChildOutput, until } from '../../test/whole/serving.ts';
 import { openSink } from '../../test/whole/sink.ts';
-import { freePort } from '../scripts/free-port.ts';
+import { findFreePort } from '../scripts/free-port.ts';
 import { startNatsServer } from '../scripts/nats-server.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
-import { buildByHand, type Image } from './containers/image.ts';
+import { emulateDockerBuild, type Image } from './containers/image.ts';
 import { type Passwords, type Services, servicesOfCompose, servicesOfKubernetes } from './containers/services.ts';
 
 /**
- * The image, ops/compose and ops/kubernetes. With Docker, this builds the image and runs the compose file. Without it,
- * the steps of the image run in a folder, and its containers run as processes on loopback.
+ * Tests the image, ops/compose and ops/kubernetes. With Docker, this builds the image and runs the compose file.
+ * Without Docker, the image's steps run in a directory, and its containers run as processes on loopback.
  */
 const ROOT = join(import.meta.dirname, '..', '..');
-/** In seconds, for a machine without other work. */
+/** A generous timeout: on an idle machine, startup takes seconds. */
 const READY_MS_MAX = 300_000;
 const random = (): string => randomBytes(32).toString('hex');
 /** A password that could be mistaken for a number. */
 const PASSWORDS: Passwords = { apiToken: random(), clusterSecret: random(), natsPassword: `12e34f${random()}` };
 const hasDocker = spawnSync('docker', ['info', '--format', '{{.ServerVersion}}']).status === 0;
 
-describe('containers', () => {
+describe('the container deployments, run as processes', () => {
   let folder: string;
   let image: Image;
   before(() => {
     folder = mkdtempSync(join(tmpdir(), 'xcron-containers-'));
-    image = buildByHand(folder);
+    image = emulateDockerBuild(folder);
   });
   after(() => removeOwn(folder));
 
@@ -39,8 +39,8 @@ describe('containers', () => {
     ['compose', servicesOfCompose(PASSWORDS)],
     ['kubernetes', servicesOfKubernetes(PASSWORDS)],
   ] as const) {
-    test(`the nodes of ops/${name} found a cluster and call a target`, async (t) => {
-      const urls = await startAll(t, image, services, join(folder, name));
+    test(`the nodes of ops/${name} bootstrap a cluster and call a target`, async (t) => {
+      const urls = await startContainerProcesses(t, image, services, join(folder, name));
       const sink = await openSink();
       t.after(() => sink.close());
       const [first = '', , last = ''] = urls;
@@ -51,7 +51,7 @@ describe('containers', () => {
       });
       await until(
         () => sink.taskIds.has(id),
-        () => 'no callback came',
+        () => 'no callback arrived',
       );
       assert.equal((await connect({ url: last, token }).get(id))?.id, id);
       const cluster = await fetch(`${last}/v1/cluster`, { headers: { authorization: `Bearer ${token}` } });
@@ -64,13 +64,12 @@ describe('containers', () => {
   }
 });
 
-test('Docker builds the image, and runs the compose file', {
+test('Docker builds the image, and the compose file starts three voters', {
   skip: !hasDocker && 'there is no Docker engine',
 }, async (t) => {
   const env = {
     ...process.env,
-    // With a project name of its own, so that it does not disturb a cluster that somebody is trying out on this
-    // machine.
+    // A separate project name avoids disturbing a cluster that a developer is running on this machine.
     COMPOSE_PROJECT_NAME: 'xcron-check',
     XCRON_API_TOKEN: PASSWORDS.apiToken,
     XCRON_CLUSTER_SECRET: PASSWORDS.clusterSecret,
@@ -80,39 +79,44 @@ test('Docker builds the image, and runs the compose file', {
     const { status, stdout, stderr } = spawnSync('docker', args.split(' '), { cwd, env, encoding: 'utf8' });
     return { status, output: `docker ${args}\n${stdout}${stderr}` };
   };
-  const succeeds = ({ status, output }: ReturnType<typeof docker>): void => assert.equal(status, 0, output);
-  succeeds(docker('build -f ops/Dockerfile -t xcron .', ROOT));
-  t.after(() => succeeds(docker('compose down --volumes')));
-  succeeds(docker('compose up --detach --wait'));
-  let seen = '';
+  const assertSucceeds = ({ status, output }: ReturnType<typeof docker>): void => assert.equal(status, 0, output);
+  assertSucceeds(docker('build -f ops/Dockerfile -t xcron .', ROOT));
+  t.after(() => assertSucceeds(docker('compose down --volumes')));
+  assertSucceeds(docker('compose up --detach --wait'));
+  let membersOutput = '';
   const haveThreeVoters = (): boolean => {
-    seen = docker('compose exec -T n1 xcron cluster members').output;
-    return seen.match(/voter/g)?.length === 3;
+    membersOutput = docker('compose exec -T n1 xcron cluster members').output;
+    return membersOutput.match(/voter/g)?.length === 3;
   };
-  await until(haveThreeVoters, () => seen, READY_MS_MAX);
+  await until(haveThreeVoters, () => membersOutput, READY_MS_MAX);
 });
 
 /** Starts a process for each container, and returns the URLs of the nodes once they are ready. */
-async function startAll(t: TestContext, image: Image, { all, natsConf }: Services, folder: string): Promise<string[]> {
+async function startContainerProcesses(
+  t: TestContext,
+  image: Image,
+  { all, natsConf }: Services,
+  folder: string,
+): Promise<string[]> {
   mkdirSync(folder);
   const ports = new Map<string, number>();
   for (const { host, isNode } of all)
-    for (const port of isNode ? [8000] : [4222, 6222]) ports.set(`${host}:${port}`, await freePort());
+    for (const port of isNode ? [8000] : [4222, 6222]) ports.set(`${host}:${port}`, await findFreePort());
   const portOf = (host: string, port: number): number => ports.get(`${host}:${port}`) ?? assert.fail(`${host}:${port}`);
-  const here = (text: string): string =>
+  const toLoopback = (text: string): string =>
     [...ports].reduce((changed, [at, port]) => changed.replaceAll(at, `127.0.0.1:${port}`), text);
   const environmentOf = (environment: Readonly<Record<string, string>>) =>
-    Object.fromEntries(Object.entries(environment).map(([name, value]) => [name, here(value)]));
+    Object.fromEntries(Object.entries(environment).map(([name, value]) => [name, toLoopback(value)]));
 
   const urls: string[] = [];
   await Promise.all(
-    all.map(async ({ host, isNode, environment: said }) => {
-      const environment = environmentOf(said);
+    all.map(async ({ host, isNode, environment: declared }) => {
+      const environment = environmentOf(declared);
       if (!isNode) {
         const conf = join(folder, `${host}.conf`);
         const own = natsConf
           .replace('port: 6222', `listen: "127.0.0.1:${portOf(host, 6222)}"`)
-          .replace('127.0.0.1:8222', `127.0.0.1:${await freePort()}`);
+          .replace('127.0.0.1:8222', `127.0.0.1:${await findFreePort()}`);
         writeFileSync(conf, own);
         const server = await startNatsServer({ port: portOf(host, 4222), flags: ['-c', conf], environment });
         t.after(() => server.kill('SIGKILL'));
@@ -136,7 +140,7 @@ async function startAll(t: TestContext, image: Image, { all, natsConf }: Service
           XCRON_SECRETS_DIR: folder,
         },
       });
-      const { output, ended } = childWithOutput(child);
+      const { output, ended } = captureChildOutput(child);
       t.after(async () => {
         child.kill('SIGKILL');
         await ended;

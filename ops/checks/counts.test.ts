@@ -3,23 +3,23 @@ import { test } from 'node:test';
 import { type ClusterCosts, measureClusterCosts, type OperationCost } from '../../test/node/counted-cluster.ts';
 
 /**
- * What one creation and one run may cost at most. These are counts and no times, so they are the same on every machine.
- * If a change makes something cheaper, lower its bound; `npm run bench -- counts` prints the present counts.
+ * The maximum cost of one creation and one run. These are counts rather than times, so they are the same on every
+ * machine. If a change makes something cheaper, lower its limit; `npm run bench -- counts` prints the current counts.
  */
-type Bounds = Readonly<Record<keyof ClusterCosts, OperationCost>>;
+type CostLimits = Readonly<Record<keyof ClusterCosts, OperationCost>>;
 
-const ALONE: Bounds = {
-  creations: bound(0, 0, 1.02, 1.02, 1, 292, 0.22),
-  sharedCreations: bound(0, 0, 0.02, 0.02, 0.02, 255, 0.16),
-  runs: bound(0, 0, 0.2, 0.2, 0.15, 300, 3.1),
+const SINGLE_NODE_LIMITS: CostLimits = {
+  creations: costLimit(0, 0, 1.02, 1.02, 1, 292, 0.22),
+  sharedCreations: costLimit(0, 0, 0.02, 0.02, 0.02, 255, 0.16),
+  runs: costLimit(0, 0, 0.2, 0.2, 0.15, 300, 3.1),
 };
-const THREE: Bounds = {
-  creations: bound(4.1, 1_500, 2.1, 4.1, 3, 292, 0.22),
-  sharedCreations: bound(0.07, 620, 0.04, 0.07, 0.05, 255, 0.16),
-  runs: bound(1.6, 1_400, 0.6, 1.5, 0.7, 300, 3.1),
+const THREE_NODE_LIMITS: CostLimits = {
+  creations: costLimit(4.1, 1_500, 2.1, 4.1, 3, 292, 0.22),
+  sharedCreations: costLimit(0.07, 620, 0.04, 0.07, 0.05, 255, 0.16),
+  runs: costLimit(1.6, 1_400, 0.6, 1.5, 0.7, 300, 3.1),
 };
 
-function bound(
+function costLimit(
   messages: number,
   messageBytes: number,
   leaderTurns: number,
@@ -31,18 +31,18 @@ function bound(
   return { messages, messageBytes, leaderTurns, turns, fsyncs, logBytes, statements };
 }
 
-for (const [nodes, bounds] of [
-  [1, ALONE],
-  [3, THREE],
+for (const [nodes, limits] of [
+  [1, SINGLE_NODE_LIMITS],
+  [3, THREE_NODE_LIMITS],
 ] as const) {
-  test(`a creation and a run on ${nodes} ${nodes === 1 ? 'node' : 'nodes'} cost no more than they did`, async () => {
+  test(`a creation and a run on ${nodes} ${nodes === 1 ? 'node' : 'nodes'} stay within their cost limits`, async () => {
     const costs = await measureClusterCosts(nodes);
-    const dearer: string[] = [];
-    for (const [work, cost] of Object.entries(bounds) as [keyof ClusterCosts, OperationCost][]) {
-      for (const [what, most] of Object.entries(cost) as [keyof OperationCost, number][]) {
-        if (costs[work][what] > most) dearer.push(`${work}: ${costs[work][what]} ${what}, at most ${most}`);
+    const exceeded: string[] = [];
+    for (const [work, cost] of Object.entries(limits) as [keyof ClusterCosts, OperationCost][]) {
+      for (const [metric, limit] of Object.entries(cost) as [keyof OperationCost, number][]) {
+        if (costs[work][metric] > limit) exceeded.push(`${work}: ${costs[work][metric]} ${metric}, at most ${limit}`);
       }
     }
-    assert.deepEqual(dearer, []);
+    assert.deepEqual(exceeded, []);
   });
 }

@@ -9,7 +9,7 @@ import { simulate } from '../../test/sim/simulate.ts';
 import { openBrowser, openPage } from '../../test/ui/browser.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 
-test('printed into a file, the debugger opens a trace from a disk, with no server and nothing else', async (t) => {
+test('the standalone debugger page opens a trace file without a server or other resources', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-alone-'));
   t.after(() => removeOwn(folder));
   const { code, out } = await runCliInProcess(['debug', 'page']);
@@ -23,7 +23,11 @@ test('printed into a file, the debugger opens a trace from a disk, with no serve
   t.after(() => browser.close());
   const { page, pageErrors } = await openPage(t, browser, pathToFileURL(file).href);
   await page.getByText('No trace is open').waitFor();
-  assert.equal(await page.getByRole('button', { name: 'Watch the cluster' }).count(), 0, 'there is none');
+  assert.equal(
+    await page.getByRole('button', { name: 'Watch the cluster' }).count(),
+    0,
+    'there is no cluster to watch',
+  );
   assert.equal(await page.getByRole('navigation').getByRole('link').count(), 0, 'there are no other pages');
   const buffer = Buffer.from(`${rows.join('\n')}\n`);
   await page.getByLabel('Trace file').setInputFiles({ name: 'seed-16.jsonl', mimeType: 'text/plain', buffer });
@@ -33,7 +37,7 @@ test('printed into a file, the debugger opens a trace from a disk, with no serve
   await page.getByText(/^n\d: follower → preCandidate$/).waitFor();
   await page.locator('[data-highlighted="true"]').first().waitFor();
   assert.deepEqual(
-    pageErrors.filter((complaint) => complaint !== `asked ${pathToFileURL(file).href}`),
+    pageErrors.filter((pageError) => pageError !== `asked ${pathToFileURL(file).href}`),
     [],
   );
 });

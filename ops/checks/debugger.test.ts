@@ -11,12 +11,13 @@ import { assertAccessible } from '../../test/ui/accessible.ts';
 import { openBrowser, openPage } from '../../test/ui/browser.ts';
 import { createTask } from '../../test/whole/client.ts';
 import { type NatsCluster, openNatsCluster } from '../../test/whole/nats-cluster.ts';
-import { serve } from '../../test/whole/serving.ts';
+import { startNodeProcess } from '../../test/whole/serving.ts';
 import { openSink, type Sink } from '../../test/whole/sink.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 
 /**
- * The debugger with three nodes, one of which is killed, with more data than a page can show, and with damaged files.
+ * Tests the debugger with three nodes of which one is killed, with more data than a page can show, and with corrupt
+ * files.
  */
 
 const MEMBERS = ['n1', 'n2', 'n3'];
@@ -29,14 +30,14 @@ const { header, lines } = simulated;
 const openTrace = (page: Page, name: string, text: string): Promise<void> =>
   page.getByLabel('Trace file').setInputFiles({ name, mimeType: 'text/plain', buffer: Buffer.from(text) });
 /**
- * Opens a file while a live trace is shown. The page asks first if the live trace has lines that are not in a file, and
- * it has some again a moment after it was saved.
+ * Opens a file while a live trace is shown. The page prompts for confirmation if the live trace has unsaved records,
+ * which it has again shortly after each save.
  */
-async function openOverLive(page: Page, name: string, text: string, shown: string): Promise<void> {
+async function openTraceOverLive(page: Page, name: string, text: string, shown: string): Promise<void> {
   await openTrace(page, name, text);
-  const anyway = page.getByRole('button', { name: 'Open the file' });
-  await anyway.or(page.getByText(shown)).first().waitFor();
-  if (await anyway.isVisible()) await anyway.click();
+  const confirmButton = page.getByRole('button', { name: 'Open the file' });
+  await confirmButton.or(page.getByText(shown)).first().waitFor();
+  if (await confirmButton.isVisible()) await confirmButton.click();
   await page.getByText(shown).waitFor();
 }
 const slideTo = (page: Page, share: number): Promise<void> =>
@@ -46,16 +47,16 @@ const slideTo = (page: Page, share: number): Promise<void> =>
        slider.dispatchEvent(new Event('input', { bubbles: true })); }`,
   );
 const lane = (page: Page, node: string) => page.locator(`.lane[data-node="${node}"]`);
-const roleIn = (page: Page, node: string, role: string): Promise<void> =>
+const waitForRole = (page: Page, node: string, role: string): Promise<void> =>
   lane(page, node).locator('.badge', { hasText: role }).waitFor();
 
-describe('the debugger and three nodes', () => {
+describe('the debugger on a three-node cluster', () => {
   let browser: Browser;
   let cluster: NatsCluster;
   let sink: Sink;
 
   before(async () => {
-    // The browser comes first, because it builds the pages, and a node reads them when it starts.
+    // Start the browser first: that builds the dashboard, which a node reads at startup.
     browser = await openBrowser();
     sink = await openSink();
     cluster = await openNatsCluster(MEMBERS);
@@ -66,16 +67,16 @@ describe('the debugger and three nodes', () => {
     await sink?.close();
   });
 
-  test('a leader is killed: the lanes change role, the others go on, and the way back shows how it was', async (t) => {
+  test('the debugger shows a failover live, steps back through it, and saves and reopens the trace', async (t) => {
     const leader = await cluster.leader();
-    const [asked = '', third = ''] = MEMBERS.filter((node) => node !== leader);
-    const { page, pageErrors } = await openPage(t, browser, `${cluster.node(asked).url}/debug`);
+    const [viewer = '', third = ''] = MEMBERS.filter((node) => node !== leader);
+    const { page, pageErrors } = await openPage(t, browser, `${cluster.node(viewer).url}/debug`);
     await page.getByRole('button', { name: 'Watch the cluster' }).click();
-    await roleIn(page, leader, 'leader');
-    for (const node of [asked, third]) await roleIn(page, node, 'follower');
+    await waitForRole(page, leader, 'leader');
+    for (const node of [viewer, third]) await waitForRole(page, node, 'follower');
     await page.locator('.chart [data-state="leader"][data-highlighted="true"]').waitFor();
 
-    const task = await createTask(cluster.node(asked).url, {
+    const task = await createTask(cluster.node(viewer).url, {
       name: 'morning report',
       schedule: '@every 1s',
       callback: { url: `${sink.url}/report` },
@@ -92,15 +93,15 @@ describe('the debugger and three nodes', () => {
     await cluster.kill(leader, 'SIGKILL');
     await lane(page, leader).getByText('does not answer').first().waitFor();
     const next = await cluster.leader();
-    await roleIn(page, next, 'leader');
+    await waitForRole(page, next, 'leader');
     await lane(page, next)
-      .locator('.peers', { hasText: asked === next ? third : asked })
+      .locator('.peers', { hasText: viewer === next ? third : viewer })
       .waitFor();
-    await assertAccessible(page, 'a member is away');
+    await assertAccessible(page, 'a member is down');
 
     await slideTo(page, 0.1);
     await page.getByRole('button', { name: 'Follow', exact: true }).waitFor();
-    await roleIn(page, leader, 'leader');
+    await waitForRole(page, leader, 'leader');
     const index = Number((await page.locator('.scrub-said strong').innerText()).match(/\d+/)?.[0]);
     await page.getByRole('heading', { name: `Projection at ${index}`, exact: true }).waitFor();
     await page.getByRole('button', { name: 'Next machine step' }).click();
@@ -118,7 +119,7 @@ describe('the debugger and three nodes', () => {
     await cluster.start(leader);
     await page.getByRole('button', { name: 'Show all', exact: true }).click();
     await page.getByRole('button', { name: 'Follow', exact: true }).click();
-    await roleIn(page, leader, 'follower');
+    await waitForRole(page, leader, 'follower');
 
     const [saved] = await Promise.all([
       page.waitForEvent('download'),
@@ -128,10 +129,10 @@ describe('the debugger and three nodes', () => {
     for await (const chunk of await saved.createReadStream()) chunks.push(chunk as Buffer);
     const text = Buffer.concat(chunks).toString('utf8');
     assert.equal(readTrace(text).problem, null);
-    await openOverLive(page, saved.suggestedFilename(), text, 'kept by a running node');
+    await openTraceOverLive(page, saved.suggestedFilename(), text, 'kept by a running node');
     await page.locator('.folded-task', { hasText: 'morning report' }).waitFor();
 
-    // This cluster did not serve the page.
+    // A trace from a cluster other than the one that served the page.
     await openTrace(page, 'other.jsonl', text.replace(/"clusterId":"[^"]*"/, '"clusterId":"another"'));
     await page.getByText('This trace comes from another cluster, another.').waitFor();
     await openTrace(page, 'newer.jsonl', writeTrace({ ...header, version: 7 }, lines.slice(0, 50)));
@@ -143,10 +144,10 @@ describe('the debugger and three nodes', () => {
     assert.deepEqual(pageErrors, []);
   });
 
-  test('the history replays how a killed leader was replaced, and a run shows what the nodes did for it', async (t) => {
+  test('the history replays the failover after a leader is killed, and a run links to its trace', async (t) => {
     const killed = await cluster.leader();
-    const [asked = '', third = ''] = MEMBERS.filter((node) => node !== killed);
-    const { url } = cluster.node(asked);
+    const [viewer = '', third = ''] = MEMBERS.filter((node) => node !== killed);
+    const { url } = cluster.node(viewer);
     const { taskId } = await createTask(url, { schedule: '@every 1s', callback: { url: `${sink.url}/replayed` } });
     await cluster.kill(killed, 'SIGKILL');
     const next = await cluster.leader();
@@ -157,11 +158,13 @@ describe('the debugger and three nodes', () => {
       .click();
     const last = page.getByRole('listitem').last();
     await last.getByText(/^At this time/).waitFor();
-    const told = page.getByText(`${next} has a majority of the votes with that of ${next === asked ? third : asked}.`);
-    const on = page.getByRole('button', { name: 'Next step' });
-    for (let steps = 0; (await told.count()) === 0; steps += 1) {
-      assert.ok(steps < 60 && (await on.isEnabled()), 'the election is told');
-      await on.press('Enter');
+    const electionStep = page.getByText(
+      `${next} has a majority of the votes with that of ${next === viewer ? third : viewer}.`,
+    );
+    const nextButton = page.getByRole('button', { name: 'Next step' });
+    for (let steps = 0; (await electionStep.count()) === 0; steps += 1) {
+      assert.ok(steps < 60 && (await nextButton.isEnabled()), 'the replay reaches the election');
+      await nextButton.press('Enter');
     }
     await page.getByRole('region', { name: killed, exact: true }).getByText('is off').waitFor();
     await assertAccessible(page, 'a replay');
@@ -179,32 +182,32 @@ describe('the debugger and three nodes', () => {
     await page.goto(`${url}/debug#from=2020-01-01T00:00:00Z&to=2020-01-01T00:01:00Z`);
     await page.getByText('Nothing is kept of 2020-01-01').waitFor();
     await page.getByRole('button', { name: 'Watch the cluster' }).click();
-    await roleIn(page, next, 'leader');
+    await waitForRole(page, next, 'leader');
     assert.equal(new URL(page.url()).hash, '');
     assert.deepEqual(pageErrors, []);
   });
 
-  test('on a phone, in the dark, under a base path and with a token: all of it is there', async (t) => {
+  test('the debugger works on a phone, in dark mode, under a base path and with a token', async (t) => {
     const environment = { XCRON_API_TOKEN: 'correct-horse-battery-staple', XCRON_HTTP_BASE_PATH: '/scheduler' };
     const folder = mkdtempSync(join(tmpdir(), 'xcron-debugger-'));
-    const locked = await serve(folder, { environment });
+    const protectedNode = await startNodeProcess(folder, { environment });
     t.after(async () => {
-      await locked.kill('SIGKILL');
+      await protectedNode.kill('SIGKILL');
       removeOwn(folder);
     });
     const phone = { viewport: { width: 360, height: 690 }, colorScheme: 'dark', hasTouch: true } as const;
-    const base = `${locked.url.replace(/\/scheduler$/, '')}/scheduler`;
+    const base = `${protectedNode.url.replace(/\/scheduler$/, '')}/scheduler`;
     const { page, pageErrors } = await openPage(t, browser, `${base}/debug`, phone);
     await page.getByText('This node asks for a token').waitFor();
     await page.getByLabel('API token').fill(environment.XCRON_API_TOKEN);
     await page.getByRole('button', { name: 'Sign in' }).click();
     await page.getByRole('button', { name: 'Watch the cluster' }).click();
-    await roleIn(page, 'n1', 'leader');
-    await assertAccessible(page, 'live, on a phone, in the dark');
-    await openOverLive(page, 'seed-50.jsonl', `${rows.join('\n')}\n`, '--seed 50 --steps 4000');
-    await assertAccessible(page, 'a file, on a phone, in the dark');
+    await waitForRole(page, 'n1', 'leader');
+    await assertAccessible(page, 'live, on a phone, in dark mode');
+    await openTraceOverLive(page, 'seed-50.jsonl', `${rows.join('\n')}\n`, '--seed 50 --steps 4000');
+    await assertAccessible(page, 'a file, on a phone, in dark mode');
     const [width, inner] = await page.evaluate<[number, number]>('[document.documentElement.scrollWidth, innerWidth]');
-    assert.equal(width, inner, 'nothing stands out at the side');
+    assert.equal(width, inner, 'the page does not overflow horizontally');
     assert.ok(
       await page.evaluate<boolean>(`(() => {
         const of = (found) => document.querySelector(found).getBoundingClientRect();
@@ -221,20 +224,20 @@ describe('the debugger and three nodes', () => {
     assert.deepEqual(pageErrors, []);
   });
 
-  test('10,000 events a second, and more: the page goes on, and says what it leaves out', async (t) => {
+  test('the debugger stays responsive at 10,000 events a second and more, and reports dropped records', async (t) => {
     const [first = ''] = cluster.nodes.keys();
     const { page } = await openPage(t, browser, 'about:blank');
     const steps = lines.filter((line): line is StepLine => line.what === 'step');
-    let looks = 0;
-    let perLook = 2_500;
+    let polls = 0;
+    let recordsPerPoll = 2_500;
     await page.route('**/v1/debug/trace**', (route) => {
-      looks += 1;
-      const items: TraceLine[] = Array.from({ length: perLook }, (_, at) => {
-        const line = steps[(looks * perLook + at) % steps.length] as StepLine;
-        return { ...line, atMs: looks * 250 + at / 10 };
+      polls += 1;
+      const items: TraceLine[] = Array.from({ length: recordsPerPoll }, (_, at) => {
+        const line = steps[(polls * recordsPerPoll + at) % steps.length] as StepLine;
+        return { ...line, atMs: polls * 250 + at / 10 };
       });
       const nodes = header.nodes.map((node_id) => ({ node_id, answered: true, skipped: 0, restarted: false }));
-      return route.fulfill({ json: { header: { ...header, source: 'live' }, cursor: `n1:1:${looks}`, nodes, items } });
+      return route.fulfill({ json: { header: { ...header, source: 'live' }, cursor: `n1:1:${polls}`, nodes, items } });
     });
     await page.goto(`${cluster.node(first).url}/debug`);
     await page.getByRole('button', { name: 'Watch the cluster' }).click();
@@ -242,9 +245,9 @@ describe('the debugger and three nodes', () => {
       const frame = (now) => { longestMs = Math.max(longestMs, now - last); last = now; frames += 1; requestAnimationFrame(frame); };
       requestAnimationFrame(frame); }`);
     await page.getByText(/^2\d,\d{3} lines$/).waitFor();
-    const seen = await page.evaluate<{ frames: number; longestMs: number }>('({ frames, longestMs })');
-    t.diagnostic(`${seen.frames} frames, the longest ${Math.round(seen.longestMs)} ms`);
-    perLook = 10_000;
+    const frameStats = await page.evaluate<{ frames: number; longestMs: number }>('({ frames, longestMs })');
+    t.diagnostic(`${frameStats.frames} frames, the longest ${Math.round(frameStats.longestMs)} ms`);
+    recordsPerPoll = 10_000;
     await page.getByText(/^Only a sample: [\d,]+ lines were left out$/).waitFor();
     await page.getByText(/oldest [\d,]+ lines were dropped/).waitFor();
     await page.getByRole('button', { name: 'Pause' }).click();

@@ -1,4 +1,4 @@
-import { ensureSystemTools, GO, thisMachine } from '../scripts/system-tools.ts';
+import { ensureSystemTools, GO, localMachine } from '../scripts/system-tools.ts';
 
-/** Whether Go is here. It is installed if that is possible. */
-export const hasGo = await ensureSystemTools([GO], thisMachine, 'some of the checks need');
+/** Whether Go is available. It is installed first if possible. */
+export const hasGo = await ensureSystemTools([GO], localMachine, 'some of the checks need');

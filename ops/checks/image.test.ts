@@ -5,34 +5,34 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { connect } from '../../src/client/client.ts';
 import { createSelfSigned } from '../../test/dispatch/self-signed.ts';
-import { childWithOutput, until } from '../../test/whole/serving.ts';
+import { captureChildOutput, until } from '../../test/whole/serving.ts';
 import { openSink } from '../../test/whole/sink.ts';
-import { freePort } from '../scripts/free-port.ts';
+import { findFreePort } from '../scripts/free-port.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
-import { assertNothingMounted, buildahIn, whyNoImage } from './containers/buildah.ts';
+import { assertNothingMounted, createBuildah, imageBuildSkipReason } from './containers/buildah.ts';
 
-/** The image of ops/Dockerfile, built and run without a Docker engine. */
+/** Builds and runs the image of ops/Dockerfile without a Docker engine. */
 const TOKEN = 'f'.repeat(32);
 const BASE = 'docker.io/library/node:24-slim';
 
-describe('the image', { skip: whyNoImage() }, () => {
+describe('the container image', { skip: imageBuildSkipReason() }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-image-'));
-  const { buildah, makeBase, start } = buildahIn(folder);
+  const { buildah, makeBase, start } = createBuildah(folder);
   let container: string;
-  /** The commands of the image: to start a node, and to ask whether it is well. */
+  /** The image's commands for starting a node and for its health check. */
   let command: readonly string[];
   let healthCheck: readonly string[];
 
   before(() => {
-    // The user of the container reads the certificate.
+    // The container's user must be able to read the certificate.
     chmodSync(folder, 0o755);
     mkdirSync(join(folder, 'given'));
     const { cert, key } = createSelfSigned('localhost');
     writeFileSync(join(folder, 'given', 'cert.pem'), cert);
     writeFileSync(join(folder, 'given', 'key.pem'), key);
     makeBase(BASE);
-    const how = ['--isolation', 'chroot', '--pull=never', '--format', 'docker', '--quiet'];
-    buildah('bud', ...how, '--file', 'ops/Dockerfile', '--tag', 'xcron', '.');
+    const buildFlags = ['--isolation', 'chroot', '--pull=never', '--format', 'docker', '--quiet'];
+    buildah('bud', ...buildFlags, '--file', 'ops/Dockerfile', '--tag', 'xcron', '.');
     container = buildah('from', '--pull-never', 'localhost/xcron');
     const { config } = JSON.parse(buildah('inspect', container)).Docker;
     command = [...config.Entrypoint, ...config.Cmd];
@@ -47,18 +47,18 @@ describe('the image', { skip: whyNoImage() }, () => {
     ['http', {}],
     ['https', { XCRON_TLS_CERT: '/given/cert.pem', XCRON_TLS_KEY: '/given/key.pem' }],
   ] as const) {
-    test(`starts, is well, and stops in order with ${scheme}`, async (t) => {
+    test(`the image starts, passes its health check, and shuts down gracefully with ${scheme}`, async (t) => {
       const environment = {
         ...variables,
         XCRON_API_TOKEN: TOKEN,
-        // A check must not open ports to others.
+        // A check must listen only on loopback.
         XCRON_HTTP_HOST: '127.0.0.1',
-        XCRON_HTTP_PORT: String(await freePort()),
+        XCRON_HTTP_PORT: String(await findFreePort()),
       };
-      const node = childWithOutput(start(container, environment, command));
+      const node = captureChildOutput(start(container, environment, command));
       t.after(() => node.process.kill('SIGKILL'));
-      const isWell = async () => (await childWithOutput(start(container, environment, healthCheck)).ended) === 0;
-      await until(async () => node.process.exitCode !== null || (await isWell()), node.output);
+      const isHealthy = async () => (await captureChildOutput(start(container, environment, healthCheck)).ended) === 0;
+      await until(async () => node.process.exitCode !== null || (await isHealthy()), node.output);
       assert.equal(node.process.exitCode, null, node.output());
       if (scheme === 'http') {
         const sink = await openSink();
@@ -67,18 +67,18 @@ describe('the image', { skip: whyNoImage() }, () => {
         const { id } = await xcron.create({ schedule: new Date(), callback: { url: `${sink.url}/` } });
         await until(() => sink.taskIds.has(id), node.output);
       }
-      // buildah does not pass on a SIGTERM.
-      process.kill(lastChildOf(node.process.pid ?? assert.fail()), 'SIGTERM');
+      // buildah does not forward SIGTERM.
+      process.kill(findLeafProcess(node.process.pid ?? assert.fail()), 'SIGTERM');
       assert.equal(await node.ended, 0, node.output());
-      assert.equal(await isWell(), false, 'nobody answers any more');
+      assert.equal(await isHealthy(), false, 'the health check fails after the shutdown');
     });
   }
 });
 
-function lastChildOf(pid: number): number {
-  // Each thread has a list of its own.
+function findLeafProcess(pid: number): number {
+  // Each thread has its own list of children.
   const [child] = globSync(`/proc/${pid}/task/*/children`).flatMap(
     (list) => readFileSync(list, 'utf8').match(/\d+/g) ?? [],
   );
-  return child === undefined ? pid : lastChildOf(Number(child));
+  return child === undefined ? pid : findLeafProcess(Number(child));
 }

@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { removeOwn } from '../scripts/remove-own.mjs';
 import { hasVenv } from './python.ts';
 
-/** This package contains the schemas of Kubernetes itself. */
+/** This package contains the official Kubernetes schemas. */
 const VALIDATOR = 'kubernetes-validate==1.37.0';
 /** The oldest version that the manifests support, and the newest that the package knows. */
 const VERSIONS = ['1.30', '1.37'];
@@ -16,7 +16,7 @@ const MANIFESTS = join(import.meta.dirname, '..', 'kubernetes');
 const KUSTOMIZE = 'sigs.k8s.io/kustomize/kustomize/v5@v5.7.1';
 const hasGo = spawnSync('go', ['version']).status === 0;
 
-test('the manifests fit the schemas of Kubernetes', {
+test('the Kubernetes manifests are valid against the Kubernetes schemas', {
   skip: !hasVenv && 'python3-venv is not installed',
 }, async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-kubernetes-'));
@@ -25,32 +25,36 @@ test('the manifests fit the schemas of Kubernetes', {
     const { status, stdout, stderr } = spawnSync(command, args, { cwd: folder, encoding: 'utf8' });
     return { status, stdout, output: `${stdout}${stderr}` };
   };
-  const succeeds = (command: string, ...args: readonly string[]): string => {
+  const assertSucceeds = (command: string, ...args: readonly string[]): string => {
     const { status, stdout, output } = run(command, ...args);
     assert.equal(status, 0, output);
     return stdout;
   };
-  const fit = (...files: readonly string[]): void => {
+  const assertValid = (...files: readonly string[]): void => {
     for (const version of VERSIONS) {
       const { status, output } = run('bin/kubernetes-validate', '--strict', '--kubernetes-version', version, ...files);
       assert.equal(status, 0, output);
       assert.equal(output.match(/ passed /g)?.length, 8, output);
     }
   };
-  succeeds('python3', '-m', 'venv', '.');
-  succeeds('bin/pip', 'install', '--quiet', '--disable-pip-version-check', VALIDATOR);
+  assertSucceeds('python3', '-m', 'venv', '.');
+  assertSucceeds('bin/pip', 'install', '--quiet', '--disable-pip-version-check', VALIDATOR);
   const files = ['nats.yaml', 'xcron.yaml'].map((name) => join(MANIFESTS, name));
-  fit(...files);
-  // The validator must find a field with a wrong name. This shows that it really checks.
+  assertValid(...files);
+  // Negative control: the validator must reject a misnamed field.
   writeFileSync(join(folder, 'wrong.yaml'), readFileSync(files[1] ?? '', 'utf8').replace('serviceName', 'service'));
   assert.equal(run('bin/kubernetes-validate', '--strict', 'wrong.yaml').status, 1);
 
-  await t.test('with HTTPS too', { skip: !hasGo && 'Go is not installed, which builds kustomize' }, () => {
-    const https = succeeds('go', 'run', KUSTOMIZE, 'build', join(MANIFESTS, '..', 'kubernetes-https'));
-    writeFileSync(join(folder, 'https.yaml'), https);
-    fit('https.yaml');
-    assert.equal(https.match(/scheme: HTTPS/g)?.length, 3);
-    // A variable can only refer to those before it.
-    assert.match(https, /name: SCHEME.*name: NAMESPACE.*value: \$\(SCHEME\):/s);
-  });
+  await t.test(
+    'the HTTPS overlay builds valid Kubernetes manifests',
+    { skip: !hasGo && 'Go is not installed, which builds kustomize' },
+    () => {
+      const https = assertSucceeds('go', 'run', KUSTOMIZE, 'build', join(MANIFESTS, '..', 'kubernetes-https'));
+      writeFileSync(join(folder, 'https.yaml'), https);
+      assertValid('https.yaml');
+      assert.equal(https.match(/scheme: HTTPS/g)?.length, 3);
+      // An environment variable can refer only to those defined before it.
+      assert.match(https, /name: SCHEME.*name: NAMESPACE.*value: \$\(SCHEME\):/s);
+    },
+  );
 });

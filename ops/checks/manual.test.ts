@@ -5,35 +5,41 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { commandLine } from '../../src/cli/launch/build.mjs';
-import { createTask, YEARLY } from '../../test/whole/client.ts';
-import { commandsOf, type PageCommands } from '../../test/whole/page-commands.ts';
-import { childWithOutput, compiled, type Serving, serve, until } from '../../test/whole/serving.ts';
+import { createTask, YEARLY_TASK } from '../../test/whole/client.ts';
+import { extractShellBlocks, type ShellBlock } from '../../test/whole/page-commands.ts';
+import {
+  COMPILE_CACHE_DIR,
+  captureChildOutput,
+  type NodeProcess,
+  startNodeProcess,
+  until,
+} from '../../test/whole/serving.ts';
 import { openSink, type Sink } from '../../test/whole/sink.ts';
 import { type NatsServer, startNatsServer } from '../scripts/nats-server.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 
-/** Runs the commands of the manual on one node as they are printed. Only the ports and the task are different. */
+/** Runs the commands in the docs verbatim against one node. Only the ports and the task id are substituted. */
 const ROOT = join(import.meta.dirname, '..', '..');
 const PAGES = readdirSync(join(ROOT, 'docs')).filter((name) => name.endsWith('.md'));
-/** Replaces the id of the task in the manual. */
+/** The task id in the docs, which is replaced with a real one. */
 const TASK_ID = '117926962005016576';
-/** In seconds, for a machine without other work. A block that takes this long hangs. */
+/** A block that takes this long is hanging: on an idle machine, each takes seconds. */
 const BLOCK_MS_MAX = 150_000;
 
-describe('the commands of the manual', () => {
+describe('the shell commands in the docs', () => {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-manual-'));
   let nats: NatsServer;
-  let node: Serving;
+  let node: NodeProcess;
   let sink: Sink;
 
   before(async () => {
-    standIns(join(folder, 'bin'));
-    // curl itself exits with 0 when the node answers with an error.
+    writeCommandStubs(join(folder, 'bin'));
+    // By default, curl exits with 0 when the node responds with an error.
     writeFileSync(join(folder, '.curlrc'), 'fail-with-body\nsilent\nshow-error\n');
     nats = await startNatsServer();
     sink = await openSink(({ path }) => ({ status: path === '/fails' ? 404 : 200, delayMs: 0 }));
     const flags = ['--node-id', 'n2', '--cluster', 'demo', '--nats-url', nats.url, '--nats-events'];
-    node = await serve(join(folder, 'node'), { flags });
+    node = await startNodeProcess(join(folder, 'node'), { flags });
     // Creates a failure, so that the commands that list failures have something to show.
     const now = new Date().toISOString();
     await createTask(node.url, { schedule: now, callback: { url: `${sink.url}/fails` } });
@@ -46,66 +52,67 @@ describe('the commands of the manual', () => {
   });
 
   const start = (commands: string, taskId: string) =>
-    childWithOutput(
-      spawn('bash', ['--norc', '-euo', 'pipefail', '-c', here(commands, taskId)], {
+    captureChildOutput(
+      spawn('bash', ['--norc', '-euo', 'pipefail', '-c', localize(commands, taskId)], {
         cwd: folder,
         detached: true,
         stdio: ['ignore', 'pipe', 'pipe'],
         env: {
           PATH: [join(folder, 'bin'), process.env.PATH].join(delimiter),
           CURL_HOME: folder,
-          NODE_COMPILE_CACHE: compiled,
+          NODE_COMPILE_CACHE: COMPILE_CACHE_DIR,
           NATS_URL: nats.url,
           XCRON_SERVER: node.url,
           XCRON_API_TOKEN: 'none-is-needed',
         },
       }),
     );
-  const here = (commands: string, taskId: string): string =>
+  const localize = (commands: string, taskId: string): string =>
     commands
       .replaceAll('http://127.0.0.1:8000', node.url)
       .replaceAll('http://127.0.0.1:9000', sink.url)
       .replaceAll('--port 9001', '--port 0')
       .replaceAll(TASK_ID, taskId);
 
-  async function follow({ commands, expected }: PageCommands, taskId: string): Promise<void> {
+  async function runBlock({ commands, expected }: ShellBlock, taskId: string): Promise<void> {
     if (expected.kind === 'elsewhere') {
       assert.ok(existsSync(join(ROOT, expected.file)), expected.file);
       return;
     }
     const shell = start(commands, taskId);
-    const said = (): string => `${commands}\n${shell.output()}`;
+    const describeOutput = (): string => `${commands}\n${shell.output()}`;
     try {
-      if (expected.kind === 'prints') await until(() => shell.output().includes(expected.text), said, BLOCK_MS_MAX);
+      if (expected.kind === 'prints')
+        await until(() => shell.output().includes(expected.text), describeOutput, BLOCK_MS_MAX);
       else {
-        await until(() => shell.process.exitCode !== null, said, BLOCK_MS_MAX);
-        assert.equal(shell.process.exitCode, expected.code, said());
+        await until(() => shell.process.exitCode !== null, describeOutput, BLOCK_MS_MAX);
+        assert.equal(shell.process.exitCode, expected.code, describeOutput());
       }
     } finally {
-      endAll(shell.process);
+      killProcessGroup(shell.process);
     }
   }
 
   for (const page of PAGES) {
-    const blocks = commandsOf(readFileSync(join(ROOT, 'docs', page), 'utf8'));
+    const blocks = extractShellBlocks(readFileSync(join(ROOT, 'docs', page), 'utf8'));
     if (blocks.length === 0) continue;
     test(page, async () => {
-      const { taskId } = await createTask(node.url, YEARLY);
-      for (const block of blocks) await follow(block, taskId);
+      const { taskId } = await createTask(node.url, YEARLY_TASK);
+      for (const block of blocks) await runBlock(block, taskId);
     });
   }
 });
 
-/** Ends the shell and everything that it started. */
-function endAll({ pid, exitCode }: ChildProcess): void {
+/** Kills the shell and everything that it started. */
+function killProcessGroup({ pid, exitCode }: ChildProcess): void {
   if (pid !== undefined && exitCode === null) process.kill(-pid, 'SIGKILL');
 }
 
-/** Programs that readers have, but this machine may not. */
-function standIns(bin: string): void {
+/** Writes stubs for programs that readers of the docs have, but this machine may not. */
+function writeCommandStubs(bin: string): void {
   const run = (file: string) => `exec "${process.execPath}" "${file}"`;
   const scripts: Readonly<Record<string, string>> = {
-    // This node would look for servers that do not exist and never end. So only its settings are checked.
+    // `xcron serve` would wait forever for servers that do not exist, so only its settings are checked.
     xcron: `[ "\${1-}" = serve ] && set -- "$@" --print-config\n${run(commandLine(ROOT))} "$@"`,
     npm: `[ "$1 $2 $3" = "run sim --" ] || exit 2\nshift 3\n${run(join(ROOT, 'ops/scripts/sim.ts'))} "$@"`,
     nats: `${run(join(ROOT, 'test', 'whole', 'nats-process.ts'))} "$@"`,

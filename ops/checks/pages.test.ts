@@ -7,36 +7,38 @@ import type { Browser, Page } from 'playwright-core';
 import { MISFIRE_AFTER_MS } from '../../src/tasks/limits.ts';
 import { assertAccessible } from '../../test/ui/accessible.ts';
 import { openBrowser, openPage } from '../../test/ui/browser.ts';
-import { createTask, YEARLY } from '../../test/whole/client.ts';
+import { createTask, YEARLY_TASK } from '../../test/whole/client.ts';
 import { type NatsCluster, openNatsCluster } from '../../test/whole/nats-cluster.ts';
-import { type Serving, serve, until } from '../../test/whole/serving.ts';
+import { type NodeProcess, startNodeProcess, until } from '../../test/whole/serving.ts';
 import { openSink, type Sink } from '../../test/whole/sink.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 
-/** All pages in each size and both themes, with the keyboard, on a cluster, and when their node dies. */
+/**
+ * Tests every dashboard page in each viewport size and both themes, by keyboard, on a cluster, and when its node dies.
+ */
 const EVERY_SECOND = '* * * * * *';
 
-describe('the pages, at length', () => {
+describe('the dashboard, full checks', () => {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-pages-'));
   let browser: Browser;
   let sink: Sink;
-  let node: Serving;
+  let node: NodeProcess;
   let taskId = '';
 
   before(async () => {
-    // One after the other. If one of them cannot start, after() still has to know the others to end them.
+    // Start sequentially, so that if one fails to start, after() can still stop the others.
     browser = await openBrowser();
     sink = await openSink(({ path }) => ({ status: path === '/bad' ? 500 : 200, delayMs: 0 }));
-    node = await serve(join(folder, 'd'));
-    const doomed = { schedule: EVERY_SECOND, callback: { url: `${sink.url}/bad` }, retry: { attempts: 1 } };
+    node = await startNodeProcess(join(folder, 'd'));
+    const failing = { schedule: EVERY_SECOND, callback: { url: `${sink.url}/bad` }, retry: { attempts: 1 } };
     ({ taskId } = await createTask(node.url, {
-      ...doomed,
+      ...failing,
       name: 'a name that is as long as names get '.repeat(5).replaceAll(' ', ''),
     }));
-    await createTask(node.url, { ...YEARLY, name: 'paused', tags: ['one', 'two', 'three'] });
+    await createTask(node.url, { ...YEARLY_TASK, name: 'paused', tags: ['one', 'two', 'three'] });
     await until(
       () => sink.taskIds.has(taskId),
-      () => 'nothing fires',
+      () => 'the task does not fire',
     );
   });
   after(async () => {
@@ -46,22 +48,22 @@ describe('the pages, at length', () => {
     removeOwn(folder);
   });
 
-  test('every page and dialog fits each size, and can be read by all in both themes', async (t) => {
-    // The name of this time zone is as long as they get.
+  test('every dashboard page and dialog fits each viewport and is accessible in both themes', async (t) => {
+    // This time zone's name is as long as any.
     const { page, pageErrors } = await openPage(t, browser, node.url, { timezoneId: 'Asia/Kolkata' });
-    for (const [name, { path, heading, open }] of Object.entries(placesOf(taskId)))
+    for (const [name, { path, heading, open }] of Object.entries(listViews(taskId)))
       await t.test(name, async () => {
         const address = `${node.url}${path}`;
-        // To go where it is already would leave open what was opened there.
+        // Navigating to the current URL would leave the previous dialog open, so reload instead.
         await (page.url() === address ? page.reload() : page.goto(address));
         await page.getByRole('heading', { name: heading }).first().waitFor();
         await page.locator('.skeleton').first().waitFor({ state: 'detached' });
         await open?.(page);
-        await assertLooksWell(page, name);
+        await assertLayoutAndAccessibility(page, name);
         await page.keyboard.press('Escape');
         assert.deepEqual(pageErrors, []);
       });
-    await t.test('while something loads', async () => {
+    await t.test('the loading skeletons are accessible', async () => {
       await page.route('**/v1/**', () => {});
       for (const path of ['/', `/#/tasks/${taskId}`, '/#/cluster']) {
         await page.goto('about:blank');
@@ -72,7 +74,7 @@ describe('the pages, at length', () => {
     });
   });
 
-  test('a task is made by the keyboard alone', async (t) => {
+  test('a task can be created with the keyboard alone', async (t) => {
     const { page } = await openPage(t, browser, `${node.url}/`);
     await page.getByRole('link', { name: 'New task' }).waitFor();
     await tabTo(page, 'New task');
@@ -91,7 +93,7 @@ describe('the pages, at length', () => {
     await page.getByRole('heading', { name: 'by keyboard' }).waitFor();
   });
 
-  test('the next run is skipped, and times in the past are counted and run, from the page of a task', async (t) => {
+  test('the task page skips the next run, and counts and backfills past due times', async (t) => {
     const callback = { url: `${sink.url}/past` };
     const { taskId: hourly } = await createTask(node.url, { schedule: '@hourly', callback });
     const address = `${node.url}/#/tasks/${hourly}`;
@@ -108,7 +110,7 @@ describe('the pages, at length', () => {
     await page.getByText('24 runs.').waitFor();
     await page.getByRole('button', { name: 'Run them' }).click();
     await page.getByText('Call the target 24 times?').waitFor();
-    await assertAccessible(page, 'runs by hand');
+    await assertAccessible(page, 'manual runs');
     assert.equal(sink.received.filter(({ path }) => path === '/past').length, 0);
     await page.getByRole('button', { name: 'Start 24 runs' }).click();
     await page.getByText('Run 24', { exact: true }).waitFor();
@@ -117,8 +119,8 @@ describe('the pages, at length', () => {
     assert.deepEqual(pageErrors, []);
   });
 
-  test('what was typed outlives a look at another page, and meets what somebody else has saved meanwhile', async (t) => {
-    const { taskId: id } = await createTask(node.url, { ...YEARLY, name: 'shared', tags: ['old'] });
+  test('the task form keeps unsaved input across navigation and merges it with a concurrent edit', async (t) => {
+    const { taskId: id } = await createTask(node.url, { ...YEARLY_TASK, name: 'shared', tags: ['old'] });
     const { page, pageErrors } = await openPage(t, browser, `${node.url}/#/tasks/${id}/edit`);
     await page.getByLabel('Name').fill('mine');
     await page.getByLabel('Schedule').fill('@weekly');
@@ -147,9 +149,9 @@ describe('the pages, at length', () => {
     assert.deepEqual(pageErrors, []);
   });
 
-  test('a run has a page with the body that it alone was sent, and can be tried again there', async (t) => {
+  test('the run page shows the run’s own body and can retry the run', async (t) => {
     const callback = { url: `${sink.url}/bad`, body: 'usual' };
-    const { taskId: id } = await createTask(node.url, { ...YEARLY, callback, retry: { attempts: 1 } });
+    const { taskId: id } = await createTask(node.url, { ...YEARLY_TASK, callback, retry: { attempts: 1 } });
     const headers = { 'content-type': 'application/json' };
     await fetch(`${node.url}/v1/tasks/${id}/run`, { method: 'POST', headers, body: '{"body": {"only": "once"}}' });
     const { page, pageErrors } = await openPage(t, browser, `${node.url}/#/tasks/${id}`);
@@ -162,7 +164,7 @@ describe('the pages, at length', () => {
     assert.deepEqual(pageErrors, []);
   });
 
-  test('the theme that is chosen stays', async (t) => {
+  test('the chosen theme persists across pages', async (t) => {
     const { page } = await openPage(t, browser, `${node.url}/`, { colorScheme: 'light' });
     const theme = () => page.evaluate<string>('getComputedStyle(document.documentElement).colorScheme');
     for (let presses = 0; presses < 2; presses += 1) await page.getByRole('button', { name: /^Theme/ }).click();
@@ -171,15 +173,15 @@ describe('the pages, at length', () => {
     assert.equal(await theme(), 'dark');
   });
 
-  test('a paused task is silent, while others go on', async (t) => {
-    const make = async (name: string) =>
+  test('a task paused in the dashboard stops firing while other tasks continue', async (t) => {
+    const create = async (name: string) =>
       (await createTask(node.url, { name, schedule: EVERY_SECOND, callback: { url: `${sink.url}/${name}` } })).taskId;
     const count = (name: string): number => sink.received.filter(({ path }) => path === `/${name}`).length;
-    const id = await make('silent');
-    await make('beat');
+    const id = await create('silent');
+    await create('beat');
     await until(
       () => count('silent') > 0,
-      () => 'it does not fire',
+      () => 'the task does not fire',
     );
     const { page } = await openPage(t, browser, `${node.url}/#/tasks/${id}`);
     await page.getByRole('button', { name: 'Pause' }).click();
@@ -187,15 +189,15 @@ describe('the pages, at length', () => {
     const [atPause, beats] = [count('silent'), count('beat')];
     await until(
       () => count('beat') > beats + 2,
-      () => 'nothing else fires',
+      () => 'the other task does not fire',
     );
     assert.equal(count('silent'), atPause);
   });
 
-  test('a node that goes away is said, what was shown stays, and the page goes on when it is back', async (t) => {
-    const first = await serve(join(folder, 'away'));
+  test('the dashboard reports an unreachable node, keeps its data, and resumes when the node restarts', async (t) => {
+    const first = await startNodeProcess(join(folder, 'away'));
     t.after(() => first.kill('SIGKILL'));
-    await createTask(first.url, { ...YEARLY, name: 'before' });
+    await createTask(first.url, { ...YEARLY_TASK, name: 'before' });
     const { page } = await openPage(t, browser, `${first.url}/#/tasks`);
     await page.getByRole('link', { name: 'before' }).waitFor();
     await createTask(first.url, {
@@ -210,40 +212,40 @@ describe('the pages, at length', () => {
     await page.getByRole('link', { name: 'before' }).waitFor();
     await until(
       () => Date.now() - killedAtMs > MISFIRE_AFTER_MS + 2_000,
-      () => 'time does not pass',
+      () => 'the misfire threshold has not passed',
     );
-    const again = await serve(join(folder, 'away'), { flags: ['--http-port', new URL(first.url).port] });
-    t.after(() => again.kill('SIGTERM'));
-    await createTask(again.url, { ...YEARLY, name: 'after' });
+    const restarted = await startNodeProcess(join(folder, 'away'), { flags: ['--http-port', new URL(first.url).port] });
+    t.after(() => restarted.kill('SIGTERM'));
+    await createTask(restarted.url, { ...YEARLY_TASK, name: 'after' });
     await page.getByRole('link', { name: 'after' }).waitFor({ timeout: 30_000 });
     assert.equal(await page.getByText('The node does not answer').count(), 0);
-    await page.goto(`${again.url}/#/missed`);
+    await page.goto(`${restarted.url}/#/missed`);
     const missed = page.getByRole('list', { name: 'Missed due times' });
     await missed.getByRole('link', { name: 'frequent' }).first().waitFor();
     await missed
       .getByText(/: (no node could send it|its node was off)/)
       .first()
       .waitFor();
-    await assertAccessible(page, 'what was missed');
+    await assertAccessible(page, 'missed due times');
   });
 
-  describe('on a cluster', () => {
+  describe('the dashboard on a cluster', () => {
     let cluster: NatsCluster;
     before(async () => {
       cluster = await openNatsCluster(['n1', 'n2', 'n3']);
     });
     after(() => cluster?.close());
 
-    test('a task made at a follower fires, and is seen to fire at another node, through the loss of the leader', async (t) => {
+    test('a task created through a follower keeps firing across a failover, and another node’s page shows its runs', async (t) => {
       const leader = await cluster.leader();
-      const [at = '', beside = ''] = ['n1', 'n2', 'n3'].filter((nodeId) => nodeId !== leader);
+      const [at = '', otherFollower = ''] = ['n1', 'n2', 'n3'].filter((nodeId) => nodeId !== leader);
       const { page } = await openPage(t, browser, `${cluster.node(at).url}/#/new`);
       await page.getByLabel('Schedule').fill(EVERY_SECOND);
       await page.getByLabel('URL').fill(`${sink.url}/cluster`);
       await page.getByLabel('Name').fill('of a cluster');
       await page.getByRole('button', { name: 'Create the task' }).click();
       await page.getByRole('heading', { name: 'of a cluster' }).waitFor();
-      const { page: other } = await openPage(t, browser, `${cluster.node(beside).url}/#/tasks`);
+      const { page: other } = await openPage(t, browser, `${cluster.node(otherFollower).url}/#/tasks`);
       await other.getByRole('link', { name: 'of a cluster' }).click();
       await other.getByText('succeeded with 200').first().waitFor();
       await cluster.kill(leader, 'SIGKILL');
@@ -251,9 +253,9 @@ describe('the pages, at length', () => {
       const before = count();
       await until(
         () => count() > before + 3,
-        () => 'nothing fires without the leader',
+        () => 'the task does not fire after the failover',
       );
-      // The page shows what the new leader sent, without a reload.
+      // The page shows the new leader's runs without a reload.
       const newest = async (): Promise<number> =>
         Number(
           /Run (\d+)/.exec(
@@ -265,26 +267,26 @@ describe('the pages, at length', () => {
         );
       await until(
         async () => (await newest()) > before + 2,
-        () => 'the page does not go on',
+        () => 'the page shows no new runs',
       );
     });
   });
 });
 
-interface Place {
+interface View {
   readonly path: string;
   readonly heading: string | RegExp;
-  /** Opens a dialog on the page, or a part of it. */
+  /** Opens a dialog or a section of the page. */
   readonly open?: (page: Page) => Promise<void>;
 }
 
-function placesOf(taskId: string): Readonly<Record<string, Place>> {
+function listViews(taskId: string): Readonly<Record<string, View>> {
   const task = `/#/tasks/${taskId}`;
   const press = async (page: Page, name: string | RegExp): Promise<void> => {
     await page.getByRole('button', { name }).first().click();
   };
   /** Presses a button that opens a dialog. */
-  const asking = (name: string | RegExp) => async (page: Page) => {
+  const openDialog = (name: string | RegExp) => async (page: Page) => {
     await press(page, name);
     await page.getByRole('dialog').waitFor();
   };
@@ -295,8 +297,8 @@ function placesOf(taskId: string): Readonly<Record<string, Place>> {
       heading: /failing$/,
       open: (page) => page.getByText('Show as a table').click(),
     },
-    shortcuts: { path: '/', heading: 'Now', open: asking('Keyboard shortcuts') },
-    search: { path: '/', heading: 'Now', open: asking('Search') },
+    shortcuts: { path: '/', heading: 'Now', open: openDialog('Keyboard shortcuts') },
+    search: { path: '/', heading: 'Now', open: openDialog('Search') },
     tasks: {
       path: '/#/tasks',
       heading: 'Tasks',
@@ -308,7 +310,7 @@ function placesOf(taskId: string): Readonly<Record<string, Place>> {
       heading: 'Tasks',
       async open(page) {
         await page.getByLabel('Select this page').click();
-        await asking('Cancel')(page);
+        await openDialog('Cancel')(page);
       },
     },
     failing: { path: '/#/tasks?state=failing', heading: 'Tasks' },
@@ -326,8 +328,8 @@ function placesOf(taskId: string): Readonly<Record<string, Place>> {
         await page.getByRole('heading', { name: /^Run \d+ of/ }).waitFor();
       },
     },
-    'runs by hand': { path: task, heading: longName, open: asking('More runs') },
-    'cancel a task': { path: task, heading: longName, open: asking('Cancel the task') },
+    'manual runs': { path: task, heading: longName, open: openDialog('More runs') },
+    'cancel a task': { path: task, heading: longName, open: openDialog('Cancel the task') },
     edit: {
       path: `${task}/edit`,
       heading: /^Change/,
@@ -335,12 +337,12 @@ function placesOf(taskId: string): Readonly<Record<string, Place>> {
     },
     'no such task': { path: '/#/tasks/1', heading: 'There is no such task' },
     failures: { path: '/#/failed', heading: 'Failures' },
-    'retry failures': { path: '/#/failed', heading: 'Failures', open: asking('Retry all') },
+    'retry failures': { path: '/#/failed', heading: 'Failures', open: openDialog('Retry all') },
     'no failure': { path: '/#/failed?name=none', heading: 'No matching failures' },
     missed: { path: '/#/missed', heading: 'Nothing was missed' },
     cluster: { path: '/#/cluster', heading: 'Members' },
-    'add a node': { path: '/#/cluster', heading: 'Members', open: asking('Add a node') },
-    'pause all scheduling': { path: '/#/cluster', heading: 'Members', open: asking('Pause all scheduling') },
+    'add a node': { path: '/#/cluster', heading: 'Members', open: openDialog('Add a node') },
+    'pause all scheduling': { path: '/#/cluster', heading: 'Members', open: openDialog('Pause all scheduling') },
     nowhere: { path: '/#/nowhere', heading: 'Page not found' },
     debugger: { path: '/debug', heading: 'No trace is open' },
     'a trace': {
@@ -360,8 +362,11 @@ const SIZES = [
   { width: 390, height: 844 },
 ] as const;
 
-/** What is wrong with names and roles is so in each size and theme. Colours are looked at in both, and in the smallest size. */
-async function assertLooksWell(page: Page, where: string): Promise<void> {
+/**
+ * Checks for overflow in every size. Accessible names and roles do not depend on size or theme, so they are checked
+ * once; color contrast is checked in both themes and in the smallest size.
+ */
+async function assertLayoutAndAccessibility(page: Page, where: string): Promise<void> {
   for (const size of SIZES) {
     await page.setViewportSize(size);
     const tooWide = await page.evaluate<readonly string[]>(
@@ -383,10 +388,10 @@ async function tabTo(page: Page, name: string): Promise<void> {
   const TABS_MAX = 60;
   for (let tabs = 0; tabs < TABS_MAX; tabs += 1) {
     await page.keyboard.press('Tab');
-    const called = await page.evaluate<string>(
+    const focusedName = await page.evaluate<string>(
       'document.activeElement.labels?.[0]?.textContent ?? document.activeElement.textContent',
     );
-    if (called.trim() === name) return;
+    if (focusedName.trim() === name) return;
   }
   assert.fail(`the keyboard does not reach "${name}"`);
 }

@@ -4,10 +4,13 @@ import { mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
-import { childWithOutput, compiled, until } from '../../test/whole/serving.ts';
+import { COMPILE_CACHE_DIR, captureChildOutput, until } from '../../test/whole/serving.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 
-/** Runs the programs of docs/programs.md unchanged, with the package as npm installs it, and checks the types of others. */
+/**
+ * Runs the programs in docs/programs.md unchanged against the package as npm installs it, and type-checks the other
+ * examples.
+ */
 const ROOT = join(import.meta.dirname, '..', '..');
 const PROGRAMS = ['programs', 'callbacks'].flatMap((name) => {
   const page = readFileSync(join(ROOT, 'docs', `${name}.md`), 'utf8');
@@ -16,30 +19,35 @@ const PROGRAMS = ['programs', 'callbacks'].flatMap((name) => {
 const SECRET = Buffer.alloc(32, 5).toString('base64');
 const STRICT = ['--strict', '--exactOptionalPropertyTypes', '--noUncheckedIndexedAccess', '--noEmit', '--ignoreConfig'];
 
-describe('a program of the manual', () => {
+describe('the TypeScript examples in the docs', () => {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-programs-'));
   const xcron = join(folder, 'node_modules', 'xcron');
   before(() => {
-    const made = spawnSync(process.execPath, ['ops/package/main.ts'], { cwd: ROOT, encoding: 'utf8' });
-    assert.equal(made.status, 0, made.stderr);
+    const packed = spawnSync(process.execPath, ['ops/package/main.ts'], { cwd: ROOT, encoding: 'utf8' });
+    assert.equal(packed.status, 0, packed.stderr);
     mkdirSync(xcron, { recursive: true });
-    const tarball = join(ROOT, made.stdout.trim());
+    const tarball = join(ROOT, packed.stdout.trim());
     assert.equal(spawnSync('tar', ['-xzf', tarball, '-C', xcron, '--strip-components=1']).status, 0);
-    // Packages that npm would install with it.
+    // Provide the dependencies that npm would install with the package.
     symlinkSync(join(ROOT, 'node_modules'), join(xcron, 'node_modules'));
     writeFileSync(join(folder, 'package.json'), '{"type":"module"}');
     for (const [number, program] of PROGRAMS.entries()) writeFileSync(join(folder, `program-${number}.ts`), program);
   });
   after(() => removeOwn(folder));
 
-  const fileWith = (line: string): string => {
+  const findProgramFile = (line: string): string => {
     const number = PROGRAMS.findIndex((program) => program.includes(line));
     assert.ok(number >= 0, `the page has no program with ${line}`);
     return `program-${number}.ts`;
   };
-  const started = (t: TestContext, args: readonly string[], more: Readonly<Record<string, string>>) => {
-    const env = { PATH: process.env.PATH ?? '', HOME: process.env.HOME ?? '', NODE_COMPILE_CACHE: compiled, ...more };
-    const running = childWithOutput(spawn(process.execPath, args, { cwd: folder, env }));
+  const startProgram = (t: TestContext, args: readonly string[], extraEnv: Readonly<Record<string, string>>) => {
+    const env = {
+      PATH: process.env.PATH ?? '',
+      HOME: process.env.HOME ?? '',
+      NODE_COMPILE_CACHE: COMPILE_CACHE_DIR,
+      ...extraEnv,
+    };
+    const running = captureChildOutput(spawn(process.execPath, args, { cwd: folder, env }));
     t.after(async () => {
       running.process.kill('SIGKILL');
       await running.ended;
@@ -47,7 +55,7 @@ describe('a program of the manual', () => {
     return running;
   };
 
-  test('compiles with strict types', () => {
+  test('the TypeScript examples compile with strict types', () => {
     const types = ['--types', 'node', '--typeRoots', join(ROOT, 'node_modules', '@types')];
     const files = PROGRAMS.map((_, number) => `program-${number}.ts`);
     const tsc = join(ROOT, 'node_modules', '.bin', 'tsc');
@@ -56,45 +64,47 @@ describe('a program of the manual', () => {
     assert.equal(status, 0, stdout);
   });
 
-  /** Creates two reminders, moves one of them to the next seconds, cancels the other, and waits for the callback. */
-  async function useIt(t: TestContext, more: Readonly<Record<string, string>>): Promise<void> {
-    const environment = { REMINDERS_SECRET: SECRET, NOTICE_HOURS: '1', PORT: '0', ...more };
-    const app = started(t, [fileWith('REMINDERS_SECRET')], environment);
+  /** Creates two reminders, moves one to a few seconds from now, cancels the other, and waits for the callback. */
+  async function exerciseReminders(t: TestContext, extraEnv: Readonly<Record<string, string>>): Promise<void> {
+    const environment = { REMINDERS_SECRET: SECRET, NOTICE_HOURS: '1', PORT: '0', ...extraEnv };
+    const app = startProgram(t, [findProgramFile('REMINDERS_SECRET')], environment);
     const url = (): string | undefined => /listening on (http:\S+)/.exec(app.output())?.[1];
     await until(() => url() !== undefined || app.process.exitCode !== null, app.output);
-    const ask = async (method: string, path: string, body?: object) => {
+    const request = async (method: string, path: string, body?: object) => {
       const response = await fetch(`${url()}${path}`, { method, ...(body && { body: JSON.stringify(body) }) });
       return { status: response.status, ...((await response.json()) as object) };
     };
     const soon = new Date(Date.now() + 3_603_000).toISOString();
     const later = { who: 'Ada', at: '2030-03-01T10:00:00.000Z' };
     const created = { status: 200, result: 'created', reminder_at: '2030-03-01T09:00:00.000Z' };
-    assert.deepEqual(await ask('PUT', '/appointments/7', later), created);
-    assert.deepEqual(await ask('PUT', '/appointments/8', later), created);
+    assert.deepEqual(await request('PUT', '/appointments/7', later), created);
+    assert.deepEqual(await request('PUT', '/appointments/8', later), created);
     assert.equal(
-      ((await ask('PUT', '/appointments/7', { who: 'Ada', at: soon })) as { result?: string }).result,
+      ((await request('PUT', '/appointments/7', { who: 'Ada', at: soon })) as { result?: string }).result,
       'changed',
     );
-    assert.deepEqual(await ask('DELETE', '/appointments/8'), { status: 200, result: 'cancelled' });
-    assert.equal((await ask('POST', '/remind', later)).status, 401);
+    assert.deepEqual(await request('DELETE', '/appointments/8'), { status: 200, result: 'cancelled' });
+    assert.equal((await request('POST', '/remind', later)).status, 401);
     await until(() => app.output().includes(`Ada, you have an appointment at ${soon}`), app.output);
     app.process.kill('SIGTERM');
-    assert.equal(await app.ended, 0, 'nothing keeps it open');
+    assert.equal(await app.ended, 0, 'the process exits cleanly');
     assert.equal(app.output().trim().split('\n').length, 2, 'the node prints nothing');
   }
 
-  test('keeps reminders with a node inside it, and no other process', (t) => useIt(t, {}));
+  test('the reminders example works with an embedded node', (t) => exerciseReminders(t, {}));
 
-  test('keeps reminders on a node of its own', async (t) => {
+  test('the reminders example works with a separate node', async (t) => {
     const flags = ['serve', '--http-port', '0', '--data-dir', 'node'];
-    const node = started(t, [join(xcron, 'src', 'cli', 'xcron.mjs'), ...flags], { XCRON_SECRET_REMINDERS: SECRET });
+    const node = startProgram(t, [join(xcron, 'src', 'cli', 'xcron.mjs'), ...flags], {
+      XCRON_SECRET_REMINDERS: SECRET,
+    });
     const url = (): string | undefined => /listens on (http:\S+)/.exec(node.output())?.[1];
     await until(() => url() !== undefined || node.process.exitCode !== null, node.output);
-    await useIt(t, { XCRON_URL: url() ?? '' });
+    await exerciseReminders(t, { XCRON_URL: url() ?? '' });
   });
 
-  test('tests a month in a moment', async (t) => {
-    const ran = started(t, ['--test', fileWith('movableClock')], {});
-    assert.equal(await ran.ended, 0, ran.output());
+  test('the movable clock example tests a month of schedules without waiting', async (t) => {
+    const testRun = startProgram(t, ['--test', findProgramFile('movableClock')], {});
+    assert.equal(await testRun.ended, 0, testRun.output());
   });
 });

@@ -7,10 +7,10 @@ import { describe, type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import type { Execution } from '../../src/client/types.ts';
 import { createTask, readJson } from '../../test/whole/client.ts';
-import { childWithOutput, serve, until } from '../../test/whole/serving.ts';
+import { captureChildOutput, startNodeProcess, until } from '../../test/whole/serving.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 import { hasGo } from './go.ts';
-import { acceptsOnlySigned, SECRET } from './signed-callbacks.ts';
+import { assertAcceptsOnlySigned, SECRET } from './signed-callbacks.ts';
 
 /** Runs the receivers of docs/callbacks.md and docs/python-and-go.md unchanged, and sends them real callbacks. */
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
@@ -36,7 +36,7 @@ const PYTHON = {
 } as const;
 const GO = { language: 'go', file: 'main.go', command: ['./worker'], page: 'python-and-go' } as const;
 
-function programIn({ language, page }: Receiver, section: string): string {
+function findProgram({ language, page }: Receiver, section: string): string {
   const text = readFileSync(join(ROOT, 'docs', `${page}.md`), 'utf8');
   const at = text.indexOf(`\n## ${section}\n`);
   assert.ok(at >= 0, `${page}.md has no section ${section}`);
@@ -46,20 +46,20 @@ function programIn({ language, page }: Receiver, section: string): string {
   return program;
 }
 
-/** Starts a program of the page. `changed` is its text for this test. */
-async function launched(
+/** Starts a program from the docs. `transform` adapts its source for this test. */
+async function launchProgram(
   t: TestContext,
   receiver: Receiver,
   section: string,
-  more: Readonly<Record<string, string>>,
-  changed = (text: string) => text,
+  extraEnv: Readonly<Record<string, string>>,
+  transform = (text: string) => text,
 ) {
   const { language, file, command } = receiver;
   const directory = mkdtempSync(join(tmpdir(), 'xcron-receiver-'));
   t.after(() => removeOwn(directory));
-  writeFileSync(join(directory, file), changed(programIn(receiver, section)));
+  writeFileSync(join(directory, file), transform(findProgram(receiver, section)));
   writeFileSync(join(directory, 'package.json'), '{"type":"module"}');
-  // Puts xcron where an installed package would be.
+  // Link xcron where an installed package would be.
   mkdirSync(join(directory, 'node_modules'));
   symlinkSync(ROOT, join(directory, 'node_modules', 'xcron'));
   if (language === 'python') copyFileSync(join(ROOT, 'clients/python/xcron.py'), join(directory, 'xcron.py'));
@@ -67,7 +67,7 @@ async function launched(
     mkdirSync(join(directory, 'xcron'));
     copyFileSync(join(ROOT, 'clients/go/xcron.go'), join(directory, 'xcron', 'xcron.go'));
     writeFileSync(join(directory, 'go.mod'), 'module worker\n\ngo 1.19\n');
-    const built = childWithOutput(spawn('go', ['build', '.'], { cwd: directory }));
+    const built = captureChildOutput(spawn('go', ['build', '.'], { cwd: directory }));
     assert.equal(await built.ended, 0, built.output());
   }
   const [program, ...args] = command;
@@ -76,10 +76,10 @@ async function launched(
     HOME: process.env.HOME ?? '',
     BILLING_SECRET: SECRET,
     PORT: '0',
-    ...more,
+    ...extraEnv,
   };
   const child = spawn(program, args, { cwd: directory, env, stdio: ['ignore', 'pipe', 'pipe'] });
-  const { output, ended } = childWithOutput(child);
+  const { output, ended } = captureChildOutput(child);
   t.after(async () => {
     child.kill('SIGKILL');
     await ended;
@@ -87,26 +87,26 @@ async function launched(
   return { output, child, ended };
 }
 
-async function started(t: TestContext, receiver: Receiver, section = 'Signatures', more = {}) {
-  const { output, child } = await launched(t, receiver, section, more);
+async function startReceiver(t: TestContext, receiver: Receiver, section = 'Signatures', extraEnv = {}) {
+  const { output, child } = await launchProgram(t, receiver, section, extraEnv);
   const port = (): string | undefined => /listening on .*?(\d{4,5})\D*\n/.exec(output())?.[1];
   await until(() => port() !== undefined || child.exitCode !== null, output);
   return { url: `http://127.0.0.1:${port()}/`, output, child };
 }
 
-test('a receiver of the manual takes what is signed, and refuses what is not, or was changed', async (t) => {
-  const { url, output } = await started(t, TYPESCRIPT);
-  await acceptsOnlySigned(t, url, output);
+test('the example receiver accepts signed callbacks and rejects unsigned or tampered ones', async (t) => {
+  const { url, output } = await startReceiver(t, TYPESCRIPT);
+  await assertAcceptsOnlySigned(t, url, output);
 });
 
-async function longJob(t: TestContext) {
+async function startLongJob(t: TestContext) {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-receiver-'));
-  const node = await serve(directory);
+  const node = await startNodeProcess(directory);
   t.after(async () => {
     await node.kill('SIGKILL');
     removeOwn(directory);
   });
-  const { url, output, child } = await started(t, TYPESCRIPT, 'Long jobs', { XCRON_URL: node.url });
+  const { url, output, child } = await startReceiver(t, TYPESCRIPT, 'Long jobs', { XCRON_URL: node.url });
   const schedule = new Date().toISOString();
   const { taskId } = await createTask(node.url, { schedule, callback: { url }, completion: 'report' });
   const runs = async () => {
@@ -116,8 +116,8 @@ async function longJob(t: TestContext) {
   return { runs, output, child };
 }
 
-test('the target for long jobs that is stopped by a deploy has its work begun again at once', async (t) => {
-  const { runs, output, child } = await longJob(t);
+test('the long job example reports a failure on SIGTERM, so that the run can be retried immediately', async (t) => {
+  const { runs, output, child } = await startLongJob(t);
   await until(async () => (await runs())[0]?.state === 'running', output);
   child.kill('SIGTERM');
   await until(async () => (await runs())[0]?.state !== 'running', output);
@@ -126,8 +126,8 @@ test('the target for long jobs that is stopped by a deploy has its work begun ag
   assert.match(JSON.stringify(run.attempts[0]), /restarted/);
 });
 
-test('the target for long jobs reports its progress, and how the run ended', async (t) => {
-  const { runs, output } = await longJob(t);
+test('the long job example reports its progress and its result', async (t) => {
+  const { runs, output } = await startLongJob(t);
   await until(async () => (await runs())[0]?.state === 'succeeded', output);
   const [run] = await runs();
   assert.equal(run?.attempts.length, 1);
@@ -135,22 +135,24 @@ test('the target for long jobs reports its progress, and how the run ended', asy
   assert.equal(run.attempts[0]?.report?.progress, 0);
 });
 
-describe('a program without an address', () => {
+describe('the connected worker examples', () => {
   for (const [receiver, section, skip] of [
     [TYPESCRIPT, 'Programs without an address', false],
     [PYTHON, 'A program without an address', false],
     [GO, 'A program without an address', !hasGo && 'go is not installed'],
   ] as const) {
-    test(`in ${receiver.language} is replaced, its node is restarted, and each run comes once`, { skip }, async (t) => {
+    test(`the ${receiver.language} worker receives each run once across worker replacements and a node restart`, {
+      skip,
+    }, async (t) => {
       const directory = mkdtempSync(join(tmpdir(), 'xcron-receiver-'));
-      let node = await serve(directory);
+      let node = await startNodeProcess(directory);
       t.after(async () => {
         await node.kill('SIGKILL');
         removeOwn(directory);
       });
       const { url } = node;
-      const begin = () => launched(t, receiver, section, { XCRON_URL: url });
-      const programs = [await begin()];
+      const start = () => launchProgram(t, receiver, section, { XCRON_URL: url });
+      const programs = [await start()];
       const output = () => programs.map((one) => one.output()).join('');
       const received = () => output().match(/received \/\d+/g) ?? [];
       const paths: string[] = [];
@@ -162,27 +164,27 @@ describe('a program without an address', () => {
           await createTask(url, { schedule, delivery: 'at_most_once', callback });
         }
       };
-      for (let time = 0; time < 5; time += 1) {
+      for (let round = 0; round < 5; round += 1) {
         const created = create(20);
-        await until(() => received().length > 20 * time, output);
+        await until(() => received().length > 20 * round, output);
         const last = programs.at(-1);
-        programs.push(await begin());
+        programs.push(await start());
         last?.child.kill('SIGTERM');
         assert.equal(await last?.ended, 0, output());
         await created;
       }
       await until(() => received().length >= paths.length, output);
       await node.kill('SIGTERM');
-      node = await serve(directory, { flags: ['--http-port', new URL(url).port] });
+      node = await startNodeProcess(directory, { flags: ['--http-port', new URL(url).port] });
       await create(5);
       await until(() => received().length >= paths.length, output);
       assert.deepEqual(received().sort(), paths.sort());
     });
   }
 
-  test('in Python says that it is at work, so that a long run is not sent again', async (t) => {
+  test('the Python worker sends keep-alives, so that a long run is not sent again', async (t) => {
     const directory = mkdtempSync(join(tmpdir(), 'xcron-receiver-'));
-    const node = await serve(directory);
+    const node = await startNodeProcess(directory);
     t.after(async () => {
       await node.kill('SIGKILL');
       removeOwn(directory);
@@ -191,7 +193,7 @@ describe('a program without an address', () => {
       text
         .replace('import xcron\n', 'import time, xcron\nxcron._AT_WORK_SECONDS = 0.1\n')
         .replace(/( +)print\("received".*/, '$&\n$1time.sleep(7)');
-    const { output } = await launched(t, PYTHON, 'A program without an address', { XCRON_URL: node.url }, slow);
+    const { output } = await launchProgram(t, PYTHON, 'A program without an address', { XCRON_URL: node.url }, slow);
     const callback = { url: 'xcron://billing/long', body: {} };
     const { taskId } = await createTask(node.url, { schedule: new Date().toISOString(), timeout: '5s', callback });
     const path = `${node.url}/v1/tasks/${taskId}/executions`;

@@ -10,15 +10,19 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { connect, type Execution, type Task, type Xcron } from '../../src/client/client.ts';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
-import { type Serving, serve, until } from '../../test/whole/serving.ts';
-import { freePort } from '../scripts/free-port.ts';
+import { type NodeProcess, startNodeProcess, until } from '../../test/whole/serving.ts';
+import { findFreePort } from '../scripts/free-port.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
-import { programPath } from '../scripts/system-tools.ts';
+import { findProgram } from '../scripts/system-tools.ts';
 import { hasVenv } from './python.ts';
-import { BLOCK_BEGINNINGS, createReader, PROGRAM_NAMES, type Reader } from './recipes/reader.ts';
-import { acceptsOnlySigned, SECRET } from './signed-callbacks.ts';
+import { BLOCK_FIRST_LINES, createDocsReader, type DocsReader, PROGRAM_NAMES } from './recipes/reader.ts';
+import { assertAcceptsOnlySigned, SECRET } from './signed-callbacks.ts';
 
-/** The programs and commands of docs/recipes.md and docs/moving.md, copied from the pages and run against a node. */
+/**
+ * Runs the programs and commands of docs/recipes.md and docs/moving.md against a real node, copied verbatim from the
+ * pages.
+ */
+
 const ROOT = join(import.meta.dirname, '..', '..');
 const DAY_MS = 86_400_000;
 const CRONTAB = ['CRON_TZ=UTC', '0 3 * * * cat > proof%hello', '0 4 * * * exit 3'];
@@ -26,23 +30,23 @@ const CRONTAB = ['CRON_TZ=UTC', '0 3 * * * cat > proof%hello', '0 4 * * * exit 3
 const post = (url: string, json: unknown, method = 'POST'): Promise<Response> =>
   fetch(url, { method, headers: { 'content-type': 'application/json' }, body: JSON.stringify(json) });
 
-describe('the recipes', () => {
+describe('the recipes in the docs', () => {
   let data: string;
   let tarball: string;
-  let node: Serving;
+  let node: NodeProcess;
   let xcron: Xcron;
-  let reader: Reader;
+  let reader: DocsReader;
 
   before(async () => {
     data = mkdtempSync(join(tmpdir(), 'xcron-recipes-data-'));
     const made = spawnSync(process.execPath, ['ops/package/main.ts'], { cwd: ROOT, encoding: 'utf8' });
     assert.equal(made.status, 0, made.stderr);
     tarball = join(ROOT, made.stdout.trim().split('\n').at(-1) ?? '');
-    node = await serve(join(data, 'node'), { environment: { XCRON_SECRET_CRON: SECRET } });
+    node = await startNodeProcess(join(data, 'node'), { environment: { XCRON_SECRET_CRON: SECRET } });
     xcron = connect({ url: node.url });
-    const standIns = { crontab: `printf '%s\\n' ${CRONTAB.map((line) => `'${line}'`).join(' ')}` };
+    const stubs = { crontab: `printf '%s\\n' ${CRONTAB.map((line) => `'${line}'`).join(' ')}` };
     // The text of these recipes mentions Fastify and BullMQ.
-    reader = await createReader({ nodeUrl: node.url, tarball: `${tarball} fastify bullmq ioredis`, standIns });
+    reader = await createDocsReader({ nodeUrl: node.url, tarball: `${tarball} fastify bullmq ioredis`, stubs });
     await reader.run('npm install express');
   });
   after(async () => {
@@ -54,10 +58,10 @@ describe('the recipes', () => {
   const taskOf = async (key: string): Promise<Task> => (await xcron.get({ key })) ?? assert.fail(`no task ${key}`);
   const newestRun = async (key: string): Promise<Execution | undefined> =>
     (await xcron.executions({ key }).next()).value ?? undefined;
-  const runIs = (key: string, state: Execution['state'], output: () => string): Promise<void> =>
+  const waitForRunState = (key: string, state: Execution['state'], output: () => string): Promise<void> =>
     until(async () => (await newestRun(key))?.state === state, output);
 
-  test('reminders come an hour before, move and can be cancelled', async (t) => {
+  test('the reminder recipe fires an hour before an appointment, and can be rescheduled or cancelled', async (t) => {
     const { url, output } = await reader.start(t, 'reminders.mjs');
     const put = async (id: number, atMs: number): Promise<unknown> => {
       const response = await post(`${url}/appointments/${id}`, { at: new Date(atMs).toISOString() }, 'PUT');
@@ -73,7 +77,7 @@ describe('the recipes', () => {
     assert.equal((await taskOf('reminder-2')).state, 'cancelled');
   });
 
-  test('the nightly report is scheduled once, and written when it is run', async (t) => {
+  test('the report recipe schedules its task idempotently and writes the report when run', async (t) => {
     for (const _ of ['first', 'second']) {
       const { output, stop } = await reader.start(t, 'report.mjs');
       await until(() => output().includes('scheduled'), output);
@@ -84,10 +88,10 @@ describe('the recipes', () => {
     const { output } = await reader.start(t, 'report.mjs');
     await reader.run('npx --no -- xcron task run key:nightly-report');
     await until(() => readdirSync(reader.folder).some((name) => /^report-\d{4}-\d\d-\d\d\.txt$/.test(name)), output);
-    await runIs('nightly-report', 'succeeded', output);
+    await waitForRunState('nightly-report', 'succeeded', output);
   });
 
-  test('a run that comes twice is done once, also after a restart', async (t) => {
+  test('the deduplication recipe processes a repeated callback once, even after a restart', async (t) => {
     const run = { 'content-type': 'application/json', 'webhook-id': '7-1' };
     const call = async (url: string): Promise<number> =>
       (await fetch(`${url}/invoice`, { method: 'POST', headers: run, body: '{"customer":"Ada"}' })).status;
@@ -101,56 +105,56 @@ describe('the recipes', () => {
     assert.doesNotMatch(second.output(), /wrote the invoice/);
   });
 
-  test('a shop without a port writes each invoice once, also after a restart', async (t) => {
+  test('the connected worker recipe writes each invoice once, even after a restart', async (t) => {
     const invoice = { schedule: '@yearly', callback: { url: 'xcron://shop/invoice', body: { customer: 'Ada' } } };
     await xcron.put('invoice', invoice);
     for (const times of [1, 2]) {
       const { output, stop } = reader.startWithoutPort(t, 'once-without-port.mjs');
       await xcron.run({ key: 'invoice' });
       await until(() => output().includes('wrote the invoice for Ada'), output);
-      await runIs('invoice', 'succeeded', output);
+      await waitForRunState('invoice', 'succeeded', output);
       assert.equal((await Array.fromAsync(xcron.executions({ key: 'invoice' }))).length, times);
       await stop();
     }
   });
 
-  test('a payment that is refused is tried again a day later', async (t) => {
+  test('the payment recipe retries a declined payment a day later', async (t) => {
     const { url, output } = await reader.start(t, 'payments.mjs');
     await post(`${url}/orders/1`, { card: 'good' });
     await post(`${url}/orders/2`, { card: 'refused' });
-    await runIs('payment-1', 'succeeded', output);
+    await waitForRunState('payment-1', 'succeeded', output);
     await post(`${url}/orders/1`, { card: 'good' });
     assert.equal((await Array.fromAsync(xcron.executions({ key: 'payment-1' }))).length, 1);
-    await runIs('payment-2', 'waiting', output);
+    await waitForRunState('payment-2', 'waiting', output);
     const waitMs = Date.parse((await newestRun('payment-2'))?.next_attempt_at ?? '') - Date.now();
     assert.ok(waitMs > DAY_MS - 60_000 && waitMs <= DAY_MS + 60_000, `${waitMs}`);
     assert.match(output(), /order 1 is paid/);
     assert.match(output(), /order 2 is open/);
-    // docs/callbacks.md describes this form.
+    // This is the notification body that docs/callbacks.md describes.
     assert.equal((await post(`${url}/unpaid`, { task: { key: 'payment-2' } })).status, 204);
   });
 
-  test('ten refused cards are tried again when they said, and no sooner', async (t) => {
+  test('the payment recipe retries ten declined cards exactly once per day', async (t) => {
     const clock = movableClock();
-    const moved = await startNode({ clock });
-    t.after(moved.stop);
-    const elsewhere = await createReader({ nodeUrl: moved.url, tarball });
-    t.after(elsewhere.remove);
-    await elsewhere.run('npm install express');
-    const { url, output } = await elsewhere.start(t, 'payments.mjs');
+    const fakeClockNode = await startNode({ clock });
+    t.after(fakeClockNode.stop);
+    const secondReader = await createDocsReader({ nodeUrl: fakeClockNode.url, tarball });
+    t.after(secondReader.remove);
+    await secondReader.run('npm install express');
+    const { url, output } = await secondReader.start(t, 'payments.mjs');
     const orders = Array.from({ length: 10 }, (_, at) => at);
     for (const order of orders) await post(`${url}/orders/${order}`, { card: 'refused' });
     await clock.advance('168h');
     for (const order of orders) {
-      const [run, ...others] = await Array.fromAsync(moved.client.executions({ key: `payment-${order}` }));
+      const [run, ...others] = await Array.fromAsync(fakeClockNode.client.executions({ key: `payment-${order}` }));
       const startedMs = run?.attempts.map(({ started_at }) => Date.parse(started_at ?? '')) ?? [];
-      const pausesMs = startedMs.slice(1).map((ms, at) => ms - (startedMs[at] ?? 0));
-      assert.deepEqual(pausesMs, Array(6).fill(DAY_MS), output());
+      const delaysMs = startedMs.slice(1).map((ms, at) => ms - (startedMs[at] ?? 0));
+      assert.deepEqual(delaysMs, Array(6).fill(DAY_MS), output());
       assert.deepEqual([run?.state, others.length], ['failed', 0]);
     }
   });
 
-  test('schedules come and go with a file', async () => {
+  test('applying a schedules file creates its tasks and cancels the ones removed from it', async () => {
     reader.save('schedules.yaml');
     assert.match(await reader.run('export XCRON_SERVER'), /2 created/);
     const file = join(reader.folder, 'schedules.yaml');
@@ -161,34 +165,34 @@ describe('the recipes', () => {
   });
 
   for (const name of ['signed.mjs', 'signed-fastify.mjs']) {
-    test(`${name} takes signed callbacks only`, async (t) => {
+    test(`${name} accepts only signed callbacks`, async (t) => {
       const { url, output } = await reader.start(t, name, { BILLING_SECRET: SECRET });
-      await acceptsOnlySigned(t, `${url}/`, output);
+      await assertAcceptsOnlySigned(t, `${url}/`, output);
     });
   }
 
-  test('signed.py takes signed callbacks only', { skip: !hasVenv && 'python3-venv is not installed' }, async (t) => {
+  test('signed.py accepts only signed callbacks', { skip: !hasVenv && 'python3-venv is not installed' }, async (t) => {
     reader.save('signed.py');
     const { url, output } = await reader.follow(t, 'python3 -m venv', { BILLING_SECRET: SECRET });
-    await acceptsOnlySigned(t, `${url}/`, output);
+    await assertAcceptsOnlySigned(t, `${url}/`, output);
   });
 
-  test('a crontab goes on, and its commands are run', async (t) => {
+  test('the crontab recipe imports a crontab and runs its commands', async (t) => {
     const { url, output } = await reader.start(t, 'run-commands.mjs', { CRON_SECRET: SECRET });
     assert.match(await reader.run('crontab -l'), /2 created/);
     const imported = (await Array.fromAsync(xcron.list())).filter(({ key }) => key?.startsWith('crontab-'));
     const keyOf = (command: string): string =>
       imported.find(({ name }) => name?.startsWith(command))?.key ?? assert.fail(`${command} was not imported`);
     for (const { id } of imported) await xcron.run(id);
-    await runIs(keyOf('cat'), 'succeeded', output);
+    await waitForRunState(keyOf('cat'), 'succeeded', output);
     assert.equal(readFileSync(join(reader.folder, 'proof'), 'utf8'), 'hello\n');
-    await runIs(keyOf('exit'), 'failed', output);
+    await waitForRunState(keyOf('exit'), 'failed', output);
     assert.equal((await newestRun(keyOf('exit')))?.attempts.length, 1);
     assert.equal((await post(`${url}/run`, { command: 'touch unsigned' })).status, 401);
     assert.ok(!existsSync(join(reader.folder, 'unsigned')));
   });
 
-  test('what node-cron did is done by a callback', async (t) => {
+  test('the node-cron recipe replaces a node-cron job with a callback', async (t) => {
     const { output } = await reader.start(t, 'jobs.mjs');
     await until(async () => (await xcron.get({ key: 'clean-up' })) !== null, output);
     await xcron.run({ key: 'clean-up' });
@@ -197,9 +201,11 @@ describe('the recipes', () => {
     assert.deepEqual([schedule, timezone, overlap], ['0 3 * * *', 'Europe/Berlin', 'skip']);
   });
 
-  const hasRedis = programPath('redis-server') !== null;
-  test('jobs that wait in BullMQ become tasks', { skip: !hasRedis && 'redis-server is not installed' }, async (t) => {
-    const port = await freePort();
+  const hasRedis = findProgram('redis-server') !== null;
+  test('the BullMQ recipe converts delayed and repeating jobs to tasks', {
+    skip: !hasRedis && 'redis-server is not installed',
+  }, async (t) => {
+    const port = await findFreePort();
     const flags = ['--port', String(port), '--bind', '127.0.0.1', '--dir', data, '--save', ''];
     const redis = spawn('redis-server', flags, { stdio: ['ignore', 'pipe', 'inherit'] });
     t.after(async () => {
@@ -230,7 +236,7 @@ describe('the recipes', () => {
     assert.equal((await Array.fromAsync(xcron.list())).filter(({ key }) => key?.startsWith('mail-')).length, 4);
   });
 
-  test('jobs of Dkron become tasks', async (t) => {
+  test('the Dkron recipe converts Dkron jobs to tasks', async (t) => {
     const dkron = createServer((request, response) => {
       assert.equal(request.url, '/v1/jobs');
       response.setHeader('content-type', 'application/json').end(JSON.stringify(DKRON_JOBS));
@@ -253,20 +259,20 @@ describe('the recipes', () => {
     assert.equal((await taskOf('dkron-once')).schedule, '2099-01-01T00:00:00Z');
   });
 
-  test('every program and every block of commands of the pages is run here', () => {
+  test('this file runs every program and command block of the recipe pages', () => {
     const here = readFileSync(import.meta.filename, 'utf8');
-    assert.ok(PROGRAM_NAMES.length > 10 && BLOCK_BEGINNINGS.length > 5);
+    assert.ok(PROGRAM_NAMES.length > 10 && BLOCK_FIRST_LINES.length > 5);
     for (const name of PROGRAM_NAMES) assert.ok(here.includes(`'${name}'`), name);
-    const run = [...here.matchAll(/reader\.(?:run|follow)\((?:t, )?'([^']+)'/g)].map(([, words = '']) => words);
-    for (const line of BLOCK_BEGINNINGS)
+    const run = [...here.matchAll(/reader\.(?:run|follow)\((?:t, )?'([^']+)'/g)].map(([, prefix = '']) => prefix);
+    for (const line of BLOCK_FIRST_LINES)
       assert.ok(
-        run.some((words) => line.startsWith(words)),
+        run.some((prefix) => line.startsWith(prefix)),
         line,
       );
   });
 });
 
-/** Jobs in the form that Dkron's documentation of its API describes. */
+/** Jobs in the format that Dkron's API documentation describes. */
 const DKRON_JOB = { timezone: '', disabled: false, parent_job: '', retries: 0, concurrency: 'allow' };
 const DKRON_JOBS = [
   {

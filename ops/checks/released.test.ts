@@ -7,47 +7,47 @@ import { fileURLToPath } from 'node:url';
 import { commandLine } from '../../src/cli/launch/build.mjs';
 import { RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
-import { checkOut, historyIsMissing, RELEASED } from './released/checkout.ts';
-import { restoreByMistake, startByMistake } from './released/going-back.ts';
-import { shareState } from './released/sharing-state.ts';
+import { checkOutRelease, missingHistoryReason, RELEASED_VERSIONS } from './released/checkout.ts';
+import { assertDowngradeRejected, assertRestoreRejected } from './released/going-back.ts';
+import { checkMixedClusterState } from './released/sharing-state.ts';
 import { upgradeUnderLoad } from './released/upgrading.ts';
 
-const PRESENT = commandLine(fileURLToPath(new URL('../..', import.meta.url)));
+const CURRENT = commandLine(fileURLToPath(new URL('../..', import.meta.url)));
 
-describe('released versions', { skip: historyIsMissing() ?? false }, () => {
+describe('compatibility with released versions', { skip: missingHistoryReason() ?? false }, () => {
   let folder: string;
   const programs = new Map<string, string>();
   before(() => {
     folder = mkdtempSync(join(tmpdir(), 'xcron-released-'));
-    for (const { commit } of RELEASED) programs.set(commit, checkOut(commit, join(folder, commit)));
+    for (const { commit } of RELEASED_VERSIONS) programs.set(commit, checkOutRelease(commit, join(folder, commit)));
   });
   after(() => removeOwn(folder));
 
   for (const [stopped, signal] of [
-    ['stopped in order', 'SIGTERM'],
+    ['shut down gracefully', 'SIGTERM'],
     ['killed', 'SIGKILL'],
   ] as const) {
-    test(`they refuse the directory of a present node that was ${stopped}, and change nothing`, (t) =>
-      startByMistake(t, mkdtempSync(join(folder, 'back-')), signal, [...programs.values()]));
+    test(`released versions reject, and leave unchanged, the data of a current node that was ${stopped}`, (t) =>
+      assertDowngradeRejected(t, mkdtempSync(join(folder, 'back-')), signal, [...programs.values()]));
   }
-  test('they refuse a backup of the present version', (t) =>
-    restoreByMistake(t, mkdtempSync(join(folder, 'restored-')), [...programs.values()]));
+  test('released versions refuse to restore a backup of the current version', (t) =>
+    assertRestoreRejected(t, mkdtempSync(join(folder, 'restored-')), [...programs.values()]));
 
-  for (const { commit, entryVersion } of RELEASED) {
-    test(`three nodes of ${commit} are upgraded under load, and one goes back meanwhile`, async (t) => {
+  for (const { commit, entryVersion } of RELEASED_VERSIONS) {
+    test(`a three-node ${commit} cluster survives a rolling upgrade with one rollback under load`, async (t) => {
       const directory = mkdtempSync(join(tmpdir(), 'xcron-upgraded-'));
       t.diagnostic(`logs and data of all nodes, if it fails: ${directory}`);
       const released = programs.get(commit) ?? '';
-      assert.deepEqual(await upgradeUnderLoad({ directory, released, present: PRESENT, entryVersion }), []);
+      assert.deepEqual(await upgradeUnderLoad({ directory, released, current: CURRENT, entryVersion }), []);
       removeOwn(directory);
     });
   }
 
-  for (const { commit, entryVersion } of RELEASED.filter((release) => release.entryVersion >= RUNS_LEVEL)) {
-    test(`a cluster of ${commit} and the present version has one state`, async () => {
+  for (const { commit, entryVersion } of RELEASED_VERSIONS.filter((release) => release.entryVersion >= RUNS_LEVEL)) {
+    test(`a mixed cluster of ${commit} and the current version has the same state on all nodes`, async () => {
       const directory = mkdtempSync(join(folder, 'shared-'));
       const released = programs.get(commit) ?? '';
-      assert.deepEqual(await shareState({ directory, released, present: PRESENT, entryVersion }), []);
+      assert.deepEqual(await checkMixedClusterState({ directory, released, current: CURRENT, entryVersion }), []);
     });
   }
 });

@@ -4,22 +4,22 @@ import { join as pathOf } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import Database from 'better-sqlite3';
 import { groupPaths, identityPaths } from '../../src/store/store-layout.ts';
-import { type Serving, serve, until } from '../../test/whole/serving.ts';
+import { type NodeProcess, startNodeProcess, until } from '../../test/whole/serving.ts';
 import { type NatsServer, startNatsServer } from '../scripts/nats-server.ts';
-import { type Machine, makeMachine } from './runbook/machine.ts';
-import { type Section, sectionsOf } from './runbook/sections.ts';
+import { createFakeMachine, type FakeMachine } from './runbook/machine.ts';
+import { parseRunbookSections, type RunbookSection } from './runbook/sections.ts';
 
-/**
- * Runs the commands of the runbook as they are printed, on a machine that exists in one folder (runbook/machine.ts).
- */
+/** Runs the runbook's commands verbatim on a fake machine that lives in one folder (runbook/machine.ts). */
+
 const runbook = readFileSync(pathOf(import.meta.dirname, '..', 'runbook.md'), 'utf8');
-const sections = new Map(sectionsOf(runbook).map((section) => [section.title, section]));
+const sections = new Map(parseRunbookSections(runbook).map((section) => [section.title, section]));
 const { version } = JSON.parse(readFileSync(pathOf(import.meta.dirname, '..', '..', 'package.json'), 'utf8'));
 
-let machine: Machine;
-const section = (title: string): Section => sections.get(title) ?? assert.fail(`the runbook has no section "${title}"`);
+let machine: FakeMachine;
+const section = (title: string): RunbookSection =>
+  sections.get(title) ?? assert.fail(`the runbook has no section "${title}"`);
 
-function follow(title: string): string {
+function runSection(title: string): string {
   return section(title)
     .blocks.map((block) => {
       const { code, output } = machine.run(block);
@@ -35,26 +35,26 @@ const command = (commands: string): void => {
 const store = () => groupPaths(machine.path('/var/lib/xcron'));
 
 /**
- * Uses a new connection. Older ones lead to a node that has been stopped since, and this process had no time to notice
- * that.
+ * Sends a GET request on a new connection. A pooled connection may lead to a node that has since been stopped, which
+ * this process has had no chance to detect.
  */
-async function ask(path: string): Promise<unknown> {
+async function getJson(path: string): Promise<unknown> {
   const response = await fetch(`${machine.url}${path}`, { headers: { connection: 'close' } });
   return response.json();
 }
 
-/** After each section, the node must be ready and have the task of the first section. */
-async function isWell(): Promise<void> {
-  const ready = async (): Promise<unknown> => ask('/readyz').catch((error: Error) => ({ reason: error.message }));
-  let seen: unknown;
+/** After each section, the node must be ready and still have the task from the first section. */
+async function assertHealthy(): Promise<void> {
+  const ready = async (): Promise<unknown> => getJson('/readyz').catch((error: Error) => ({ reason: error.message }));
+  let response: unknown;
   await until(
     async () => {
-      seen = await ready();
-      return (seen as { ready?: boolean }).ready === true;
+      response = await ready();
+      return (response as { ready?: boolean }).ready === true;
     },
-    () => JSON.stringify(seen),
+    () => JSON.stringify(response),
   );
-  const { items } = (await ask('/v1/tasks')) as { items: readonly { readonly name: string }[] };
+  const { items } = (await getJson('/v1/tasks')) as { items: readonly { readonly name: string }[] };
   assert.deepEqual(
     items.map(({ name }) => name),
     ['first'],
@@ -62,11 +62,11 @@ async function isWell(): Promise<void> {
 }
 
 describe('the runbook', () => {
-  const followed = new Set(['']);
+  const executed = new Set(['']);
   let nats: NatsServer;
   before(async () => {
     nats = await startNatsServer();
-    machine = await makeMachine(nats.url);
+    machine = await createFakeMachine(nats.url);
   });
   after(async () => {
     machine.run({ commands: 'systemctl stop xcron', exit: 0 });
@@ -75,36 +75,36 @@ describe('the runbook', () => {
     machine.remove();
   });
 
-  /** Nodes on other machines, by name. The runbook runs some commands there. */
-  const others = new Map<string, Serving>();
+  /** The nodes on other machines, by node ID. The runbook runs some commands there. */
+  const others = new Map<string, NodeProcess>();
   const join = async (nodeId: string): Promise<void> => {
     const flags = ['--node-id', nodeId, '--nats-url', nats.url, '--join'];
-    others.set(nodeId, await serve(machine.path(`/others/${nodeId}`), { flags }));
+    others.set(nodeId, await startNodeProcess(machine.path(`/others/${nodeId}`), { flags }));
   };
-  const die = async (nodeId: string): Promise<void> => {
+  const killNode = async (nodeId: string): Promise<void> => {
     await others.get(nodeId)?.kill('SIGKILL');
     others.delete(nodeId);
   };
-  const votersAre = (names: readonly string[]): Promise<void> => {
-    let seen: unknown;
+  const waitForVoters = (names: readonly string[]): Promise<void> => {
+    let response: unknown;
     return until(
       async () => {
-        seen = await ask('/v1/cluster').catch((error: Error) => ({ members: [], error: error.message }));
-        const { members } = seen as { members: readonly { readonly node_id: string; readonly kind: string }[] };
+        response = await getJson('/v1/cluster').catch((error: Error) => ({ members: [], error: error.message }));
+        const { members } = response as { members: readonly { readonly node_id: string; readonly kind: string }[] };
         const voters = members.filter(({ kind }) => kind === 'voter').map(({ node_id }) => node_id);
         return voters.sort().join() === names.join() && voters.length === members.length;
       },
-      () => JSON.stringify(seen),
+      () => JSON.stringify(response),
     );
   };
 
-  const nothing = async (): Promise<void> => {};
-  // These two sections come last. After a log was cut or a backup was restored, everything depends on the state alone
+  const noop = async (): Promise<void> => {};
+  // These two sections come last. After a log truncation or a backup restore, everything depends on the state alone
   // until the log is compacted.
   const situations: readonly (readonly [title: string, happens: () => Promise<void>, becomes?: () => Promise<void>])[] =
     [
-      ['Install on a machine with systemd', nothing],
-      ['Upgrade a node', nothing],
+      ['Install on a machine with systemd', noop],
+      ['Upgrade a node', noop],
       [
         'The state is damaged',
         async () => {
@@ -112,11 +112,11 @@ describe('the runbook', () => {
           rmSync(store().state);
         },
       ],
-      ['The disk is full', nothing],
-      ['An invariant is broken', nothing],
-      ['Back up', nothing],
-      ['Rehearse a restore', nothing],
-      ['Restore', nothing],
+      ['The disk is full', noop],
+      ['An invariant is broken', noop],
+      ['Back up', noop],
+      ['Rehearse a restore', noop],
+      ['Restore', noop],
       [
         'Save what is left',
         async () => {
@@ -136,32 +136,32 @@ describe('the runbook', () => {
       ],
       [
         'From one node to three',
-        nothing,
+        noop,
         async () => {
           await Promise.all([join('n2'), join('n3')]);
-          await votersAre(['n1', 'n2', 'n3']);
+          await waitForVoters(['n1', 'n2', 'n3']);
         },
       ],
-      ['A node is lost', () => die('n3'), () => votersAre(['n1', 'n2'])],
-      ['Most nodes are lost', () => die('n2'), () => votersAre(['n1'])],
+      ['A node is lost', () => killNode('n3'), () => waitForVoters(['n1', 'n2'])],
+      ['Most nodes are lost', () => killNode('n2'), () => waitForVoters(['n1'])],
     ];
-  for (const [title, happens, becomes = nothing] of situations) {
+  for (const [title, arrange, verify = noop] of situations) {
     test(title, async () => {
-      await happens();
-      follow(title);
-      followed.add(title);
-      await becomes();
-      await isWell();
+      await arrange();
+      runSection(title);
+      executed.add(title);
+      await verify();
+      await assertHealthy();
     });
   }
 
-  test('was run from the log to the end: no marked section was left out', () => {
-    assert.match(follow(''), /"msg":"ready"/);
+  test('the runbook’s introduction works, and every section with marked commands was run', () => {
+    assert.match(runSection(''), /"msg":"ready"/);
     for (const { title, blocks } of sections.values()) {
-      if (blocks.length > 0) assert.ok(followed.has(title), `"${title}" has commands that were not run`);
+      if (blocks.length > 0) assert.ok(executed.has(title), `"${title}" has commands that were not run`);
     }
   });
-  test('is about this version, and links to sections that it has', () => {
+  test('the runbook names the current version and links only to existing sections', () => {
     for (const [, named] of runbook.matchAll(/^VERSION=(.*)$/gm)) assert.equal(named, version);
     const anchors = [...sections.keys()].map((title) => title.toLowerCase().replace(/ /g, '-'));
     for (const [, anchor = ''] of runbook.matchAll(/\]\(#([\w-]+)\)/g)) assert.ok(anchors.includes(anchor), anchor);

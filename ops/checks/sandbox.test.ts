@@ -9,35 +9,35 @@ import { PRESET_SCENARIOS } from '../../src/ui/sandbox/ready-stories.ts';
 import { runCliInProcess } from '../../test/cli/running.ts';
 import { assertAccessible } from '../../test/ui/accessible.ts';
 import { openBrowser, openPage } from '../../test/ui/browser.ts';
-import { type Serving, serve } from '../../test/whole/serving.ts';
+import { type NodeProcess, startNodeProcess } from '../../test/whole/serving.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 
-/** The sandbox as somebody sees it who has never heard of Raft: served by a node, and as a file. */
+/** Browser tests of the sandbox from a newcomer's point of view, both served by a node and opened as a file. */
 
 const nodeOf = (page: Page, name: string) => page.getByRole('region', { name, exact: true });
-const leads = (page: Page, name: string) => nodeOf(page, name).getByText('leads', { exact: true }).waitFor();
+const waitForLeader = (page: Page, name: string) => nodeOf(page, name).getByText('leads', { exact: true }).waitFor();
 
-async function stepUntil(page: Page, says: RegExp): Promise<void> {
-  const told = page.getByRole('listitem').filter({ hasText: says });
-  for (let steps = 0; (await told.count()) === 0; steps += 1) {
-    assert.ok(steps < 60, `nothing says ${says}`);
+async function stepUntil(page: Page, pattern: RegExp): Promise<void> {
+  const sentences = page.getByRole('listitem').filter({ hasText: pattern });
+  for (let steps = 0; (await sentences.count()) === 0; steps += 1) {
+    assert.ok(steps < 60, `no sentence matches ${pattern}`);
     await page.getByRole('button', { name: 'Next step' }).press('Enter');
   }
 }
 
 async function assertFits(page: Page, where: string): Promise<void> {
   const [width, inner] = await page.evaluate<[number, number]>('[document.documentElement.scrollWidth, innerWidth]');
-  assert.equal(width, inner, `${where}: nothing stands out at the side`);
+  assert.equal(width, inner, `${where}: the page does not overflow horizontally`);
 }
 
-describe('the sandbox', () => {
+describe('the sandbox in a browser', () => {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-sandbox-'));
   let browser: Browser;
-  let node: Serving;
+  let node: NodeProcess;
 
   before(async () => {
     browser = await openBrowser();
-    node = await serve(join(folder, 'data'), { environment: { XCRON_HTTP_BASE_PATH: '/scheduler' } });
+    node = await startNodeProcess(join(folder, 'data'), { environment: { XCRON_HTTP_BASE_PATH: '/scheduler' } });
   });
   after(async () => {
     await browser?.close();
@@ -45,19 +45,19 @@ describe('the sandbox', () => {
     removeOwn(folder);
   });
 
-  const address = () => `${node.url.replace(/\/scheduler$/, '')}/scheduler/sandbox`;
+  const sandboxUrl = () => `${node.url.replace(/\/scheduler$/, '')}/scheduler/sandbox`;
 
-  test('an election after a node was stopped, step by step, and the same again by its link', async (t) => {
-    const { page, pageErrors } = await openPage(t, browser, address());
+  test('the sandbox steps through an election after the leader stops, and its link reproduces it', async (t) => {
+    const { page, pageErrors } = await openPage(t, browser, sandboxUrl());
     await page.getByText('Press “Next step”').waitFor();
     await stepUntil(page, /^.*n1 has two of three votes/);
-    await leads(page, 'n1');
+    await waitForLeader(page, 'n1');
     await nodeOf(page, 'n1').getByRole('button', { name: 'Stop this node' }).press('Enter');
     await nodeOf(page, 'n1').getByText('is off').waitFor();
     await stepUntil(page, /n[23] has two of three votes/);
-    const told = await page.getByRole('listitem').allTextContents();
+    const sentences = await page.getByRole('listitem').allTextContents();
     await page.getByRole('button', { name: 'Back' }).click();
-    assert.equal(await page.getByRole('listitem').count(), told.length - 1);
+    assert.equal(await page.getByRole('listitem').count(), sentences.length - 1);
 
     await page.getByText('Look inside').click();
     await page
@@ -68,12 +68,12 @@ describe('the sandbox', () => {
 
     const again = await openPage(t, browser, page.url());
     await stepUntil(again.page, /n[23] has two of three votes/);
-    assert.deepEqual(await again.page.getByRole('listitem').allTextContents(), told);
+    assert.deepEqual(await again.page.getByRole('listitem').allTextContents(), sentences);
     assert.deepEqual([...pageErrors, ...again.pageErrors], []);
   });
 
-  test('a story that comes with the page plays by itself, and can be halted', async (t) => {
-    const { page, pageErrors } = await openPage(t, browser, address());
+  test('a built-in sandbox scenario plays automatically and can be paused', async (t) => {
+    const { page, pageErrors } = await openPage(t, browser, sandboxUrl());
     const [first] = PRESET_SCENARIOS;
     await page.getByRole('link', { name: first?.title ?? '' }).click();
     await page.getByText('It asks the others whether').waitFor();
@@ -82,21 +82,21 @@ describe('the sandbox', () => {
     assert.deepEqual(pageErrors, []);
   });
 
-  test('a link that is damaged or of another version says so, and plays what it can', async (t) => {
-    const { page } = await openPage(t, browser, `${address()}#v=0.0.1&seed=7&do=QGLJx2`);
+  test('the sandbox warns about a corrupt or foreign-version link and plays what it can', async (t) => {
+    const { page } = await openPage(t, browser, `${sandboxUrl()}#v=0.0.1&seed=7&do=QGLJx2`);
     await page.getByText('This story comes from another version').waitFor();
     await stepUntil(page, /n3 is off/);
-    await page.goto(`${address()}#v=0.0.1&seed=7&do=QGLJx2.oops`);
+    await page.goto(`${sandboxUrl()}#v=0.0.1&seed=7&do=QGLJx2.oops`);
     await page.getByText('Only the first click of 2 could be read').waitFor();
   });
 
-  test('it can be read by all, on every screen', async (t) => {
+  test('the sandbox is accessible and fits on desktop, tablet and phone screens', async (t) => {
     for (const options of [
       { viewport: { width: 1440, height: 900 }, colorScheme: 'light' },
       { viewport: { width: 768, height: 1024 }, colorScheme: 'dark' },
       { viewport: { width: 390, height: 844 }, colorScheme: 'light', hasTouch: true },
     ] as const) {
-      const { page, pageErrors } = await openPage(t, browser, `${address()}#network-cut`, {
+      const { page, pageErrors } = await openPage(t, browser, `${sandboxUrl()}#network-cut`, {
         ...options,
         reducedMotion: 'reduce',
       });
@@ -115,7 +115,7 @@ describe('the sandbox', () => {
     }
   });
 
-  test('printed into a file, it runs from a disk, with no server and nothing else', async (t) => {
+  test('the sandbox exported as one HTML file runs from disk without a server', async (t) => {
     const { code, out } = await runCliInProcess(['debug', 'sandbox']);
     assert.equal(code, 0);
     const file = join(folder, 'sandbox.html');
@@ -127,7 +127,7 @@ describe('the sandbox', () => {
     await stepUntil(page, /n2 answers the program: task\s1 is created/);
     assert.match(page.url(), /#v=\d+\.\d+\.\d+&seed=1&do=\w+t1$/);
     assert.deepEqual(
-      pageErrors.filter((complaint) => !complaint.startsWith(`asked ${href}`)),
+      pageErrors.filter((error) => !error.startsWith(`asked ${href}`)),
       [],
     );
   });

@@ -5,12 +5,12 @@ import { createSecrets } from '../../src/dispatch/secrets.ts';
 import { createCallbackRequest, createTestSender, sendAndWait } from '../../test/dispatch/sending.ts';
 import { until } from '../../test/whole/serving.ts';
 
-/** The secret of all receivers in these checks. */
+/** The signing secret of all receivers in these checks. */
 export const SECRET = Buffer.alloc(32, 5).toString('base64');
 const OTHER_SECRET = Buffer.alloc(32, 6).toString('base64');
 
-/** Sends real callbacks to a receiver, which must accept only the one that is signed with its secret. */
-export async function acceptsOnlySigned(t: TestContext, url: string, output: () => string): Promise<void> {
+/** Sends real callbacks to a receiver, and asserts that it accepts only those signed with its secret. */
+export async function assertAcceptsOnlySigned(t: TestContext, url: string, output: () => string): Promise<void> {
   const environment = { XCRON_SECRET_BILLING: `${OTHER_SECRET}\n${SECRET}`, XCRON_SECRET_OTHER: OTHER_SECRET };
   const secrets = createSecrets({ clock: systemClock, directory: null, environment });
   const sender = createTestSender(t, { secrets });

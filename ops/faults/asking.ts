@@ -1,17 +1,21 @@
 import { call } from './call.ts';
-import type { Cluster } from './cluster.ts';
+import type { ChaosCluster } from './cluster.ts';
 
-const ASK_MS_MAX = 3_000;
+const REQUEST_TIMEOUT_MS = 3_000;
 
-/** Reads a list of a task from the first node that answers. */
-export async function listOf(cluster: Cluster, path: string): Promise<readonly Readonly<Record<string, unknown>>[]> {
+/** Fetches a sub-list of a task, such as its events, from the first node that responds. */
+export async function fetchTaskList(
+  cluster: ChaosCluster,
+  path: string,
+): Promise<readonly Readonly<Record<string, unknown>>[]> {
   for (const { node } of cluster.machines) {
     if (!node.isRunning) continue;
-    const answer = await call({ method: 'GET', url: `${node.url}/v1/tasks/${path}`, timeoutMs: ASK_MS_MAX });
-    if (answer.kind !== 'answered') continue;
-    // A refusal must not pass for an empty list: due times that were skipped would then count as lost.
-    if (answer.status !== 200) throw new Error(`${path} was answered ${answer.status}: ${String(answer.value.detail)}`);
-    return answer.value.items as readonly Readonly<Record<string, unknown>>[];
+    const response = await call({ method: 'GET', url: `${node.url}/v1/tasks/${path}`, timeoutMs: REQUEST_TIMEOUT_MS });
+    if (response.kind !== 'answered') continue;
+    // An error must not be treated as an empty list, because skipped due times would then count as lost.
+    if (response.status !== 200)
+      throw new Error(`${path} was answered ${response.status}: ${String(response.value.detail)}`);
+    return response.value.items as readonly Readonly<Record<string, unknown>>[];
   }
   return [];
 }

@@ -2,29 +2,29 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { SENDER_LIMITS } from '../../src/dispatch/limits.ts';
-import { endWithUs, isOver } from './leaving-nothing.ts';
+import { killOnExit, untrackChild } from './leaving-nothing.ts';
 import { openSink } from './sink.ts';
 
 const SENDER = fileURLToPath(new URL('bare-sender.ts', import.meta.url));
-/** As many as the nodes that are left when one of three is killed. */
+/** The number of nodes that remain when one of three is killed. */
 const SENDERS = 2;
-/** V8 compiles the senders' code during these seconds, so they are not measured. */
+/** The warm-up is not measured, because V8 is still compiling the senders' code. */
 const WARM_SECONDS = 10;
 const SECONDS = 5;
 
 /**
- * How late requests arrive, sorted, when undici alone sends this many of them at each second. No cluster on this
- * machine can do better, except by chance.
+ * Measures the baseline: the sorted arrival delays when undici alone sends this many requests at the start of each
+ * second. No cluster on this machine can do better, except by chance.
  */
-export async function bareBurst(requests: number): Promise<readonly number[]> {
+export async function measureBaselineBurst(requests: number): Promise<readonly number[]> {
   const sink = await openSink(null);
   try {
     const shares = [requests / SENDERS, SENDER_LIMITS.perTargetMax / SENDERS, WARM_SECONDS + SECONDS].map(String);
     const senders = Array.from({ length: SENDERS }, async () => {
       const child = spawn(process.execPath, [SENDER, sink.url, ...shares], { stdio: ['ignore', 'inherit', 'inherit'] });
-      endWithUs(child.pid ?? 0);
+      killOnExit(child.pid ?? 0);
       const [code] = await once(child, 'exit');
-      isOver(child.pid ?? 0);
+      untrackChild(child.pid ?? 0);
       if (code !== 0) throw new Error(`a bare sender ended with ${code}`);
     });
     await Promise.all(senders);

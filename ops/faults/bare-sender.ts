@@ -1,12 +1,12 @@
 /**
- * A process that sends requests at each whole second as a node does, but with undici alone: no claims, no log, no
- * messages between nodes. It shows how much of a goal this machine can reach at all. bare-burst.ts starts it with the
- * URL of the sink, the number of requests at each second, the connections and the seconds.
+ * The baseline sender: a process that sends requests at the start of each second as a node does, but with undici alone,
+ * without claims, a log or messages between nodes. It shows the best result that this machine can reach. bare-burst.ts
+ * starts it with four arguments: the sink URL, requests per second, connections and seconds.
  */
 import { Client, type Dispatcher } from 'undici';
 import type { CallbackRequest } from '../../src/dispatch/callback.ts';
 import { buildRequestHeaders } from '../../src/dispatch/callback-headers.ts';
-import { rest } from './waiting.ts';
+import { sleep } from './waiting.ts';
 
 const [url = '', requests = 0, connections = 0, seconds = 0] = process.argv
   .slice(2)
@@ -36,7 +36,7 @@ function sendNext(client: Client): void {
 
 for (let second = 0; second < seconds; second += 1) {
   const scheduledAtMs = (Math.floor(Date.now() / 1_000) + 1) * 1_000;
-  while (Date.now() < scheduledAtMs) await rest(scheduledAtMs - Date.now());
+  while (Date.now() < scheduledAtMs) await sleep(scheduledAtMs - Date.now());
   for (let number = 0; number < requests; number += 1) {
     const id = `${process.pid}-${number}`;
     waiting.push({
@@ -60,5 +60,5 @@ for (let second = 0; second < seconds; second += 1) {
     sendNext(client);
   }
 }
-while (idle.length < connections) await rest(1);
+while (idle.length < connections) await sleep(1);
 await Promise.all(idle.map((client) => client.close()));

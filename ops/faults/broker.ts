@@ -1,7 +1,7 @@
 import { type NatsServer, startNatsServer } from '../scripts/nats-server.ts';
-import { endWithUs, isOver } from './leaving-nothing.ts';
+import { killOnExit, untrackChild } from './leaving-nothing.ts';
 
-/** A nats-server that can be killed, frozen, and started again on the same port. */
+/** A nats-server that can be killed, frozen, and restarted on the same port. */
 export interface Broker {
   readonly port: number;
   readonly pid: number;
@@ -18,7 +18,7 @@ async function openBroker(port: number, flags: readonly string[]): Promise<Broke
   const start = async (): Promise<void> => {
     if (server !== null) return;
     server = await startNatsServer({ port, flags });
-    endWithUs(server.pid);
+    killOnExit(server.pid);
   };
   const signal = (name: NodeJS.Signals): void => {
     if (server !== null) process.kill(server.pid, name);
@@ -35,7 +35,7 @@ async function openBroker(port: number, flags: readonly string[]): Promise<Broke
       server = null;
       before.push(ending.output());
       await ending.kill('SIGKILL');
-      isOver(ending.pid);
+      untrackChild(ending.pid);
     },
     start,
     freeze: () => signal('SIGSTOP'),
@@ -45,15 +45,16 @@ async function openBroker(port: number, flags: readonly string[]): Promise<Broke
 }
 
 /**
- * Starts one server for all nodes, or one per node with routes between them. With one per node, the cluster survives
- * the failure of any server.
+ * Starts one NATS server for all nodes, or one per node with routes between them. With one per node, the cluster
+ * survives the failure of any server.
  */
 export async function openBrokers(clientPorts: readonly number[], routePorts: readonly number[]): Promise<Broker[]> {
   if (clientPorts.length === 1) return [await openBroker(clientPorts[0] ?? 0, [])];
   const routes = routePorts.map((port) => `nats://127.0.0.1:${port}`);
   return Promise.all(
     clientPorts.map((port, at) =>
-      // The servers must not advertise each other: a client that knew the others would go around the wire that is cut.
+      // The servers must not advertise each other, because a client that knew the others would bypass a partitioned
+      // link.
       openBroker(port, [
         '--cluster_name',
         'faults',

@@ -1,12 +1,12 @@
-/** One HTTP call of a client, and what is known about its effect. */
-export type Answer =
+/** The result of one HTTP call, including whether the request may have taken effect. */
+export type CallResult =
   | { readonly kind: 'answered'; readonly status: number; readonly value: Readonly<Record<string, unknown>> }
-  /** The node certainly did not do it. */
+  /** The node definitely did not execute the request. */
   | { readonly kind: 'refused'; readonly why: string; readonly tookMs: number; readonly retryAfter: string | null }
-  /** The node may have done it, or may still do it. */
+  /** The node may have executed the request, or may still execute it. */
   | { readonly kind: 'unknown'; readonly why: string; readonly tookMs: number };
 
-export interface Call {
+export interface CallOptions {
   readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
   readonly url: string;
   readonly key?: string;
@@ -14,10 +14,10 @@ export interface Call {
   readonly timeoutMs?: number;
 }
 
-/** A little longer than a node takes at most to answer that the outcome is unknown. */
+/** Slightly longer than the maximum time that a node takes to report an unknown outcome. */
 const TIMEOUT_MS = 12_000;
 
-export async function call({ method, url, key, body, timeoutMs = TIMEOUT_MS }: Call): Promise<Answer> {
+export async function call({ method, url, key, body, timeoutMs = TIMEOUT_MS }: CallOptions): Promise<CallResult> {
   const beganMs = performance.now();
   const tookMs = (): number => performance.now() - beganMs;
   try {
@@ -39,7 +39,7 @@ export async function call({ method, url, key, body, timeoutMs = TIMEOUT_MS }: C
     return { kind: 'answered', status: response.status, value };
   } catch (error) {
     const code = (error as { readonly cause?: { readonly code?: string } }).cause?.code;
-    // Nothing listened on the port, so nothing received the request.
+    // Nothing was listening on the port, so the request was never received.
     if (code === 'ECONNREFUSED') return { kind: 'refused', why: code, tookMs: tookMs(), retryAfter: null };
     return { kind: 'unknown', why: code ?? (error as Error).name, tookMs: tookMs() };
   }

@@ -1,63 +1,74 @@
 import type { OperationOutcome } from '../../test/sim/checks/linearizability.ts';
 import type { TaskModelCall, TaskModelState } from '../../test/sim/checks/task-model.ts';
-import { type Answer, type Call, call } from './call.ts';
-import { type Ledger, type TaskEntry, taskIdOf } from './ledger.ts';
-import { restUnless } from './waiting.ts';
+import { type CallOptions, type CallResult, call } from './call.ts';
+import { type Ledger, type LedgerEntry, taskIdOf } from './ledger.ts';
+import { sleepUnless } from './waiting.ts';
 
-/** What a client can do with a task. Each call goes to any of the nodes, and is recorded. */
-export interface Client {
+/** The task operations of a chaos test client. Each call goes to a random node and is recorded in the ledger. */
+export interface ChaosClient {
   /**
-   * Repeats the request with the same idempotency key, also on other nodes, until the outcome is known. Resolves to
-   * false if it was refused for good, or if the run is over. `more` has fields of the task that are not usual.
+   * Creates a task, retrying with the same idempotency key on any node until the outcome is known. Resolves to false if
+   * the request was rejected permanently or the test has ended. `more` has additional task fields.
    */
-  create(entry: TaskEntry, schedule: string, more?: object): Promise<boolean>;
-  read(entry: TaskEntry): Promise<void>;
-  cancel(entry: TaskEntry): Promise<void>;
+  create(entry: LedgerEntry, schedule: string, more?: object): Promise<boolean>;
+  read(entry: LedgerEntry): Promise<void>;
+  cancel(entry: LedgerEntry): Promise<void>;
   /** Pauses the task for `restMs`, and then resumes it. */
-  pauseFor(entry: TaskEntry, restMs: number): Promise<void>;
+  pauseFor(entry: LedgerEntry, durationMs: number): Promise<void>;
 }
 
-export interface ClientOptions {
+export interface ChaosClientOptions {
   readonly ledger: Ledger;
-  readonly anyUrl: () => string;
+  readonly randomNodeUrl: () => string;
   readonly sinkUrl: string;
-  readonly isOver: () => boolean;
+  readonly isStopped: () => boolean;
 }
 
 /**
- * A change may arrive before callbacks that were due earlier. A claim that waits for a new leader, for the second
- * attempt or for plan B ends with the cancel. This long after its due time hardly anything is under way any more. What
- * still is, on a busy machine, stands as cancelled in the history of its task (evidence.ts).
+ * A cancel or pause may overtake callbacks that were due earlier: it ends claims that wait for a new leader, a retry or
+ * a failover. This long after its due time, almost no callback is still in flight. On a busy machine, any that still is
+ * appears as cancelled in its task's history (evidence.ts).
  */
-const UNDER_WAY_MS = 15_000;
-/** The delay between a node writing something and this process reading it, because this process has other work too. */
-export const WIRE_MS = 250;
+const IN_FLIGHT_MS = 15_000;
+/** The allowed delay between a node writing a message and this busy process reading it. */
+export const OBSERVATION_DELAY_MS = 250;
 const RETRY_MS = 200;
-/** Attempts follow quickly, so that the run measures outages and not the retry policy. */
+/** Retries are fast, so that the test measures outages and not the retry policy. */
 const RETRY = { attempts: 50, backoff: '100ms', backoff_max: '1s' };
 
-export function createClient({ ledger, anyUrl, sinkUrl, isOver }: ClientOptions): Client {
-  const rest = (ms: number): Promise<void> => restUnless(isOver, ms);
+export function createChaosClient({ ledger, randomNodeUrl, sinkUrl, isStopped }: ChaosClientOptions): ChaosClient {
+  const sleep = (ms: number): Promise<void> => sleepUnless(isStopped, ms);
 
-  /** Makes the call, and adds it to the history of the task if the linearizability check models it. */
-  async function ask(entry: TaskEntry, what: Call, modelled: TaskModelCall | null): Promise<Answer> {
+  /** Makes a call, and adds it to the task's history if the linearizability checker models it. */
+  async function request(
+    entry: LedgerEntry,
+    options: CallOptions,
+    modelled: TaskModelCall | null,
+  ): Promise<CallResult> {
     const invokedAt = performance.now();
-    const answer = await call(what);
-    ledger.count(`${what.method} ${answer.kind === 'answered' ? answer.status : `${answer.kind}: ${answer.why}`}`);
-    if (modelled === null) return answer;
-    entry.history.push({ call: modelled, invokedAt, outcome: outcomeOf(answer, performance.now()) });
-    return answer;
+    const response = await call(options);
+    ledger.count(
+      `${options.method} ${response.kind === 'answered' ? response.status : `${response.kind}: ${response.why}`}`,
+    );
+    if (modelled === null) return response;
+    entry.history.push({ call: modelled, invokedAt, outcome: outcomeOf(response, performance.now()) });
+    return response;
   }
 
-  const urlOf = (entry: TaskEntry, action = ''): string => `${anyUrl()}/v1/tasks/${taskIdOf(entry)}${action}`;
+  const urlOf = (entry: LedgerEntry, action = ''): string => `${randomNodeUrl()}/v1/tasks/${taskIdOf(entry)}${action}`;
 
-  /** Repeats the change until its outcome is known. A repetition that finds the change already made counts as known. */
-  async function change(entry: TaskEntry, method: Call['method'], action: string, modelled: TaskModelCall | null) {
+  /** Retries a change until its outcome is known. A retry that finds the change already applied counts as known. */
+  async function change(
+    entry: LedgerEntry,
+    method: CallOptions['method'],
+    action: string,
+    modelled: TaskModelCall | null,
+  ) {
     for (;;) {
-      const answer = await ask(entry, { method, url: urlOf(entry, action) }, modelled);
-      if (answer.kind === 'answered') return answer;
-      if (isOver()) return null;
-      await rest(RETRY_MS);
+      const response = await request(entry, { method, url: urlOf(entry, action) }, modelled);
+      if (response.kind === 'answered') return response;
+      if (isStopped()) return null;
+      await sleep(RETRY_MS);
     }
   }
 
@@ -71,59 +82,63 @@ export function createClient({ ledger, anyUrl, sinkUrl, isOver }: ClientOptions)
         ...more,
       };
       for (;;) {
-        const answer = await ask(
+        const response = await request(
           entry,
-          { method: 'POST', url: `${anyUrl()}/v1/tasks`, key: entry.key, body },
+          { method: 'POST', url: `${randomNodeUrl()}/v1/tasks`, key: entry.key, body },
           'create',
         );
-        if (answer.kind === 'answered') {
-          if (answer.status !== 201) return false;
-          const { id, created_at } = answer.value as { readonly id: string; readonly created_at: string };
+        if (response.kind === 'answered') {
+          if (response.status !== 201) return false;
+          const { id, created_at } = response.value as { readonly id: string; readonly created_at: string };
           entry.taskIds.add(id);
           entry.firstDueMs =
             entry.kind === 'cron' ? Math.floor(Date.parse(created_at) / 1_000) * 1_000 + 1_000 : Date.parse(schedule);
           return true;
         }
-        if (isOver()) return false;
-        await rest(RETRY_MS);
+        if (isStopped()) return false;
+        await sleep(RETRY_MS);
       }
     },
     async read(entry) {
       if (taskIdOf(entry) === null) return;
-      await ask(entry, { method: 'GET', url: urlOf(entry) }, 'read');
+      await request(entry, { method: 'GET', url: urlOf(entry) }, 'read');
     },
     async cancel(entry) {
       const invokedMs = Date.now();
-      entry.excused.push({ fromMs: invokedMs - UNDER_WAY_MS, untilMs: Number.POSITIVE_INFINITY });
-      const answer = await change(entry, 'DELETE', '', 'cancel');
-      if (answer?.status !== 200) return;
-      entry.silent.push({ why: 'cancelled', fromMs: Date.now() + WIRE_MS, untilMs: Number.POSITIVE_INFINITY });
+      entry.excused.push({ fromMs: invokedMs - IN_FLIGHT_MS, untilMs: Number.POSITIVE_INFINITY });
+      const response = await change(entry, 'DELETE', '', 'cancel');
+      if (response?.status !== 200) return;
+      entry.quietPeriods.push({
+        why: 'cancelled',
+        fromMs: Date.now() + OBSERVATION_DELAY_MS,
+        untilMs: Number.POSITIVE_INFINITY,
+      });
     },
-    async pauseFor(entry, restMs) {
-      const span = { fromMs: Date.now() - UNDER_WAY_MS, untilMs: Number.POSITIVE_INFINITY };
+    async pauseFor(entry, durationMs) {
+      const span = { fromMs: Date.now() - IN_FLIGHT_MS, untilMs: Number.POSITIVE_INFINITY };
       entry.excused.push(span);
       const paused = await change(entry, 'POST', '/pause', null);
       const acknowledgedMs = Date.now();
       if (paused === null) return;
-      await rest(restMs);
+      await sleep(durationMs);
       // From now on the task may run again at any time.
       if (paused.status === 200)
-        entry.silent.push({ why: 'paused', fromMs: acknowledgedMs + WIRE_MS, untilMs: Date.now() });
-      if ((await change(entry, 'POST', '/resume', null)) !== null) span.untilMs = Date.now() + WIRE_MS;
+        entry.quietPeriods.push({ why: 'paused', fromMs: acknowledgedMs + OBSERVATION_DELAY_MS, untilMs: Date.now() });
+      if ((await change(entry, 'POST', '/resume', null)) !== null) span.untilMs = Date.now() + OBSERVATION_DELAY_MS;
     },
   };
 }
 
-function outcomeOf(answer: Answer, returnedAt: number): OperationOutcome<TaskModelState> {
-  if (answer.kind === 'refused') return { kind: 'refused' };
-  if (answer.kind === 'unknown') return { kind: 'unknown' };
-  const result = seenIn(answer.status, answer.value);
+function outcomeOf(response: CallResult, returnedAt: number): OperationOutcome<TaskModelState> {
+  if (response.kind === 'refused') return { kind: 'refused' };
+  if (response.kind === 'unknown') return { kind: 'unknown' };
+  const result = observedStateOf(response.status, response.value);
   return result === null ? { kind: 'refused' } : { kind: 'ok', result, returnedAt };
 }
 
-function seenIn(status: number, value: Readonly<Record<string, unknown>>): TaskModelState | null {
+function observedStateOf(status: number, value: Readonly<Record<string, unknown>>): TaskModelState | null {
   if (status === 404) return 'absent';
-  // Cancelling a cancelled task changes nothing, and the answer says so.
+  // Cancelling a cancelled task changes nothing, and the response reports that.
   if (status === 409) return value.code === 'task_finished' ? 'cancelled' : null;
   if (status !== 200 && status !== 201) return null;
   return value.state === 'cancelled' ? 'cancelled' : 'live';

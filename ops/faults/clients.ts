@@ -1,42 +1,45 @@
 import type { Random } from '../../src/sim/random.ts';
-import { type Client, type ClientOptions, createClient } from './client.ts';
-import { type Ledger, type TaskEntry, taskIdOf } from './ledger.ts';
+import { type ChaosClient, type ChaosClientOptions, createChaosClient } from './client.ts';
+import { type Ledger, type LedgerEntry, taskIdOf } from './ledger.ts';
 import type { Sink } from './sink.ts';
-import { restUnless } from './waiting.ts';
+import { sleepUnless } from './waiting.ts';
 
-/** Runs several kinds of clients at the same time, all at limited rates, until they are stopped. */
-export interface ClientsOptions extends Omit<ClientOptions, 'isOver'> {
+/**
+ * The workload of the chaos test: several kinds of rate-limited clients that run concurrently until they are stopped.
+ */
+
+export interface WorkloadOptions extends Omit<ChaosClientOptions, 'isStopped'> {
   readonly random: Random;
   readonly sink: Sink;
   readonly ledger: Ledger;
-  /** `cronTasks` fire every second through the whole run. `passingTasks` are created and cancelled meanwhile. */
+  /** `cronTasks` fire every second for the whole test. `transientTasks` are repeatedly created and cancelled. */
   readonly cronTasks: number;
-  readonly passingTasks: number;
+  readonly transientTasks: number;
 }
 
-export interface Clients {
-  /** Starts no new work. Resolves when the outcome of every call in progress is known or given up. */
+export interface Workload {
+  /** Stops starting new work. Resolves when every in-flight call has a known outcome or was abandoned. */
   stop(): Promise<void>;
 }
 
 const EVERY_SECOND = '* * * * * *';
-/** Does not fire during a run. */
+/** A schedule that does not fire during a test. */
 const YEARLY = '0 0 1 1 *';
 const ONCE_AHEAD_MS_MAX = 4_000;
 const HEALTHY_MS = 3_000;
 
-export async function startClients(options: ClientsOptions): Promise<Clients> {
+export async function startWorkload(options: WorkloadOptions): Promise<Workload> {
   const { random, ledger, sink } = options;
-  let isOver = false;
-  const rest = (ms: number): Promise<void> => restUnless(() => isOver, ms);
-  const client = createClient({ ...options, isOver: () => isOver });
-  const lasting = Array.from({ length: options.cronTasks }, () => ledger.open('cron'));
-  for (const entry of lasting) await client.create(entry, EVERY_SECOND);
+  let isStopped = false;
+  const sleep = (ms: number): Promise<void> => sleepUnless(() => isStopped, ms);
+  const client = createChaosClient({ ...options, isStopped: () => isStopped });
+  const permanent = Array.from({ length: options.cronTasks }, () => ledger.open('cron'));
+  for (const entry of permanent) await client.create(entry, EVERY_SECOND);
 
-  const loop = async (work: () => Promise<void>, everyMs: number): Promise<void> => {
-    while (!isOver) {
+  const loop = async (work: () => Promise<void>, intervalMs: number): Promise<void> => {
+    while (!isStopped) {
       await work();
-      await rest(random.between(0.5, 1.5) * everyMs);
+      await sleep(random.between(0.5, 1.5) * intervalMs);
     }
   };
   const oneShot = async (): Promise<void> => {
@@ -46,25 +49,25 @@ export async function startClients(options: ClientsOptions): Promise<Clients> {
   };
   const working = [
     ...Array.from({ length: 2 }, () => loop(oneShot, 250)),
-    ...Array.from({ length: 3 }, () => loop(() => useRegister(client, ledger, random), 50)),
-    ...Array.from({ length: options.passingTasks }, () =>
-      loop(() => passCron(client, ledger, sink, random, rest, () => isOver), 500),
+    ...Array.from({ length: 3 }, () => loop(() => exerciseRegister(client, ledger, random), 50)),
+    ...Array.from({ length: options.transientTasks }, () =>
+      loop(() => runTransientCron(client, ledger, sink, random, sleep, () => isStopped), 500),
     ),
     loop(async () => {
-      const paused = random.pick(lasting);
+      const paused = random.pick(permanent);
       if (isHealthy(paused, sink)) await client.pauseFor(paused, random.between(500, 3_000));
     }, 8_000),
   ];
   return {
     async stop() {
-      isOver = true;
+      isStopped = true;
       await Promise.all(working);
     },
   };
 }
 
-/** Creates, reads and cancels one task with several clients at the same time. What they see must be consistent. */
-async function useRegister(client: Client, ledger: Ledger, random: Random): Promise<void> {
+/** Creates, reads and cancels one task from several clients concurrently. Their observations must be linearizable. */
+async function exerciseRegister(client: ChaosClient, ledger: Ledger, random: Random): Promise<void> {
   const entry = ledger.open('register');
   const creating = client.create(entry, YEARLY);
   if (random.chance(0.3)) await client.create(entry, YEARLY);
@@ -77,24 +80,25 @@ async function useRegister(client: Client, ledger: Ledger, random: Random): Prom
 }
 
 /** Creates a task that fires every second, and cancels it after a while. */
-async function passCron(
-  client: Client,
+async function runTransientCron(
+  client: ChaosClient,
   ledger: Ledger,
   sink: Sink,
   random: Random,
-  rest: (ms: number) => Promise<void>,
-  isOver: () => boolean,
+  sleep: (ms: number) => Promise<void>,
+  isStopped: () => boolean,
 ): Promise<void> {
   const entry = ledger.open('cron');
   if (!(await client.create(entry, EVERY_SECOND))) return;
-  await rest(random.between(500, 20_000));
-  // Cancel only while callbacks arrive: a cancel during an outage would excuse every missing callback before it.
-  while (!isHealthy(entry, sink) && !isOver()) await rest(HEALTHY_MS / 10);
+  await sleep(random.between(500, 20_000));
+  // Cancels only while callbacks are arriving, because a cancel during an outage would excuse every missing callback
+  // before it.
+  while (!isHealthy(entry, sink) && !isStopped()) await sleep(HEALTHY_MS / 10);
   await client.cancel(entry);
   await client.read(entry);
 }
 
-function isHealthy(entry: TaskEntry, sink: Sink): boolean {
+function isHealthy(entry: LedgerEntry, sink: Sink): boolean {
   const taskId = taskIdOf(entry);
   const secondMs = Math.floor(Date.now() / 1_000) * 1_000;
   for (let dueMs = secondMs; dueMs > secondMs - HEALTHY_MS; dueMs -= 1_000) {

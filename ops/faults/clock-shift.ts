@@ -2,13 +2,13 @@ import { existsSync, globSync } from 'node:fs';
 import type { SystemTool } from '../scripts/system-tools.ts';
 
 /**
- * Moves the clock of one machine while the node runs. libfaketime does it, between the process and the C library, so
- * production code knows nothing about it.
+ * libfaketime shifts one node's clock at runtime. It sits between the process and the C library, so production code
+ * needs no support for it.
  */
 export const FAKETIME: SystemTool = {
   command: 'faketime',
   debianPackage: 'faketime',
-  elsewhere: 'it exists for Linux only: run this in a Linux container',
+  installHint: 'it exists for Linux only: run this in a Linux container',
   neededFor: 'clocks that are wrong',
 };
 
@@ -20,12 +20,11 @@ const findLibrary = (): string => {
   return found;
 };
 
-/** `clockFile` contains how far the clock is off, in seconds with a sign. */
+/** Returns the environment that enables libfaketime. `clockFile` contains the clock offset in signed seconds. */
 export const faketimeEnvironment = (clockFile: string): Readonly<Record<string, string>> => ({
   LD_PRELOAD: findLibrary(),
   FAKETIME_TIMESTAMP_FILE: clockFile,
-  // libfaketime reads the file again after one second. If it did so at every look at the clock, the node would spend
-  // most of its time on it.
+  // libfaketime rereads the file once per second. Rereading it on every clock read would take most of the node's time.
   FAKETIME_CACHE_DURATION: '1',
   // Timers, leases and elections use the monotonic clock, which cannot be set on a real machine either.
   FAKETIME_DONT_FAKE_MONOTONIC: '1',

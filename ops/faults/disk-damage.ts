@@ -11,10 +11,13 @@ import {
 } from 'node:fs';
 import type { Random } from '../../src/sim/random.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
-import type { Damage } from './fault-plan.ts';
+import type { LogCorruption } from './fault-plan.ts';
 
-/** Damages the log of a stopped node, as a disk does that loses power or lies about its writes. Returns what it did. */
-export function damageLog(dataDirectory: string, how: Damage, at: number): string {
+/**
+ * Corrupts the log of a stopped node, like a disk that loses power or falsely acknowledges writes. Returns a
+ * description of the corruption.
+ */
+export function corruptLog(dataDirectory: string, how: LogCorruption, at: number): string {
   const { log, wal } = groupPaths(dataDirectory);
   const file = existsSync(wal) ? wal : log;
   const fd = openSync(file, 'r+');
@@ -46,14 +49,14 @@ function flipBit(fd: number, position: number): string {
   return `flipped a bit of byte ${position}`;
 }
 
-export const FILE_DAMAGES = ['emptied', 'cut', 'zeroed page', 'flipped bit'] as const;
-/** The ways in which disks and interrupted copies damage a file. */
-export type FileDamage = (typeof FILE_DAMAGES)[number];
+export const FILE_CORRUPTIONS = ['emptied', 'cut', 'zeroed page', 'flipped bit'] as const;
+/** The ways in which disk faults and interrupted copies corrupt a file. */
+export type FileCorruption = (typeof FILE_CORRUPTIONS)[number];
 
 const PAGE_BYTES = 4096;
 
-/** Damages any file at a random place. Returns where. */
-export function damageFile(path: string, how: FileDamage, random: Random): string {
+/** Corrupts any file at a random offset, and returns a description of the corruption. */
+export function corruptFile(path: string, how: FileCorruption, random: Random): string {
   const bytes = readFileSync(path);
   if (how === 'emptied' || bytes.length === 0) {
     writeFileSync(path, '');
@@ -64,7 +67,7 @@ export function damageFile(path: string, how: FileDamage, random: Random): strin
     writeFileSync(path, bytes.subarray(0, kept));
     return `cut from ${bytes.length} to ${kept} bytes`;
   }
-  const at = usedPlace(bytes, random);
+  const at = pickUsedOffset(bytes, random);
   if (how === 'zeroed page') {
     const start = at - (at % PAGE_BYTES);
     writeFileSync(path, bytes.fill(0, start, Math.min(bytes.length, start + PAGE_BYTES)));
@@ -78,14 +81,14 @@ export function damageFile(path: string, how: FileDamage, random: Random): strin
 
 const AROUND_BYTES = 4;
 
-/** A place where something was written. Most of a WAL and of the guard never was, and nothing ever reads it. */
-export function usedPlace(bytes: Buffer, random: Random): number {
+/** Picks a random offset that holds data. Most of a WAL and of the guard file was never written and is never read. */
+export function pickUsedOffset(bytes: Buffer, random: Random): number {
   const isUsed = (at: number): boolean =>
     bytes.subarray(Math.max(0, at - AROUND_BYTES), at + AROUND_BYTES + 1).some((byte) => byte !== 0 && byte !== 0x20);
-  for (let tries = 0; tries < TRIES_MAX; tries += 1) {
+  for (let tries = 0; tries < ATTEMPTS_MAX; tries += 1) {
     const at = random.below(bytes.length);
     if (isUsed(at)) return at;
   }
   return random.below(bytes.length);
 }
-const TRIES_MAX = 100_000;
+const ATTEMPTS_MAX = 100_000;

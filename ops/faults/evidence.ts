@@ -1,44 +1,44 @@
-import { listOf } from './asking.ts';
-import type { Cluster } from './cluster.ts';
-import { type Evidence, type Judgement, judge } from './judging.ts';
+import { fetchTaskList } from './asking.ts';
+import type { ChaosCluster } from './cluster.ts';
+import { type CheckResult, checkGuarantees, type Evidence } from './judging.ts';
 import { type Ledger, taskIdOf } from './ledger.ts';
 import type { Sink } from './sink.ts';
-import type { Skips } from './skips.ts';
-import { rest } from './waiting.ts';
+import type { SkipTracker } from './skips.ts';
+import { sleep } from './waiting.ts';
 
 /**
- * Long after any node would have sent a callback. On a machine that is short of processor time, a late callback is not
- * a lost one.
+ * Far longer than any node needs to send a callback, so that a late callback on a CPU-starved machine does not count as
+ * lost.
  */
-const ALL_SENT_MS_MAX = 90_000;
-const LOOK_EVERY_MS = 3_000;
+const DELIVERY_TIMEOUT_MS = 90_000;
+const POLL_INTERVAL_MS = 3_000;
 
 /**
- * Judges the run. Where a callback is missing, it asks the tasks of the healed cluster for the reason. A callback that
- * waits for another attempt may still come; one that was skipped, or that ended as unknown, never will.
+ * Runs the final check of a chaos test. For each missing callback, it queries the task on the healed cluster for the
+ * reason. A callback that awaits a retry may still arrive; one that was skipped or ended as unknown never will.
  */
-export async function judgeAtLast(
-  cluster: Cluster,
+export async function runFinalCheck(
+  cluster: ChaosCluster,
   { tasks }: Ledger,
   sink: Sink,
-  skips: Skips,
+  skips: SkipTracker,
   untilMs: number,
-): Promise<Judgement> {
-  const deadlineMs = performance.now() + ALL_SENT_MS_MAX;
+): Promise<CheckResult> {
+  const deadlineMs = performance.now() + DELIVERY_TIMEOUT_MS;
   const unsent = new Map<string, readonly string[]>();
   const withdrawn = new Map<string, ReadonlySet<number>>();
   for (;;) {
     const evidence: Evidence = { tasks, callbacks: sink.callbacks, untilMs, skips: skips.known, unsent, withdrawn };
-    const judgement = judge(evidence);
-    const missing = judgement.findings.filter(({ fault }) => fault === 'missing');
-    if (missing.length === 0 || performance.now() > deadlineMs) return judgement;
-    await rest(LOOK_EVERY_MS);
-    await skips.ask(untilMs);
-    const wanting = new Set(missing.flatMap(({ taskId }) => (taskId === undefined ? [] : [taskId])));
+    const result = checkGuarantees(evidence);
+    const missing = result.findings.filter(({ fault }) => fault === 'missing');
+    if (missing.length === 0 || performance.now() > deadlineMs) return result;
+    await sleep(POLL_INTERVAL_MS);
+    await skips.refresh(untilMs);
+    const missingTaskIds = new Set(missing.flatMap(({ taskId }) => (taskId === undefined ? [] : [taskId])));
     for (const entry of tasks) {
       const taskId = taskIdOf(entry);
-      if (taskId === null || !wanting.has(taskId)) continue;
-      const runs = await listOf(cluster, `${taskId}/executions?limit=100`);
+      if (taskId === null || !missingTaskIds.has(taskId)) continue;
+      const runs = await fetchTaskList(cluster, `${taskId}/executions?limit=100`);
       if (entry.kind !== 'cron')
         unsent.set(
           taskId,

@@ -1,16 +1,16 @@
 /** The flags of `npm run faults`. */
 export interface FaultsFlags {
   readonly seed: number;
-  readonly lastsMs: number;
+  readonly durationMs: number;
   readonly json: string | null;
   readonly scenarios: readonly string[];
-  /** The number of tasks for the scenario that needs very many. */
+  /** The number of tasks for the large-scale scenario. */
   readonly tasks: number;
-  /** How often the scenarios of quiet faults try theirs. Null if each may decide. */
+  /** The number of rounds for the round-based scenarios, or null for each scenario's default. */
   readonly rounds: number | null;
-  /** The number of the first round. A round that draws its fault by its number can be repeated alone with it. */
+  /** The number of the first round. A round that derives its fault from its number can be rerun alone this way. */
   readonly fromRound: number;
-  /** Keeps the logs and data even if the run found nothing. */
+  /** Keeps the logs and data even if the test passes. */
   readonly keep: boolean;
 }
 
@@ -22,8 +22,8 @@ const TASKS_DEFAULT = 1_000_000;
 const ROUNDS_MAX = 1_000;
 const SEEDS = 2 ** 31;
 
-/** Returns a text if the flags are wrong, which says what is wrong. */
-export function readFlags(args: readonly string[], scenarioNames: readonly string[]): FaultsFlags | string {
+/** Parses the flags. Returns an error message if they are invalid. */
+export function parseFaultsFlags(args: readonly string[], scenarioNames: readonly string[]): FaultsFlags | string {
   let minutes = MINUTES_DEFAULT;
   let seed = Math.floor(Math.random() * SEEDS);
   let json: string | null = null;
@@ -32,13 +32,13 @@ export function readFlags(args: readonly string[], scenarioNames: readonly strin
   let rounds: number | null = null;
   let fromRound = 1;
   const scenarios: string[] = [];
-  const left = [...args];
-  for (let flag = left.shift(); flag !== undefined; flag = left.shift()) {
+  const remaining = [...args];
+  for (let flag = remaining.shift(); flag !== undefined; flag = remaining.shift()) {
     if (flag === '--keep') {
       keep = true;
       continue;
     }
-    const value = left.shift();
+    const value = remaining.shift();
     if (value === undefined) return `${flag} needs a value, or is not a known flag`;
     switch (flag) {
       case '--minutes':
@@ -77,5 +77,5 @@ export function readFlags(args: readonly string[], scenarioNames: readonly strin
         return `unknown flag ${flag}`;
     }
   }
-  return { seed, lastsMs: minutes * 60_000, json, keep, tasks, rounds, fromRound, scenarios };
+  return { seed, durationMs: minutes * 60_000, json, keep, tasks, rounds, fromRound, scenarios };
 }

@@ -1,6 +1,6 @@
 import { createServer, type Server } from 'node:net';
 
-/** Finds free ports. It holds all of them until it has enough, so that none is found twice. */
+/** Finds free ports. All are held open until enough have been found, so that no port is returned twice. */
 export async function freePorts(count: number): Promise<readonly number[]> {
   const held = await Promise.all(Array.from({ length: count }, hold));
   const ports = held.map(portOf);

@@ -1,58 +1,58 @@
 import { removeOwn } from '../scripts/remove-own.mjs';
 import { call } from './call.ts';
-import { WIRE_MS } from './client.ts';
-import { type Cluster, type Machine, statusOf } from './cluster.ts';
-import { damageLog } from './disk-damage.ts';
-import type { PlannedFault, Target } from './fault-plan.ts';
-import type { Span } from './ledger.ts';
+import { OBSERVATION_DELAY_MS } from './client.ts';
+import { type ChaosCluster, fetchNodeStatus, type Machine } from './cluster.ts';
+import { corruptLog } from './disk-damage.ts';
+import type { FaultTarget, PlannedFault } from './fault-plan.ts';
+import type { TimeSpan } from './ledger.ts';
 import type { TcpProxy } from './tcp-proxy.ts';
-import { rest, until } from './waiting.ts';
+import { sleep, until } from './waiting.ts';
 
-/** Carries out the faults of a plan, and undoes them. */
-export interface Inflicting {
+/** Injects the faults of a plan, and reverts them. */
+export interface FaultInjector {
   /**
-   * Resolves when the fault is over and undone. `began` is called with the node that it hits, or with the reason why it
-   * was left out.
+   * Injects a fault, and resolves when it has ended and been reverted. `onStart` is called with the affected node, or
+   * with the reason why the fault was skipped.
    */
-  inflict(fault: PlannedFault, began: (whom: string) => void): Promise<void>;
+  inject(fault: PlannedFault, onStart: (subject: string) => void): Promise<void>;
 }
 
-export interface InflictingOptions {
-  readonly cluster: Cluster;
-  readonly say: (line: string) => void;
-  readonly found: (what: string) => void;
-  /** Called when a leader is taken away. */
-  readonly leaderLost: () => void;
-  /** Called when the fault is over and the same node still leads. */
-  readonly leaderKept: () => void;
+export interface FaultInjectorOptions {
+  readonly cluster: ChaosCluster;
+  readonly log: (line: string) => void;
+  readonly onViolation: (what: string) => void;
+  /** Called when a fault hits the leader. */
+  readonly onLeaderLost: () => void;
+  /** Called when a fault has ended and the same node still leads. */
+  readonly onLeaderKept: () => void;
   /**
-   * Called with the time in which nothing may be received: from the answer to the pause until the request to resume.
+   * Called with the period in which no callback may arrive: from the response to the pause until the resume request.
    */
-  readonly schedulingPaused: (silence: Span) => void;
+  readonly onSchedulingPaused: (silence: TimeSpan) => void;
 }
 
-const BACK_MS_MAX = 40_000;
+const RECOVERY_TIMEOUT_MS = 40_000;
 const REFUSED_WITH_REMEDY = /xcron store|take this node's data|restore/;
 
-function wireOf({ node, proxy }: Machine): TcpProxy {
+function proxyOf({ node, proxy }: Machine): TcpProxy {
   if (proxy === null) throw new Error(`the wire of ${node.nodeId} cannot be cut`);
   return proxy;
 }
 
-export function createInflicting({
+export function createFaultInjector({
   cluster,
-  say,
-  found,
-  leaderLost,
-  leaderKept,
-  schedulingPaused,
-}: InflictingOptions): Inflicting {
-  /** Machines that have a fault now. Each has at most one at a time. */
+  log,
+  onViolation,
+  onLeaderLost,
+  onLeaderKept,
+  onSchedulingPaused,
+}: FaultInjectorOptions): FaultInjector {
+  /** The machines with an active fault. Each has at most one at a time. */
   const busy = new Set<Machine>();
   let brokerBusy = false;
   let clockBusy = false;
 
-  async function choose(target: Target): Promise<Machine | null> {
+  async function choose(target: FaultTarget): Promise<Machine | null> {
     const free = (machines: readonly Machine[]): readonly Machine[] =>
       machines.filter((machine) => !busy.has(machine) && machine.node.isRunning);
     const leader = await cluster.leader();
@@ -62,188 +62,193 @@ export function createInflicting({
   }
 
   async function isLeader(machine: Machine): Promise<boolean> {
-    return (await statusOf(machine))?.role === 'leader';
+    return (await fetchNodeStatus(machine))?.role === 'leader';
   }
 
-  /** Waits for a node that comes back, but not for ever, because another fault may keep it from getting ready. */
-  async function untilBack(machine: Machine): Promise<boolean> {
+  /** Waits for a restarted node to be ready. The wait is bounded, because another fault may prevent readiness. */
+  async function waitForRecovery(machine: Machine): Promise<boolean> {
     try {
       await until(
         () => cluster.isReady(machine),
         () => machine.node.nodeId,
-        BACK_MS_MAX,
+        RECOVERY_TIMEOUT_MS,
       );
       return true;
     } catch {
-      say(`${machine.node.nodeId} is not ready ${BACK_MS_MAX / 1_000} s after it was started`);
+      log(`${machine.node.nodeId} is not ready ${RECOVERY_TIMEOUT_MS / 1_000} s after it was started`);
       return false;
     }
   }
 
-  /** Asks one running node after the other until one does it, because any of them may be cut off. */
-  async function operate(verb: string, body: object): Promise<boolean> {
+  /** Sends an operation to each running node until one executes it, because any of them may be partitioned. */
+  async function tryOperation(verb: string, body: object): Promise<boolean> {
     for (const { node } of cluster.machines) {
       if (!node.isRunning) continue;
-      const answer = await call({ method: 'POST', url: `${node.url}/v1/cluster/${verb}`, body });
-      if (answer.kind === 'answered' && answer.status === 200) return true;
-      const why = answer.kind === 'answered' ? `${answer.status} ${String(answer.value.detail)}` : answer.why;
-      say(`${verb} asked of ${node.nodeId}: ${why}`);
+      const response = await call({ method: 'POST', url: `${node.url}/v1/cluster/${verb}`, body });
+      if (response.kind === 'answered' && response.status === 200) return true;
+      const why = response.kind === 'answered' ? `${response.status} ${String(response.value.detail)}` : response.why;
+      log(`${verb} asked of ${node.nodeId}: ${why}`);
     }
     return false;
   }
 
-  async function untilOperated(verb: string, body: object): Promise<void> {
+  async function retryOperation(verb: string, body: object): Promise<void> {
     await until(
-      () => operate(verb, body),
+      () => tryOperation(verb, body),
       () => `${verb} is not done`,
-      BACK_MS_MAX,
+      RECOVERY_TIMEOUT_MS,
     );
   }
 
   async function kill(machine: Machine, forMs: number): Promise<void> {
-    if (await isLeader(machine)) leaderLost();
-    await machine.node.end('SIGKILL');
-    await rest(forMs);
+    if (await isLeader(machine)) onLeaderLost();
+    await machine.node.stop('SIGKILL');
+    await sleep(forMs);
     machine.node.start();
-    await untilBack(machine);
+    await waitForRecovery(machine);
   }
 
   async function freeze(machine: Machine, forMs: number): Promise<void> {
-    if (await isLeader(machine)) leaderLost();
+    if (await isLeader(machine)) onLeaderLost();
     machine.node.freeze();
-    await rest(forMs);
+    await sleep(forMs);
     machine.node.thaw();
-    if (await isLeader(machine)) leaderKept();
+    if (await isLeader(machine)) onLeaderKept();
   }
 
   async function restartEach(): Promise<void> {
     for (const machine of cluster.machines) {
-      const { how } = await machine.node.end('SIGTERM');
-      if (how !== 0) found(`${machine.node.nodeId} was told to stop and ended with ${how}`);
+      const { status } = await machine.node.stop('SIGTERM');
+      if (status !== 0) onViolation(`${machine.node.nodeId} was told to stop and ended with ${status}`);
       machine.node.start();
-      await untilBack(machine);
+      await waitForRecovery(machine);
     }
   }
 
   /**
-   * Returns another voter that is not ready, if there is one. If this machine lost its directory as well, a majority of
-   * three would be lost for good.
+   * Returns another voter that is not ready, if there is one. If this machine also lost its directory, a three-node
+   * cluster would lose its quorum permanently.
    */
-  async function awayBeside(machine: Machine): Promise<Machine | null> {
+  async function findOtherUnreadyVoter(machine: Machine): Promise<Machine | null> {
     for (const other of cluster.voters) if (other !== machine && !(await cluster.isReady(other))) return other;
     return null;
   }
 
   async function replace(machine: Machine): Promise<void> {
-    await machine.node.end('SIGKILL');
+    await machine.node.stop('SIGKILL');
     await startEmpty(machine);
   }
 
-  /** Does what the runbook says about a lost node: starts it with an empty directory, under the same name. */
+  /** Follows the runbook for a lost node: starts it with an empty directory under the same node ID. */
   async function startEmpty(machine: Machine): Promise<void> {
     const { node } = machine;
     removeOwn(node.dataDirectory);
-    node.isDamaged = false;
-    node.hasSpoiledLog = false;
+    node.isCorrupted = false;
+    node.hasCorruptLog = false;
     node.start();
-    await untilMember(machine);
+    await waitForMembership(machine);
   }
 
-  /** Waits until the node is a member with its new directory, and the old one is not a member any more. */
-  async function untilMember(machine: Machine): Promise<void> {
+  /** Waits until the node's new instance is a member and the old instance has been removed. */
+  async function waitForMembership(machine: Machine): Promise<void> {
     const { nodeId } = machine.node;
     const kind = cluster.voters.includes(machine) ? 'voter' : 'worker';
-    const mine = async () => (await statusOf(machine))?.members.filter(({ node_id }) => node_id === nodeId) ?? [];
+    const instances = async () =>
+      (await fetchNodeStatus(machine))?.members.filter(({ node_id }) => node_id === nodeId) ?? [];
     await until(
       async () => {
-        const members = await mine();
+        const members = await instances();
         return members.length === 1 && members[0]?.kind === kind && (await cluster.isReady(machine));
       },
-      async () => `${nodeId} did not become a ${kind}: ${JSON.stringify(await mine())}`,
-      BACK_MS_MAX,
+      async () => `${nodeId} did not become a ${kind}: ${JSON.stringify(await instances())}`,
+      RECOVERY_TIMEOUT_MS,
     );
   }
 
-  async function damage(machine: Machine, fault: PlannedFault & { readonly kind: 'damage-disk' }): Promise<void> {
+  async function corruptDisk(machine: Machine, fault: PlannedFault & { readonly kind: 'damage-disk' }): Promise<void> {
     const { node } = machine;
-    if (await isLeader(machine)) leaderLost();
-    await node.end('SIGKILL');
-    node.isDamaged = true;
-    say(`${node.nodeId}: ${damageLog(node.dataDirectory, fault.how, fault.at)}`);
+    if (await isLeader(machine)) onLeaderLost();
+    await node.stop('SIGKILL');
+    node.isCorrupted = true;
+    log(`${node.nodeId}: ${corruptLog(node.dataDirectory, fault.how, fault.at)}`);
     node.start();
     await until(
       async () => !node.isRunning || (await cluster.isReady(machine)),
       () => `${node.nodeId} neither came back nor refused`,
-      BACK_MS_MAX,
+      RECOVERY_TIMEOUT_MS,
     );
     if (node.isRunning) {
-      node.isDamaged = false;
-      node.hasSpoiledLog = true;
+      node.isCorrupted = false;
+      node.hasCorruptLog = true;
       return;
     }
-    const end = node.takeUnasked();
-    say(`${node.nodeId} refused its damaged log: ${end?.words.split('\n').at(-1) ?? ''}`);
-    if (end?.how !== 74 || !REFUSED_WITH_REMEDY.test(end.words)) {
-      found(`${node.nodeId} ended with ${end?.how} on a damaged log and did not say what to do: ${end?.words}`);
+    const end = node.takeUnexpectedExit();
+    log(`${node.nodeId} refused its damaged log: ${end?.logTail.split('\n').at(-1) ?? ''}`);
+    if (end?.status !== 74 || !REFUSED_WITH_REMEDY.test(end.logTail)) {
+      onViolation(
+        `${node.nodeId} ended with ${end?.status} on a damaged log and did not say what to do: ${end?.logTail}`,
+      );
     }
     await until(
-      async () => (await awayBeside(machine)) === null,
+      async () => (await findOtherUnreadyVoter(machine)) === null,
       () => `${node.nodeId} cannot start empty: another voter is not ready`,
-      BACK_MS_MAX,
+      RECOVERY_TIMEOUT_MS,
     );
     await startEmpty(machine);
   }
 
   async function pauseScheduling(forMs: number): Promise<void> {
-    if (!(await operate('pause', {}))) return;
-    const fromMs = Date.now() + WIRE_MS;
-    await rest(forMs);
-    schedulingPaused({ fromMs, untilMs: Date.now() });
-    await untilOperated('resume', {});
+    if (!(await tryOperation('pause', {}))) return;
+    const fromMs = Date.now() + OBSERVATION_DELAY_MS;
+    await sleep(forMs);
+    onSchedulingPaused({ fromMs, untilMs: Date.now() });
+    await retryOperation('resume', {});
   }
 
-  async function onMachine(machine: Machine, fault: PlannedFault): Promise<void> {
+  async function injectOnMachine(machine: Machine, fault: PlannedFault): Promise<void> {
     switch (fault.kind) {
       case 'kill':
         return kill(machine, fault.forMs);
       case 'freeze':
         return freeze(machine, fault.forMs);
       case 'cut':
-        if (await isLeader(machine)) leaderLost();
-        wireOf(machine).cut(fault.way);
-        await rest(fault.forMs);
-        wireOf(machine).heal();
-        if (await isLeader(machine)) leaderKept();
+        if (await isLeader(machine)) onLeaderLost();
+        proxyOf(machine).cut(fault.way);
+        await sleep(fault.forMs);
+        proxyOf(machine).heal();
+        if (await isLeader(machine)) onLeaderKept();
         return;
       case 'reset':
-        return wireOf(machine).reset();
+        return proxyOf(machine).reset();
       case 'slow':
-        wireOf(machine).slow(fault.delayMs);
-        await rest(fault.forMs);
-        return wireOf(machine).heal();
+        proxyOf(machine).slow(fault.delayMs);
+        await sleep(fault.forMs);
+        return proxyOf(machine).heal();
       case 'shift-clock':
         clockBusy = true;
         try {
           machine.shiftClock(fault.byMs);
-          await rest(fault.forMs);
+          await sleep(fault.forMs);
           return machine.shiftClock(0);
         } finally {
           clockBusy = false;
         }
       case 'drain': {
         const { nodeId } = machine.node;
-        if (!(await operate('drain', { node_id: nodeId }))) return;
-        await rest(fault.forMs);
-        return untilOperated('undrain', { node_id: nodeId });
+        if (!(await tryOperation('drain', { node_id: nodeId }))) return;
+        await sleep(fault.forMs);
+        return retryOperation('undrain', { node_id: nodeId });
       }
       case 'replace':
         return replace(machine);
       case 'damage-disk':
-        return damage(machine, fault);
+        return corruptDisk(machine, fault);
     }
   }
 
-  async function onBroker(fault: PlannedFault & { readonly kind: 'kill-broker' | 'freeze-broker' }): Promise<void> {
+  async function injectOnBroker(
+    fault: PlannedFault & { readonly kind: 'kill-broker' | 'freeze-broker' },
+  ): Promise<void> {
     const at = fault.forMs % cluster.brokers.length;
     const broker = cluster.brokers[at];
     if (broker === undefined) return;
@@ -251,11 +256,11 @@ export function createInflicting({
     try {
       if (fault.kind === 'kill-broker') {
         await broker.kill();
-        await rest(fault.forMs);
+        await sleep(fault.forMs);
         await broker.start();
       } else {
         broker.freeze();
-        await rest(fault.forMs);
+        await sleep(fault.forMs);
         broker.thaw();
       }
     } finally {
@@ -264,34 +269,34 @@ export function createInflicting({
   }
 
   return {
-    async inflict(fault, began) {
+    async inject(fault, onStart) {
       switch (fault.kind) {
         case 'kill-broker':
         case 'freeze-broker':
-          if (brokerBusy) return began('left out: a broker is down already');
-          began('');
-          return onBroker(fault);
+          if (brokerBusy) return onStart('left out: a broker is down already');
+          onStart('');
+          return injectOnBroker(fault);
         case 'restart-each':
-          began('');
+          onStart('');
           return restartEach();
         case 'transfer':
-          began('');
-          await operate('transfer', {});
+          onStart('');
+          await tryOperation('transfer', {});
           return;
         case 'pause-scheduling':
-          began('');
+          onStart('');
           return pauseScheduling(fault.forMs);
       }
-      // Cluster time is the median of the voters' clocks. With three voters it tolerates one wrong clock, but not two.
-      if (fault.kind === 'shift-clock' && clockBusy) return began('left out: another clock is wrong already');
+      // Cluster time is the median of the voters' clocks. With three voters, it tolerates one wrong clock but not two.
+      if (fault.kind === 'shift-clock' && clockBusy) return onStart('left out: another clock is wrong already');
       const machine = await choose(fault.target);
-      if (machine === null) return began(`left out: no ${fault.target} is free`);
-      const away = fault.kind === 'replace' ? await awayBeside(machine) : null;
-      if (away !== null) return began(`left out: ${away.node.nodeId} is not ready`);
-      began(`${machine.node.nodeId} (${fault.target})`);
+      if (machine === null) return onStart(`left out: no ${fault.target} is free`);
+      const unready = fault.kind === 'replace' ? await findOtherUnreadyVoter(machine) : null;
+      if (unready !== null) return onStart(`left out: ${unready.node.nodeId} is not ready`);
+      onStart(`${machine.node.nodeId} (${fault.target})`);
       busy.add(machine);
       try {
-        await onMachine(machine, fault);
+        await injectOnMachine(machine, fault);
       } finally {
         busy.delete(machine);
       }

@@ -1,33 +1,35 @@
 import { MISFIRE_AFTER_MS } from '../../src/tasks/limits.ts';
 import { checkLinearizable, type HistoryOperation } from '../../test/sim/checks/linearizability.ts';
 import { type TaskModelCall, type TaskModelState, taskModel } from '../../test/sim/checks/task-model.ts';
-import { type TaskEntry, taskIdOf } from './ledger.ts';
-import type { Callback } from './sink.ts';
+import { type LedgerEntry, taskIdOf } from './ledger.ts';
+import type { ReceivedCallback } from './sink.ts';
 
 /**
- * Compares what happened in the run with what clients were promised. Pure, so that tests can give it evidence that it
- * must refuse.
+ * The checker of the chaos test: compares the observed history with xcron's guarantees. It is pure, so that tests can
+ * give it evidence that it must reject.
  */
+
+/** The observations of a chaos test that the checker evaluates. */
 export interface Evidence {
-  readonly tasks: readonly TaskEntry[];
-  readonly callbacks: readonly Callback[];
-  /** Callbacks that were scheduled up to this time must have been received. */
+  readonly tasks: readonly LedgerEntry[];
+  readonly callbacks: readonly ReceivedCallback[];
+  /** Callbacks that were due up to this time must have been received. */
   readonly untilMs: number;
-  /** Skipped due times by task id, as the tasks' events report them. Contains only the tasks that were asked. */
+  /** The skipped due times by task ID, from the tasks' events. Contains only the tasks that were queried. */
   readonly skips: ReadonlyMap<string, readonly Skip[]>;
-  /** The states of the executions of one-time tasks that nobody received, by task id. */
+  /** The execution states of one-off tasks whose callback was never received, by task ID. */
   readonly unsent: ReadonlyMap<string, readonly string[]>;
-  /** Due times whose run was still being tried when its task was cancelled or paused, by task id. */
+  /** The due times whose run was still in progress when its task was cancelled or paused, by task ID. */
   readonly withdrawn: ReadonlyMap<string, ReadonlySet<number>>;
 }
 
-/** Due times that a misfire policy skipped, as the task's events report them. */
+/** A range of due times that a misfire policy skipped, from the task's events. */
 export interface Skip {
   readonly fromMs: number;
   readonly throughMs: number;
 }
 
-export type Fault =
+export type ViolationKind =
   | 'missing'
   | 'second id'
   | 'id of another'
@@ -43,128 +45,132 @@ export type Fault =
   | 'undecided';
 
 export interface Finding {
-  readonly fault: Fault;
+  readonly fault: ViolationKind;
   readonly what: string;
   /** The task whose events may explain the finding. */
   readonly taskId?: string;
 }
 
-export interface Judgement {
+export interface CheckResult {
   readonly findings: readonly Finding[];
   readonly expected: number;
   readonly received: number;
   readonly repeatedSameId: number;
-  /** Due times that are not judged, because the task was cancelled or paused around them. */
+  /** The number of due times that are not checked, because the task was cancelled or paused around them. */
   readonly excused: number;
-  /** Due times that the misfire policy skipped after an outage, and that the task's events report. */
+  /** The number of due times that the misfire policy skipped after downtime, as the task's events report. */
   readonly passedOver: number;
-  /** At-most-once callbacks whose node was lost while it sent them, and whose state says `unknown`. */
+  /** The number of at-most-once callbacks whose node was lost while sending, and whose state is `unknown`. */
   readonly endedUnknown: number;
   readonly histories: number;
   readonly calls: number;
-  /** Time from the scheduled time to the first receipt, sorted. */
+  /** The sorted delays from the due time to the first receipt. */
   readonly latenessMs: readonly number[];
-  /** The callbacks that were received the latest after their time, the worst first. */
-  readonly latest: readonly Callback[];
+  /** The callbacks with the longest delays, worst first. */
+  readonly latest: readonly ReceivedCallback[];
 }
 
 /**
- * True if no callback was expected, because nothing could be created or everything is excused. Then nothing is missing,
- * but the run proves nothing either.
+ * The message for a test in which no callback was expected, because no task could be created or all due times were
+ * excused. Nothing is missing then, but the test proves nothing.
  */
-export const NOTHING_SHOWN = 'the run proves nothing: no callback was expected';
-export const showsNothing = ({ expected }: Judgement): boolean => expected === 0;
+export const INCONCLUSIVE_MESSAGE = 'the run proves nothing: no callback was expected';
+export const isInconclusive = ({ expected }: CheckResult): boolean => expected === 0;
 
-const LATEST_SHOWN = 5;
+const SLOWEST_MAX = 5;
 
 /**
- * All processes of one machine share its clock, so a callback cannot really arrive early. If this process reads it
- * late, it only looks later.
+ * All processes on one machine share its clock, so a callback cannot really arrive early. A slow read in this process
+ * only makes it appear later.
  */
 const EARLY_MS_MAX = 20;
 /**
- * Cluster time is the median of the nodes' clocks as they were last heard. On two busy cores it lags behind this
- * process's clock by up to this time.
+ * Cluster time is the median of the nodes' last reported clocks. On two busy cores, it lags this process's clock by up
+ * to this much.
  */
 const CLUSTER_TIME_BEHIND_MS_MAX = 250;
-/** Tolerance for the time between a due time and the look at the clock that decided whether to skip it. */
+/** The tolerance between a due time and the clock reading that decided whether to skip it. */
 const MISFIRE_SLACK_MS = 1_000;
 
-export function judge(evidence: Evidence): Judgement {
+export function checkGuarantees(evidence: Evidence): CheckResult {
   const findings: Finding[] = [];
-  const found = (fault: Fault, what: string): void => void findings.push({ fault, what });
-  const bySerial = new Map<number, Callback[]>();
+  const addFinding = (fault: ViolationKind, what: string): void => void findings.push({ fault, what });
+  const bySerial = new Map<number, ReceivedCallback[]>();
   for (const callback of evidence.callbacks) {
-    const those = bySerial.get(callback.serial);
-    if (those === undefined) bySerial.set(callback.serial, [callback]);
-    else those.push(callback);
+    const group = bySerial.get(callback.serial);
+    if (group === undefined) bySerial.set(callback.serial, [callback]);
+    else group.push(callback);
   }
   const counts = { expected: 0, received: 0, repeatedSameId: 0, excused: 0, passedOver: 0, endedUnknown: 0 };
   const latenessMs: number[] = [];
-  const firsts: Callback[] = [];
+  const firsts: ReceivedCallback[] = [];
   let histories = 0;
   let calls = 0;
 
   for (const entry of evidence.tasks) {
     const callbacks = bySerial.get(entry.serial) ?? [];
     bySerial.delete(entry.serial);
-    judgeReceived(entry, callbacks);
-    judgeExpected(entry, callbacks);
-    judgeHistory(entry);
+    checkReceived(entry, callbacks);
+    checkExpected(entry, callbacks);
+    checkHistory(entry);
   }
-  judgeIds();
+  checkIds();
   for (const [serial, callbacks] of bySerial)
-    found('unknown task', `${callbacks.length} callbacks of number ${serial}`);
+    addFinding('unknown task', `${callbacks.length} callbacks of number ${serial}`);
 
   /**
-   * An id must belong to one task and one due time. A target that handles each id only once would otherwise leave out a
-   * callback.
+   * Checks that each webhook ID belongs to one task and one due time. Otherwise a target that deduplicates by ID would
+   * drop a callback.
    */
-  function judgeIds(): void {
-    const of = new Map<string, string>();
+  function checkIds(): void {
+    const identityById = new Map<string, string>();
     for (const { webhookId, taskId, scheduledAtMs } of evidence.callbacks) {
       const identity = `task ${taskId} for ${iso(scheduledAtMs)}`;
-      const known = of.get(webhookId) ?? identity;
-      of.set(webhookId, known);
-      if (known !== identity) found('id of another', `${identity}: ${webhookId} was that of ${known}`);
+      const known = identityById.get(webhookId) ?? identity;
+      identityById.set(webhookId, known);
+      if (known !== identity) addFinding('id of another', `${identity}: ${webhookId} was that of ${known}`);
     }
   }
 
-  function judgeReceived(entry: TaskEntry, callbacks: readonly Callback[]): void {
+  function checkReceived(entry: LedgerEntry, callbacks: readonly ReceivedCallback[]): void {
     const ids = new Set([...entry.taskIds, ...callbacks.map(({ taskId }) => taskId)]);
-    if (ids.size > 1) found('key made two tasks', `${entry.key}: ${[...ids].join(', ')}`);
-    for (const [identity, sendings] of groupBy(
+    if (ids.size > 1) addFinding('key made two tasks', `${entry.key}: ${[...ids].join(', ')}`);
+    for (const [identity, deliveries] of groupBy(
       callbacks,
       ({ taskId, scheduledAtMs }) => `${taskId}@${scheduledAtMs}`,
     )) {
-      const [first] = sendings;
+      const [first] = deliveries;
       if (first === undefined) continue;
-      const of = `task ${first.taskId} (${entry.kind} ${entry.serial}) for ${iso(first.scheduledAtMs)}`;
+      const subject = `task ${first.taskId} (${entry.kind} ${entry.serial}) for ${iso(first.scheduledAtMs)}`;
       counts.received += 1;
-      counts.repeatedSameId += sendings.length - 1;
+      counts.repeatedSameId += deliveries.length - 1;
       latenessMs.push(latenessOf(first));
       firsts.push(first);
-      const webhookIds = new Set(sendings.map(({ webhookId }) => webhookId));
-      if (webhookIds.size > 1) found('second id', `${of}: ${[...webhookIds].join(', ')}`);
-      const attempts = sendings.map(({ attempt }) => attempt);
+      const webhookIds = new Set(deliveries.map(({ webhookId }) => webhookId));
+      if (webhookIds.size > 1) addFinding('second id', `${subject}: ${[...webhookIds].join(', ')}`);
+      const attempts = deliveries.map(({ attempt }) => attempt);
       if (new Set(attempts).size < attempts.length)
-        found('attempt sent twice', `${of}: attempts ${attempts.join(', ')}`);
-      if (entry.kind === 'once-at-most' && sendings.length > 1) found('sent at most once, twice', `${of}: ${identity}`);
+        addFinding('attempt sent twice', `${subject}: attempts ${attempts.join(', ')}`);
+      if (entry.kind === 'once-at-most' && deliveries.length > 1)
+        addFinding('sent at most once, twice', `${subject}: ${identity}`);
       if (first.receivedAtMs < first.scheduledAtMs - EARLY_MS_MAX) {
-        found('sent early', `${of}: ${first.scheduledAtMs - first.receivedAtMs} ms`);
+        addFinding('sent early', `${subject}: ${first.scheduledAtMs - first.receivedAtMs} ms`);
       }
-      if (!isDue(entry, first.scheduledAtMs)) found('never due', of);
+      if (!isDue(entry, first.scheduledAtMs)) addFinding('never due', subject);
     }
-    for (const { why, fromMs, untilMs } of entry.silent) {
+    for (const { why, fromMs, untilMs } of entry.quietPeriods) {
       for (const { receivedAtMs, taskId, scheduledAtMs, attempt } of callbacks) {
         if (receivedAtMs <= fromMs || receivedAtMs >= untilMs) continue;
         const since = `${receivedAtMs - fromMs} ms after it had to be silent (${why} at ${iso(fromMs)})`;
-        found('sent in silence', `task ${taskId} for ${iso(scheduledAtMs)}, attempt ${attempt}: received ${since}`);
+        addFinding(
+          'sent in silence',
+          `task ${taskId} for ${iso(scheduledAtMs)}, attempt ${attempt}: received ${since}`,
+        );
       }
     }
   }
 
-  function judgeExpected(entry: TaskEntry, callbacks: readonly Callback[]): void {
+  function checkExpected(entry: LedgerEntry, callbacks: readonly ReceivedCallback[]): void {
     const taskId = taskIdOf(entry);
     if (taskId === null || entry.firstDueMs === null || entry.kind === 'register') return;
     const received = new Set(callbacks.map(({ scheduledAtMs }) => scheduledAtMs));
@@ -183,7 +189,7 @@ export function judge(evidence: Evidence): Judgement {
       const skip = evidence.skips.get(taskId)?.find(({ fromMs, throughMs }) => fromMs <= dueMs && dueMs <= throughMs);
       if (skip !== undefined) {
         counts.passedOver += 1;
-        judgeSkip(taskId, dueMs, callbacks);
+        checkSkip(taskId, dueMs, callbacks);
       } else if (entry.kind === 'once-at-most' && evidence.unsent.get(taskId)?.includes('unknown') === true) {
         counts.endedUnknown += 1;
       } else {
@@ -199,40 +205,42 @@ export function judge(evidence: Evidence): Judgement {
   }
 
   /**
-   * A due time may be skipped only after it has waited as long as the misfire policy says, in true time, whatever the
-   * clocks of the nodes say.
+   * Checks that a due time was skipped only after the misfire threshold had passed in true time, regardless of the
+   * nodes' clocks.
    */
-  function judgeSkip(taskId: string, dueMs: number, callbacks: readonly Callback[]): void {
+  function checkSkip(taskId: string, dueMs: number, callbacks: readonly ReceivedCallback[]): void {
     const after = callbacks
       .filter(({ scheduledAtMs }) => scheduledAtMs > dueMs)
       .map(({ receivedAtMs }) => receivedAtMs);
-    const goneOnMs = Math.min(...after) - dueMs;
-    if (goneOnMs < MISFIRE_AFTER_MS - MISFIRE_SLACK_MS) {
-      found('passed over in time', `task ${taskId} for ${iso(dueMs)}: it went on ${goneOnMs} ms later`);
+    const resumedAfterMs = Math.min(...after) - dueMs;
+    if (resumedAfterMs < MISFIRE_AFTER_MS - MISFIRE_SLACK_MS) {
+      addFinding('passed over in time', `task ${taskId} for ${iso(dueMs)}: it went on ${resumedAfterMs} ms later`);
     }
   }
 
-  function judgeHistory({ history, serial }: TaskEntry): void {
+  function checkHistory({ history, serial }: LedgerEntry): void {
     if (history.length === 0) return;
     histories += 1;
     calls += history.length;
     const verdict = checkLinearizable(history, taskModel);
-    if (verdict.kind === 'undecided') found('undecided', `the history of number ${serial}, ${history.length} calls`);
+    if (verdict.kind === 'undecided')
+      addFinding('undecided', `the history of number ${serial}, ${history.length} calls`);
     if (verdict.kind === 'contradiction') {
-      found('not linearizable', `number ${serial}: ${verdict.part.map(shown).join('; ')}`);
+      addFinding('not linearizable', `number ${serial}: ${verdict.part.map(formatOperation).join('; ')}`);
     }
   }
 
   latenessMs.sort((a, b) => a - b);
-  const latest = firsts.sort((a, b) => latenessOf(b) - latenessOf(a)).slice(0, LATEST_SHOWN);
+  const latest = firsts.sort((a, b) => latenessOf(b) - latenessOf(a)).slice(0, SLOWEST_MAX);
   return { findings, ...counts, histories, calls, latenessMs, latest };
 }
 
-function isDue({ kind, askedAtMs, firstDueMs }: TaskEntry, scheduledAtMs: number): boolean {
+function isDue({ kind, requestedAtMs, firstDueMs }: LedgerEntry, scheduledAtMs: number): boolean {
   if (kind === 'register') return false;
   // The leader uses cluster time to decide what is due next.
-  if (kind === 'cron') return scheduledAtMs >= askedAtMs - CLUSTER_TIME_BEHIND_MS_MAX && scheduledAtMs % 1_000 === 0;
-  // `firstDueMs` is null if the task was created, but the client never received the answer.
+  if (kind === 'cron')
+    return scheduledAtMs >= requestedAtMs - CLUSTER_TIME_BEHIND_MS_MAX && scheduledAtMs % 1_000 === 0;
+  // `firstDueMs` is null if the task was created but the client never received the response.
   return firstDueMs === null || scheduledAtMs === firstDueMs;
 }
 
@@ -246,14 +254,14 @@ function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): ReadonlyMa
   return groups;
 }
 
-const latenessOf = ({ receivedAtMs, scheduledAtMs }: Callback): number => receivedAtMs - scheduledAtMs;
+const latenessOf = ({ receivedAtMs, scheduledAtMs }: ReceivedCallback): number => receivedAtMs - scheduledAtMs;
 
-export const inWords = (callback: Callback): string =>
+export const describeLateCallback = (callback: ReceivedCallback): string =>
   `task ${callback.taskId} for ${iso(callback.scheduledAtMs)}, attempt ${callback.attempt}, ${latenessOf(callback)} ms late`;
 
 const iso = (ms: number): string => new Date(ms).toISOString();
 
-function shown({ call, invokedAt, outcome }: HistoryOperation<TaskModelCall, TaskModelState>): string {
+function formatOperation({ call, invokedAt, outcome }: HistoryOperation<TaskModelCall, TaskModelState>): string {
   const from = invokedAt.toFixed(1);
   return outcome.kind === 'ok'
     ? `${call} ${from}–${outcome.returnedAt.toFixed(1)} → ${outcome.result}`

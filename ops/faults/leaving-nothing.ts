@@ -1,14 +1,14 @@
 /**
- * Ends every process that this one started, whatever ends this process. Brokers and frozen nodes would not notice by
+ * The PIDs of the child processes to kill when this process exits. Brokers and frozen nodes would not exit by
  * themselves.
  */
 const started = new Set<number>();
 
-export function endWithUs(pid: number): void {
+export function killOnExit(pid: number): void {
   started.add(pid);
 }
 
-export function isOver(pid: number): void {
+export function untrackChild(pid: number): void {
   started.delete(pid);
 }
 
@@ -17,7 +17,7 @@ process.on('exit', () => {
     try {
       process.kill(pid, 'SIGKILL');
     } catch {
-      // It has ended already.
+      // The process has already exited.
     }
   }
 });

@@ -1,66 +1,68 @@
 import type { HistoryOperation } from '../../test/sim/checks/linearizability.ts';
 import type { TaskModelCall, TaskModelState } from '../../test/sim/checks/task-model.ts';
 
-/** What the clients asked for and how it was answered, task by task. Nothing else in here comes from the nodes. */
+/** The ledger records the clients' requests and the responses, per task. It contains no other data from the nodes. */
+
+/** The kinds of tasks that the workload creates. */
 export type TaskKind =
   /** Fires every second. */
   | 'cron'
   | 'once'
   | 'once-at-most'
-  /** So far in the future that it never fires. Used for the histories. */
+  /** Scheduled so far ahead that it never fires. Used for the linearizability histories. */
   | 'register';
 
-export interface TaskEntry {
+export interface LedgerEntry {
   readonly serial: number;
   readonly kind: TaskKind;
   readonly key: string;
-  /** More than one id means that one idempotency key created two tasks. */
+  /** The IDs that were returned for this task. More than one means that an idempotency key created two tasks. */
   readonly taskIds: Set<string>;
-  /** When the client asked for the task. Nothing can be due before. */
-  readonly askedAtMs: number;
-  /** The first due time at which a callback must come. Null until the creation is known. */
+  /** When the client requested the task. No run can be due earlier. */
+  readonly requestedAtMs: number;
+  /** The first due time at which a callback must arrive, or null until the creation is confirmed. */
   firstDueMs: number | null;
-  /** Due times that may be missing, because the task was being changed around them. */
-  readonly excused: Span[];
-  /** Times in which nothing may be received, because a change holds as soon as it is acknowledged. */
-  readonly silent: Silence[];
+  /** The periods whose due times may be missing, because the task was being changed around them. */
+  readonly excused: TimeSpan[];
+  /** The periods in which no callback may arrive, because a change takes effect as soon as it is acknowledged. */
+  readonly quietPeriods: QuietPeriod[];
   readonly history: HistoryOperation<TaskModelCall, TaskModelState>[];
 }
 
-export interface Span {
+export interface TimeSpan {
   readonly fromMs: number;
   untilMs: number;
 }
 
-export interface Silence extends Span {
+export interface QuietPeriod extends TimeSpan {
   readonly why: 'cancelled' | 'paused' | 'scheduling paused';
 }
 
 export interface Ledger {
-  readonly tasks: readonly TaskEntry[];
-  open(kind: TaskKind): TaskEntry;
-  /** How many calls ended in which way, by method and outcome. */
+  readonly tasks: readonly LedgerEntry[];
+  open(kind: TaskKind): LedgerEntry;
+  /** The number of calls, by method and outcome. */
   readonly outcomes: ReadonlyMap<string, number>;
   count(outcome: string): void;
 }
 
 export function createLedger(seed: number): Ledger {
-  const tasks: TaskEntry[] = [];
+  const tasks: LedgerEntry[] = [];
   const outcomes = new Map<string, number>();
   return {
     tasks,
     outcomes,
     open(kind) {
       const serial = tasks.length;
-      const entry: TaskEntry = {
+      const entry: LedgerEntry = {
         serial,
         kind,
         key: `faults-${seed}-${serial}`,
         taskIds: new Set(),
-        askedAtMs: Date.now(),
+        requestedAtMs: Date.now(),
         firstDueMs: null,
         excused: [],
-        silent: [],
+        quietPeriods: [],
         history: [],
       };
       tasks.push(entry);
@@ -72,4 +74,4 @@ export function createLedger(seed: number): Ledger {
   };
 }
 
-export const taskIdOf = ({ taskIds }: TaskEntry): string | null => [...taskIds][0] ?? null;
+export const taskIdOf = ({ taskIds }: LedgerEntry): string | null => [...taskIds][0] ?? null;

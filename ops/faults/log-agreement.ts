@@ -5,28 +5,26 @@ import { openLogStore } from '../../src/store/log/sqlite-log-store.ts';
 
 /**
  * Checks that all nodes applied the same entries (State Machine Safety, paper §5.4.3). Comparing each state with its
- * own log does not show that two logs differ, and nodes that stop one after the other rarely stop at the same entry.
+ * own log cannot reveal that two logs differ, and nodes that are stopped in sequence rarely stop at the same entry.
  */
 export interface LogAgreement {
-  /**
-   * Takes the entries that a node applied, in log order. Reports the first one that differs from what another node has.
-   */
-  take(nodeId: string, entries: Iterable<Entry>): void;
-  /** The number of entries that are the same on two or more nodes. */
+  /** Adds the entries that a node applied, in log order, and reports the first one that differs from another node's. */
+  add(nodeId: string, entries: Iterable<Entry>): void;
+  /** The number of entries that are identical on two or more nodes. */
   readonly shared: number;
 }
 
-export function createLogAgreement(found: (what: string) => void): LogAgreement {
-  const known = new Map<LogIndex, { readonly nodeId: string; readonly says: string; isShared: boolean }>();
+export function createLogAgreement(onViolation: (what: string) => void): LogAgreement {
+  const known = new Map<LogIndex, { readonly nodeId: string; readonly fingerprint: string; isShared: boolean }>();
   return {
-    take(nodeId, entries) {
+    add(nodeId, entries) {
       for (const { index, term, kind, data } of entries) {
-        const says = `${kind} of term ${term}, ${data.length} characters, ${crc32(data).toString(16)}`;
+        const fingerprint = `${kind} of term ${term}, ${data.length} characters, ${crc32(data).toString(16)}`;
         const other = known.get(index);
-        if (other === undefined) known.set(index, { nodeId, says, isShared: false });
-        else if (other.says === says) other.isShared = true;
+        if (other === undefined) known.set(index, { nodeId, fingerprint, isShared: false });
+        else if (other.fingerprint === fingerprint) other.isShared = true;
         else {
-          found(`entry ${index} is ${other.says} on ${other.nodeId}, and ${says} on ${nodeId}`);
+          onViolation(`entry ${index} is ${other.fingerprint} on ${other.nodeId}, and ${fingerprint} on ${nodeId}`);
           return;
         }
       }
@@ -39,7 +37,7 @@ export function createLogAgreement(found: (what: string) => void): LogAgreement 
 
 const READ_BYTES = 1_024 * 1_024;
 
-/** Reads the log of a stopped node up to that entry. */
+/** Reads the log of a stopped node up to and including `throughIndex`. */
 export function* entriesThrough(dataDirectory: string, throughIndex: LogIndex): Generator<Entry> {
   const identity = readIdentity(dataDirectory);
   if (identity === undefined) throw new Error(`${dataDirectory} is no data directory`);

@@ -5,39 +5,42 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { commandLine } from '../../src/cli/launch/build.mjs';
 import { nodeFlags } from '../../src/cli/launch/runtime.mjs';
-import { endWithUs, isOver } from './leaving-nothing.ts';
+import { killOnExit, untrackChild } from './leaving-nothing.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-/** Loaded into the node, so that it ends when this process is gone, even if this process was killed. */
+/** Preloaded into the node, so that it exits when this process is gone, even if this process was killed. */
 const FOLLOW = fileURLToPath(new URL('../../src/cli/launch/follow-launcher.cjs', import.meta.url));
 const COMPILED = fileURLToPath(new URL('../../node_modules/.cache/compiled', import.meta.url));
 
-/** One node of the cluster. Each start is a new process. */
+/** One node of the cluster. Each start spawns a new process. */
 export interface NodeProcess {
   readonly nodeId: string;
   readonly url: string;
   readonly dataDirectory: string;
   readonly isRunning: boolean;
   readonly pid: number;
-  /** Its disk was damaged just now, so it may refuse to start. */
-  isDamaged: boolean;
-  /** Its disk was damaged, and it continued with what was left. */
-  hasSpoiledLog: boolean;
-  /** The command line that its next start runs: that of this checkout, unless somebody sets another. */
+  /** Whether the node's disk was just corrupted, so that it may refuse to start. */
+  isCorrupted: boolean;
+  /** Whether the node kept running after its log was corrupted. */
+  hasCorruptLog: boolean;
+  /** The CLI path that the next start runs. Defaults to this checkout. */
   program: string;
   start(flags?: readonly string[]): void;
-  /** Resolves when the process has ended, to how it ended. Resolves at once if it is not running. */
-  end(signal: 'SIGKILL' | 'SIGTERM'): Promise<Ended>;
-  /** How the last process ended if nobody had asked it to, else null. Reading this clears it. */
-  takeUnasked(): Ended | null;
+  /**
+   * Sends the signal, and resolves to the exit status when the process has exited. Resolves at once if it is not
+   * running.
+   */
+  stop(signal: 'SIGKILL' | 'SIGTERM'): Promise<ProcessExit>;
+  /** Returns and clears the exit status of the last process if it exited unexpectedly; otherwise returns null. */
+  takeUnexpectedExit(): ProcessExit | null;
   freeze(): void;
   thaw(): void;
 }
 
-export interface Ended {
-  readonly how: number | string;
-  /** The last lines that it logged. */
-  readonly words: string;
+export interface ProcessExit {
+  readonly status: number | string;
+  /** The last lines of the process's log. */
+  readonly logTail: string;
 }
 
 export interface NodeProcessOptions {
@@ -47,20 +50,20 @@ export interface NodeProcessOptions {
   readonly logFile: string;
   readonly flags: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
-  /** Called with each line of its log. */
-  readonly said: (nodeId: string, line: string) => void;
+  /** Called with each line of the node's log. */
+  readonly onLogLine: (nodeId: string, line: string) => void;
 }
 
-const LAST_WORDS_MAX = 20;
+const LOG_TAIL_LINES = 20;
 
 export function createNodeProcess(options: NodeProcessOptions): NodeProcess {
   const { nodeId, port, dataDirectory, flags } = options;
   mkdirSync(dataDirectory, { recursive: true });
   const log = createWriteStream(options.logFile, { flags: 'a' });
   let child: ChildProcess | null = null;
-  let ended: Promise<Ended> = Promise.resolve({ how: 0, words: '' });
-  let isAsked = false;
-  let unasked: Ended | null = null;
+  let exited: Promise<ProcessExit> = Promise.resolve({ status: 0, logTail: '' });
+  let isStopRequested = false;
+  let unexpectedExit: ProcessExit | null = null;
   let isFrozen = false;
 
   const isRunning = (): boolean => child !== null && child.exitCode === null && child.signalCode === null;
@@ -70,8 +73,8 @@ export function createNodeProcess(options: NodeProcessOptions): NodeProcess {
 
   const node: NodeProcess = {
     nodeId,
-    isDamaged: false,
-    hasSpoiledLog: false,
+    isCorrupted: false,
+    hasCorruptLog: false,
     program: commandLine(ROOT),
     url: `http://127.0.0.1:${port}`,
     dataDirectory,
@@ -83,7 +86,7 @@ export function createNodeProcess(options: NodeProcessOptions): NodeProcess {
     },
     start(more = []) {
       if (isRunning()) throw new Error(`${nodeId} runs already`);
-      isAsked = false;
+      isStopRequested = false;
       isFrozen = false;
       const own = ['--node-id', nodeId, '--http-port', String(port), '--data-dir', dataDirectory];
       const started = spawn(
@@ -101,34 +104,34 @@ export function createNodeProcess(options: NodeProcessOptions): NodeProcess {
       );
       child = started;
       const pid = started.pid ?? 0;
-      endWithUs(pid);
-      const words: string[] = [];
+      killOnExit(pid);
+      const logTail: string[] = [];
       log.write(`started as process ${pid} at ${new Date().toISOString()}\n`);
       started.stdout?.resume();
       createInterface({ input: started.stderr as NodeJS.ReadableStream }).on('line', (line) => {
         log.write(`${line}\n`);
-        words.push(line);
-        if (words.length > LAST_WORDS_MAX) words.shift();
-        options.said(nodeId, line);
+        logTail.push(line);
+        if (logTail.length > LOG_TAIL_LINES) logTail.shift();
+        options.onLogLine(nodeId, line);
       });
-      ended = once(started, 'close').then(([code, name]) => {
-        isOver(pid);
-        const end: Ended = { how: (code ?? name) as number | string, words: words.join('\n') };
-        log.write(`ended: ${end.how} at ${new Date().toISOString()}\n`);
-        if (!isAsked) unasked = end;
+      exited = once(started, 'close').then(([code, name]) => {
+        untrackChild(pid);
+        const end: ProcessExit = { status: (code ?? name) as number | string, logTail: logTail.join('\n') };
+        log.write(`ended: ${end.status} at ${new Date().toISOString()}\n`);
+        if (!isStopRequested) unexpectedExit = end;
         return end;
       });
     },
-    end(name) {
-      isAsked = true;
+    stop(name) {
+      isStopRequested = true;
       // A frozen process does not react to SIGTERM.
       if (isFrozen) signal('SIGCONT');
       signal(name);
-      return ended;
+      return exited;
     },
-    takeUnasked() {
-      const end = unasked;
-      unasked = null;
+    takeUnexpectedExit() {
+      const end = unexpectedExit;
+      unexpectedExit = null;
       return end;
     },
     freeze() {

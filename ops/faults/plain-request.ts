@@ -1,11 +1,11 @@
 import type { Socket } from 'node:net';
 
 /**
- * Reads HTTP requests from a socket in the form that nodes send: one at a time, with a length, and with header names in
- * lower case. It needs only a few microseconds, because it shares two cores with the nodes that it measures:
- * `node:http` took half a core during the first 60 ms after 500 tasks fell due.
+ * A minimal HTTP parser for the requests that nodes send: one at a time, with a content length and lower-case header
+ * names. It takes only a few microseconds, which matters because it shares two cores with the nodes that it measures:
+ * `node:http` used half a core during the first 60 ms after 500 tasks became due.
  */
-export function onRequests(socket: Socket, take: (head: string) => void): void {
+export function readRequests(socket: Socket, onRequest: (head: string) => void): void {
   let received = '';
   socket.setEncoding('latin1');
   socket.on('data', (chunk: string) => {
@@ -14,9 +14,9 @@ export function onRequests(socket: Socket, take: (head: string) => void): void {
     if (headEnd < 0) return;
     const head = received.slice(0, headEnd + 2);
     if (received.length < headEnd + HEAD_END.length + Number(headerOf(head, 'content-length'))) return;
-    // The next request comes only after the answer to this one.
+    // Requests are not pipelined: the next one arrives only after the response to this one.
     received = '';
-    take(head);
+    onRequest(head);
   });
   // A node that is killed resets its connections.
   socket.on('error', () => socket.destroy());
@@ -24,7 +24,7 @@ export function onRequests(socket: Socket, take: (head: string) => void): void {
 
 const HEAD_END = '\r\n\r\n';
 
-/** Returns '' if the header is missing. */
+/** Returns a header's value, or '' if the header is missing. */
 export function headerOf(head: string, name: string): string {
   const at = head.indexOf(`\r\n${name}: `);
   if (at < 0) return '';

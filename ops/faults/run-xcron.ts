@@ -4,24 +4,24 @@ import { commandLine } from '../../src/cli/launch/build.mjs';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
-export interface Ran {
-  /** Null if a signal ended it. */
+export interface CommandResult {
+  /** The exit code, or null if a signal terminated the process. */
   readonly code: number | null;
-  /** What it printed, errors last. */
-  readonly said: string;
+  /** The process's stdout, followed by its stderr. */
+  readonly output: string;
 }
 
-/** Runs a command of xcron as a user does, in a process of its own. `program` is the command line of another version. */
+/** Runs an xcron command in its own process, as a user would. `program` is the CLI path of another version. */
 export const runXcron = (
   args: readonly string[],
   environment: Readonly<Record<string, string>> = {},
   program = commandLine(ROOT),
-): Promise<Ran> =>
+): Promise<CommandResult> =>
   new Promise((done) => {
     const child = execFile(
       process.execPath,
       [program, ...args],
       { env: { PATH: process.env.PATH ?? '', ...environment } },
-      (_, out, err) => done({ code: child.exitCode, said: `${out}${err}` }),
+      (_, out, err) => done({ code: child.exitCode, output: `${out}${err}` }),
     );
   });

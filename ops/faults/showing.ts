@@ -2,35 +2,35 @@ import { call } from './call.ts';
 import type { NodeProcess } from './node-process.ts';
 import { runXcron } from './run-xcron.ts';
 
-/** What a node reports to clients and to its operator. */
-export interface Shown {
+/** The diagnostics that a node exposes to clients and to its operator. */
+export interface NodeDiagnostics {
   readonly role: string;
   readonly isReady: boolean;
-  /** The names of the tasks that it knows itself, without asking others. */
+  /** The names of the tasks in the node's local state (a stale read). */
   readonly tasks: readonly string[];
-  /** The warnings in `/readyz` of a node that is ready. */
+  /** The reason and warnings that `/readyz` reports. */
   readonly readyz: readonly string[];
-  /** Warnings and errors in its log. */
+  /** The warnings and errors in the node's log. */
   readonly log: readonly string[];
   /** The problems that `xcron doctor` finds. */
   readonly doctor: readonly string[];
 }
 
-/** Collects the warnings and errors from the logs of the nodes until somebody takes them. */
-export interface LoudLines {
-  said(nodeId: string, line: string): void;
+/** Collects the warnings and errors from the nodes' logs until `take` drains them. */
+export interface WarningCollector {
+  onLogLine(nodeId: string, line: string): void;
   take(nodeId: string): readonly string[];
 }
 
-const LOUD: ReadonlySet<unknown> = new Set(['warn', 'error', 'fatal']);
-const PAGE = 1_000;
+const WARNING_LEVELS: ReadonlySet<unknown> = new Set(['warn', 'error', 'fatal']);
+const PAGE_SIZE = 1_000;
 
-export function createLoudLines(): LoudLines {
+export function createWarningCollector(): WarningCollector {
   const kept = new Map<string, string[]>();
   return {
-    said(nodeId, line) {
+    onLogLine(nodeId, line) {
       const record = recordOf(line);
-      if (!LOUD.has(record.level)) return;
+      if (!WARNING_LEVELS.has(record.level)) return;
       const { level, time, node_id, msg, ...more } = record;
       const details = Object.keys(more).length === 0 ? '' : ` ${JSON.stringify(more)}`;
       kept.set(nodeId, [...(kept.get(nodeId) ?? []), `${String(msg)}${details}`]);
@@ -44,8 +44,8 @@ export function createLoudLines(): LoudLines {
 }
 
 /**
- * A line that is not JSON does not come from the log. It may be the last message of a process that crashes, so it
- * counts as an error.
+ * Parses a log line. A line that is not JSON does not come from the logger and may be the last output of a crashing
+ * process, so it counts as an error.
  */
 function recordOf(line: string): Readonly<Record<string, unknown>> {
   try {
@@ -55,36 +55,36 @@ function recordOf(line: string): Readonly<Record<string, unknown>> {
   }
 }
 
-export async function shownBy(
+export async function collectDiagnostics(
   node: NodeProcess,
-  loud: LoudLines,
+  collector: WarningCollector,
   environment: Readonly<Record<string, string>> = {},
-): Promise<Shown> {
+): Promise<NodeDiagnostics> {
   const read = async (path: string): Promise<Readonly<Record<string, unknown>>> => {
-    const answer = await call({ method: 'GET', url: `${node.url}${path}` });
-    return answer.kind === 'answered' ? answer.value : { reason: answer.why };
+    const response = await call({ method: 'GET', url: `${node.url}${path}` });
+    return response.kind === 'answered' ? response.value : { reason: response.why };
   };
   const { role } = await read('/v1/cluster');
   const { ready, reason, warnings } = await read('/readyz');
-  const { items } = await read(`/v1/tasks?consistency=stale&limit=${PAGE}`);
+  const { items } = await read(`/v1/tasks?consistency=stale&limit=${PAGE_SIZE}`);
   return {
     role: String(role),
     isReady: ready === true,
     tasks: ((items ?? []) as readonly { readonly name: string }[]).map(({ name }) => name),
     readyz: [reason, ...((warnings ?? []) as readonly unknown[])]
-      .filter((words) => typeof words === 'string')
+      .filter((message) => typeof message === 'string')
       .map(String),
-    doctor: await doctorOf(node, environment),
-    log: loud.take(node.nodeId),
+    doctor: await runDoctor(node, environment),
+    log: collector.take(node.nodeId),
   };
 }
 
-/** The node itself uses the port, so that does not count. */
+/** Matches the warning that the port is in use, which is expected because the node itself uses it. */
 const OWN_PORT = /^warning +port +an xcron node is already running/;
 
-async function doctorOf(node: NodeProcess, environment: Readonly<Record<string, string>>): Promise<readonly string[]> {
+async function runDoctor(node: NodeProcess, environment: Readonly<Record<string, string>>): Promise<readonly string[]> {
   const args = ['doctor', '--http-port', new URL(node.url).port, '--data-dir', node.dataDirectory];
-  const { said } = await runXcron(args, environment);
-  const lines = said.split('\n').filter((line) => line !== '' && !line.startsWith('ok '));
+  const { output } = await runXcron(args, environment);
+  const lines = output.split('\n').filter((line) => line !== '' && !line.startsWith('ok '));
   return lines.filter((line) => !OWN_PORT.test(line));
 }

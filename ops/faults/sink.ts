@@ -1,35 +1,35 @@
 import { createServer, type Socket } from 'node:net';
 import type { Random } from '../../src/sim/random.ts';
 import { portOf } from './free-ports.ts';
-import { headerOf, onRequests, pathOf } from './plain-request.ts';
+import { headerOf, pathOf, readRequests } from './plain-request.ts';
 
 /**
- * The target of all callbacks. It keeps every request, and sometimes answers with an error or late, as real targets do.
- * It parses a request only when somebody asks for it.
+ * The target of all callbacks. It records every request, and like a real target sometimes responds with an error or
+ * late. Requests are parsed lazily.
  */
 export interface Sink {
   readonly url: string;
-  readonly callbacks: readonly Callback[];
-  /** When this callback was received for the first time. */
+  readonly callbacks: readonly ReceivedCallback[];
+  /** Returns when a callback was first received. */
   firstAtMs(taskId: string, scheduledAtMs: number): number | undefined;
-  /** From now on, every request is answered with 200 at once. */
-  behave(): void;
+  /** Disables the sink's faults: every later request gets an immediate 200. */
+  disableFaults(): void;
   close(): Promise<void>;
 }
 
-export interface Callback {
+export interface ReceivedCallback {
   readonly webhookId: string;
   readonly taskId: string;
-  /** The client's own number of the task, taken from the path. */
+  /** The client's serial number of the task, taken from the URL path. */
   readonly serial: number;
   readonly scheduledAtMs: number;
   readonly attempt: number;
   readonly receivedAtMs: number;
 }
 
-export interface Moods {
+export interface SinkFaults {
   readonly random: Random;
-  /** The shares of first attempts that are answered with 503, cut off without an answer, and answered late. */
+  /** The fractions of first attempts that get a 503, a dropped connection, or a slow response. */
   readonly refused: number;
   readonly hungUp: number;
   readonly slow: number;
@@ -37,12 +37,12 @@ export interface Moods {
 
 const SLOW_MS_MAX = 300;
 
-interface Unread {
+interface RawRequest {
   readonly head: string;
   readonly receivedAtMs: number;
 }
 
-const callbackOf = ({ head, receivedAtMs }: Unread): Callback => ({
+const callbackOf = ({ head, receivedAtMs }: RawRequest): ReceivedCallback => ({
   webhookId: headerOf(head, 'webhook-id'),
   taskId: headerOf(head, 'xcron-task-id'),
   serial: Number(pathOf(head).slice(1)),
@@ -51,56 +51,56 @@ const callbackOf = ({ head, receivedAtMs }: Unread): Callback => ({
   receivedAtMs,
 });
 
-export async function openSink(moods: Moods | null): Promise<Sink> {
-  let unread: Unread[] = [];
-  const callbacks: Callback[] = [];
+export async function openSink(faults: SinkFaults | null): Promise<Sink> {
+  let unparsed: RawRequest[] = [];
+  const callbacks: ReceivedCallback[] = [];
   const first = new Map<string, number>();
   const sockets = new Set<Socket>();
-  let isBehaved = moods === null;
+  let isFaultless = faults === null;
 
-  function read(): void {
-    for (const callback of unread.map(callbackOf)) {
+  function parsePending(): void {
+    for (const callback of unparsed.map(callbackOf)) {
       callbacks.push(callback);
       const identity = `${callback.taskId}@${callback.scheduledAtMs}`;
       if (!first.has(identity)) first.set(identity, callback.receivedAtMs);
     }
-    unread = [];
+    unparsed = [];
   }
 
-  function answer(socket: Socket, status: string): void {
+  function respond(socket: Socket, status: string): void {
     if (socket.writable) socket.write(`HTTP/1.1 ${status}\r\ncontent-length: 0\r\n\r\n`);
   }
 
-  function take(socket: Socket, head: string): void {
-    unread.push({ head, receivedAtMs: Date.now() });
+  function handleRequest(socket: Socket, head: string): void {
+    unparsed.push({ head, receivedAtMs: Date.now() });
     const isFirst = headerOf(head, 'xcron-attempt') === '1';
-    const mood = isBehaved || moods === null || !isFirst ? null : moods.random.next();
-    if (mood === null || moods === null) answer(socket, '200 OK');
-    else if (mood < moods.refused) answer(socket, '503 Service Unavailable');
-    else if (mood < moods.refused + moods.hungUp) socket.destroy();
-    else if (mood < moods.refused + moods.hungUp + moods.slow) {
-      setTimeout(() => answer(socket, '200 OK'), moods.random.between(0, SLOW_MS_MAX));
-    } else answer(socket, '200 OK');
+    const draw = isFaultless || faults === null || !isFirst ? null : faults.random.next();
+    if (draw === null || faults === null) respond(socket, '200 OK');
+    else if (draw < faults.refused) respond(socket, '503 Service Unavailable');
+    else if (draw < faults.refused + faults.hungUp) socket.destroy();
+    else if (draw < faults.refused + faults.hungUp + faults.slow) {
+      setTimeout(() => respond(socket, '200 OK'), faults.random.between(0, SLOW_MS_MAX));
+    } else respond(socket, '200 OK');
   }
 
   const server = createServer({ noDelay: true }, (socket) => {
     sockets.add(socket);
     socket.on('close', () => sockets.delete(socket));
-    onRequests(socket, (head) => take(socket, head));
+    readRequests(socket, (head) => handleRequest(socket, head));
   });
   await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening));
   return {
     url: `http://127.0.0.1:${portOf(server)}`,
     get callbacks() {
-      read();
+      parsePending();
       return callbacks;
     },
     firstAtMs(taskId, scheduledAtMs) {
-      read();
+      parsePending();
       return first.get(`${taskId}@${scheduledAtMs}`);
     },
-    behave() {
-      isBehaved = true;
+    disableFaults() {
+      isFaultless = true;
     },
     close: () =>
       new Promise((closed) => {

@@ -1,75 +1,75 @@
-import { listOf } from './asking.ts';
-import type { Cluster } from './cluster.ts';
+import { fetchTaskList } from './asking.ts';
+import type { ChaosCluster } from './cluster.ts';
 import type { Skip } from './judging.ts';
-import { type Ledger, type TaskEntry, taskIdOf } from './ledger.ts';
+import { type Ledger, type LedgerEntry, taskIdOf } from './ledger.ts';
 import type { Sink } from './sink.ts';
-import { restUnless } from './waiting.ts';
+import { sleepUnless } from './waiting.ts';
 
 /**
- * Collects the due times that a misfire policy skipped, from the events of the tasks. A task keeps only its newest 50
- * records, so on a machine that is short of processor time for minutes they have to be read during the run.
+ * Collects the due times that a misfire policy skipped, from the tasks' events. A task retains only its latest 50
+ * records, so on a machine that is CPU-starved for minutes they must be read while the test runs.
  */
-export interface Skips {
+export interface SkipTracker {
   readonly known: ReadonlyMap<string, readonly Skip[]>;
-  /** Asks the tasks of which a callback up to that time is missing. */
-  ask(untilMs: number): Promise<void>;
+  /** Fetches the events of the tasks that are missing a callback up to that time. */
+  refresh(untilMs: number): Promise<void>;
   stop(): Promise<void>;
 }
 
-const ASK_EVERY_MS = 5_000;
-/** A callback that is younger than this may still be on its way. */
-const ON_ITS_WAY_MS = 12_000;
-const ASKED_AT_ONCE = 8;
+const POLL_INTERVAL_MS = 5_000;
+/** A callback that became due more recently than this may still be in flight. */
+const IN_FLIGHT_MS = 12_000;
+const CONCURRENCY = 8;
 
-export function followSkips(cluster: Cluster, { tasks }: Ledger, sink: Sink): Skips {
+export function trackSkips(cluster: ChaosCluster, { tasks }: Ledger, sink: Sink): SkipTracker {
   const known = new Map<string, Skip[]>();
   /** For each task, the time up to which every callback was received or is known to be skipped. */
-  const wholeUntilMs = new Map<TaskEntry, number>();
-  let isOver = false;
+  const completeUntilMs = new Map<LedgerEntry, number>();
+  let isStopped = false;
 
-  function lacks(entry: TaskEntry, untilMs: number): boolean {
+  function isMissingCallback(entry: LedgerEntry, untilMs: number): boolean {
     const taskId = taskIdOf(entry);
     if (taskId === null || entry.kind !== 'cron' || entry.firstDueMs === null) return false;
-    for (let dueMs = wholeUntilMs.get(entry) ?? entry.firstDueMs; dueMs <= untilMs; dueMs += 1_000) {
-      const isThere =
+    for (let dueMs = completeUntilMs.get(entry) ?? entry.firstDueMs; dueMs <= untilMs; dueMs += 1_000) {
+      const isAccountedFor =
         sink.firstAtMs(taskId, dueMs) !== undefined ||
         entry.excused.some(({ fromMs, untilMs: lastMs }) => fromMs <= dueMs && dueMs <= lastMs) ||
         known.get(taskId)?.some(({ fromMs, throughMs }) => fromMs <= dueMs && dueMs <= throughMs) === true;
-      if (!isThere) return true;
-      wholeUntilMs.set(entry, dueMs);
+      if (!isAccountedFor) return true;
+      completeUntilMs.set(entry, dueMs);
     }
     return false;
   }
 
-  async function askOne(entry: TaskEntry): Promise<void> {
+  async function refreshTask(entry: LedgerEntry): Promise<void> {
     const taskId = taskIdOf(entry) ?? '';
     const before = known.get(taskId) ?? [];
-    const fresh = (await listOf(cluster, `${taskId}/events`))
+    const fresh = (await fetchTaskList(cluster, `${taskId}/events`))
       .flatMap(skipIn)
       .filter((skip) => !before.some(({ fromMs }) => fromMs === skip.fromMs));
     known.set(taskId, [...before, ...fresh]);
   }
 
-  async function ask(untilMs: number): Promise<void> {
-    const wanting = tasks.filter((entry) => lacks(entry, untilMs));
-    const asking = Array.from({ length: ASKED_AT_ONCE }, async () => {
-      for (let entry = wanting.pop(); entry !== undefined; entry = wanting.pop()) await askOne(entry);
+  async function refresh(untilMs: number): Promise<void> {
+    const incomplete = tasks.filter((entry) => isMissingCallback(entry, untilMs));
+    const workers = Array.from({ length: CONCURRENCY }, async () => {
+      for (let entry = incomplete.pop(); entry !== undefined; entry = incomplete.pop()) await refreshTask(entry);
     });
-    await Promise.all(asking);
+    await Promise.all(workers);
   }
 
-  const following = (async () => {
-    while (!isOver) {
-      await restUnless(() => isOver, ASK_EVERY_MS);
-      if (!isOver) await ask(Date.now() - ON_ITS_WAY_MS);
+  const polling = (async () => {
+    while (!isStopped) {
+      await sleepUnless(() => isStopped, POLL_INTERVAL_MS);
+      if (!isStopped) await refresh(Date.now() - IN_FLIGHT_MS);
     }
   })();
   return {
     known,
-    ask,
+    refresh,
     async stop() {
-      isOver = true;
-      await following;
+      isStopped = true;
+      await polling;
     },
   };
 }

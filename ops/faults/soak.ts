@@ -1,27 +1,35 @@
 import { createRandom } from '../../src/sim/random.ts';
-import { startClients } from './clients.ts';
-import { type Cluster, openCluster } from './cluster.ts';
-import { judgeAtLast } from './evidence.ts';
-import { createFailovers } from './failovers.ts';
-import { drawFault, inWords, isAlone, OVERLAP, type PlannedFault, REST_MS } from './fault-plan.ts';
-import { createInflicting } from './inflicting.ts';
-import type { Judgement } from './judging.ts';
-import { createLedger, type Ledger, type Span } from './ledger.ts';
+import { startWorkload } from './clients.ts';
+import { type ChaosCluster, openCluster } from './cluster.ts';
+import { runFinalCheck } from './evidence.ts';
+import { createFailoverTimer } from './failovers.ts';
+import {
+  describeFault,
+  drawFault,
+  FAULT_GAP_MS,
+  isExclusiveFault,
+  OVERLAP_CHANCE,
+  type PlannedFault,
+} from './fault-plan.ts';
+import { createFaultInjector } from './inflicting.ts';
+import type { CheckResult } from './judging.ts';
+import { createLedger, type Ledger, type TimeSpan } from './ledger.ts';
 import { openSink } from './sink.ts';
-import { followSkips } from './skips.ts';
+import { trackSkips } from './skips.ts';
 import { checkStates } from './state-check.ts';
-import { rest } from './waiting.ts';
+import { sleep } from './waiting.ts';
 
 /**
- * Runs a cluster under load for a given time, with faults drawn from a seed. Then it undoes all faults and checks what
- * clients were promised.
+ * The soak test: runs a cluster under load for a given time, with faults drawn from a seed. It then reverts all faults
+ * and checks the guarantees to clients.
  */
+
 export interface SoakOptions {
   readonly seed: number;
-  readonly lastsMs: number;
+  readonly durationMs: number;
   readonly directory: string;
-  readonly say: (line: string) => void;
-  /** Faults to use instead of those that the seed draws. */
+  readonly log: (line: string) => void;
+  /** Faults to inject instead of those drawn from the seed. */
   readonly faults?: readonly PlannedFault[];
 }
 
@@ -32,113 +40,118 @@ export interface SoakReport {
   readonly faults: Readonly<Record<string, number>>;
   readonly failoversMs: readonly number[];
   readonly outcomes: Readonly<Record<string, number>>;
-  readonly judgement: Judgement;
+  readonly judgement: CheckResult;
   /** The result of the final state check of each node. */
   readonly states: string;
-  /** What went wrong apart from the promises to clients: nodes that ended by themselves, or did not come back. */
+  /** Failures other than violated client guarantees: nodes that exited unexpectedly or did not recover. */
   readonly broken: readonly string[];
 }
 
 const CRON_TASKS = 12;
-const PASSING_TASKS = 4;
-const MOODS = { refused: 0.02, hungUp: 0.01, slow: 0.03 };
-const PROGRESS_EVERY_MS = 10_000;
-const CALM_MS = 3_000;
-const LOOK_EVERY_MS = 100;
+const TRANSIENT_TASKS = 4;
+const SINK_FAULTS = { refused: 0.02, hungUp: 0.01, slow: 0.03 };
+const PROGRESS_INTERVAL_MS = 10_000;
+const SETTLE_MS = 3_000;
+const POLL_INTERVAL_MS = 100;
 
-export async function soak(options: SoakOptions): Promise<SoakReport> {
-  const { seed, lastsMs, directory, say } = options;
+export async function runSoakTest(options: SoakOptions): Promise<SoakReport> {
+  const { seed, durationMs, directory, log } = options;
   const random = (stream: string) => createRandom(seed, stream);
-  const failovers = createFailovers();
+  const failovers = createFailoverTimer();
   const broken: string[] = [];
   const faults = new Map<string, number>();
   const ledger = createLedger(seed);
-  const sink = await openSink({ random: random('sink'), ...MOODS });
+  const sink = await openSink({ random: random('sink'), ...SINK_FAULTS });
   const brokers = random('shape').pick(['one', 'routed'] as const);
   const beganMs = performance.now();
-  const at = (line: string): void =>
-    say(`${((performance.now() - beganMs) / 1_000).toFixed(1).padStart(6)} s  ${line}`);
-  at(`seed ${seed}: three voters and a worker, ${brokers === 'one' ? 'one broker' : 'a broker each'}`);
-  let cluster: Cluster | null = null;
+  const logWithTime = (line: string): void =>
+    log(`${((performance.now() - beganMs) / 1_000).toFixed(1).padStart(6)} s  ${line}`);
+  logWithTime(`seed ${seed}: three voters and a worker, ${brokers === 'one' ? 'one broker' : 'a broker each'}`);
+  let cluster: ChaosCluster | null = null;
   try {
     const open = await openCluster({
       directory,
       voters: 3,
       workers: 1,
       brokers,
-      movableClocks: true,
-      cuttableWires: true,
-      said: failovers.said,
+      shiftableClocks: true,
+      partitionableLinks: true,
+      onLogLine: failovers.onLogLine,
     });
     cluster = open;
-    const found = (what: string): void => {
+    const onViolation = (what: string): void => {
       broken.push(what);
-      at(`FOUND: ${what}`);
+      logWithTime(`FOUND: ${what}`);
     };
     const urls = open.machines.map(({ node }) => node.url);
     const pick = random('clients');
-    const clients = await startClients({
+    const clients = await startWorkload({
       ledger,
       sink,
       sinkUrl: sink.url,
       random: pick,
-      anyUrl: () => pick.pick(urls),
+      randomNodeUrl: () => pick.pick(urls),
       cronTasks: CRON_TASKS,
-      passingTasks: PASSING_TASKS,
+      transientTasks: TRANSIENT_TASKS,
     });
-    const skips = followSkips(open, ledger, sink);
-    const watching = watchNodes(open, found);
-    const inflicting = createInflicting({
+    const skips = trackSkips(open, ledger, sink);
+    const watcher = watchNodes(open, onViolation);
+    const injector = createFaultInjector({
       cluster: open,
-      say: at,
-      found,
-      leaderLost: failovers.lost,
-      leaderKept: failovers.kept,
-      schedulingPaused: (silence) => silenceAll(ledger, silence),
+      log: logWithTime,
+      onViolation,
+      onLeaderLost: failovers.onLeaderLost,
+      onLeaderKept: failovers.onLeaderKept,
+      onSchedulingPaused: (silence) => addQuietPeriod(ledger, silence),
     });
-    const endMs = performance.now() + lastsMs;
-    const progress = setInterval(() => at(progressLine(ledger, sink.callbacks.length, faults)), PROGRESS_EVERY_MS);
+    const endMs = performance.now() + durationMs;
+    const progress = setInterval(
+      () => logWithTime(progressLine(ledger, sink.callbacks.length, faults)),
+      PROGRESS_INTERVAL_MS,
+    );
     try {
-      await underFire();
+      await injectFaults();
     } catch (error) {
-      found(error instanceof Error ? error.message : String(error));
+      onViolation(error instanceof Error ? error.message : String(error));
     } finally {
       clearInterval(progress);
     }
 
-    async function underFire(): Promise<void> {
+    async function injectFaults(): Promise<void> {
       const plan = random('faults');
       const given = options.faults === undefined ? null : [...options.faults];
-      const under = new Set<Promise<void>>();
-      const isOver = (): boolean => performance.now() >= endMs || given?.length === 0;
-      while (!isOver()) {
+      const active = new Set<Promise<void>>();
+      const isFinished = (): boolean => performance.now() >= endMs || given?.length === 0;
+      while (!isFinished()) {
         const fault = given?.shift() ?? drawFault(plan);
-        if (isAlone(fault)) await Promise.all(under);
-        const whole = inflicting
-          .inflict(fault, (whom) => {
-            at(inWords(fault, whom));
-            if (!whom.startsWith('left out')) faults.set(fault.kind, (faults.get(fault.kind) ?? 0) + 1);
+        if (isExclusiveFault(fault)) await Promise.all(active);
+        const injection = injector
+          .inject(fault, (subject) => {
+            logWithTime(describeFault(fault, subject));
+            if (!subject.startsWith('left out')) faults.set(fault.kind, (faults.get(fault.kind) ?? 0) + 1);
           })
-          .catch((error: unknown) => found(`${fault.kind}: ${error instanceof Error ? error.message : String(error)}`))
-          .finally(() => under.delete(whole));
-        under.add(whole);
-        if (isAlone(fault) || !plan.chance(OVERLAP)) await whole;
-        await rest(plan.between(REST_MS.min, REST_MS.max));
+          .catch((error: unknown) =>
+            onViolation(`${fault.kind}: ${error instanceof Error ? error.message : String(error)}`),
+          )
+          .finally(() => active.delete(injection));
+        active.add(injection);
+        if (isExclusiveFault(fault) || !plan.chance(OVERLAP_CHANCE)) await injection;
+        await sleep(plan.between(FAULT_GAP_MS.min, FAULT_GAP_MS.max));
       }
-      await Promise.all(under);
-      while (performance.now() < endMs) await rest(LOOK_EVERY_MS);
+      await Promise.all(active);
+      while (performance.now() < endMs) await sleep(POLL_INTERVAL_MS);
     }
 
-    at('healed');
-    sink.behave();
-    await open.untilReady();
+    logWithTime('healed');
+    sink.disableFaults();
+    await open.waitUntilReady();
     await clients.stop();
-    await rest(CALM_MS);
-    const untilMs = Date.now() - CALM_MS;
-    const judgement = await judgeAtLast(open, ledger, sink, skips, untilMs);
+    await sleep(SETTLE_MS);
+    const untilMs = Date.now() - SETTLE_MS;
+    const judgement = await runFinalCheck(open, ledger, sink, skips, untilMs);
     await skips.stop();
-    watching.stop();
-    const states = await checkStates(open, found);
+    watcher.stop();
+    const states = await checkStates(open, onViolation);
     return {
       seed,
       states,
@@ -156,25 +169,25 @@ export async function soak(options: SoakOptions): Promise<SoakReport> {
   }
 }
 
-/** A node that ends by itself is a finding. It is started again, so that the run can continue. */
-function watchNodes(cluster: Cluster, found: (what: string) => void): { stop(): void } {
+/** Reports each node that exits unexpectedly, and restarts it so that the test can continue. */
+function watchNodes(cluster: ChaosCluster, onViolation: (what: string) => void): { stop(): void } {
   const timer = setInterval(() => {
     for (const { node } of cluster.machines) {
-      const end = node.isDamaged ? null : node.takeUnasked();
+      const end = node.isCorrupted ? null : node.takeUnexpectedExit();
       if (end === null) continue;
-      found(`${node.nodeId} ended by itself with ${end.how}: ${end.words}`);
+      onViolation(`${node.nodeId} ended by itself with ${end.status}: ${end.logTail}`);
       node.start();
     }
-  }, LOOK_EVERY_MS);
+  }, POLL_INTERVAL_MS);
   return { stop: () => clearInterval(timer) };
 }
 
 /**
- * Nothing may be received while scheduling is paused. What falls due meanwhile is sent after the pause, unless it has
- * waited too long.
+ * No callback may arrive while scheduling is paused. Runs that become due meanwhile are sent after the pause, unless
+ * they have waited too long.
  */
-function silenceAll(ledger: Ledger, silence: Span): void {
-  for (const entry of ledger.tasks) entry.silent.push({ why: 'scheduling paused', ...silence });
+function addQuietPeriod(ledger: Ledger, silence: TimeSpan): void {
+  for (const entry of ledger.tasks) entry.quietPeriods.push({ why: 'scheduling paused', ...silence });
 }
 
 function progressLine(ledger: Ledger, callbacks: number, faults: ReadonlyMap<string, number>): string {

@@ -1,38 +1,38 @@
 import { verifyState } from '../../src/node/state/verify-state.ts';
-import type { Cluster } from './cluster.ts';
+import type { ChaosCluster } from './cluster.ts';
 import { createLogAgreement, entriesThrough } from './log-agreement.ts';
 
 /**
- * Stops all nodes in order, and compares the state of each with its log, and both with those of the other nodes (I4).
- * It skips a node that continued with a damaged log: damage far from the end of a log is only found by `xcron store
- * check`.
+ * Shuts down all nodes gracefully, then compares each node's state with its log, and both with those of the other nodes
+ * (I4). Skips a node that kept running with a corrupt log, because only `xcron store check` finds corruption far from
+ * the end of a log.
  */
-export async function checkStates({ machines }: Cluster, found: (what: string) => void): Promise<string> {
+export async function checkStates({ machines }: ChaosCluster, onViolation: (what: string) => void): Promise<string> {
   const hashAt = new Map<number, string>();
-  const said: string[] = [];
-  const logs = createLogAgreement(found);
+  const summaries: string[] = [];
+  const logs = createLogAgreement(onViolation);
   for (const { node } of machines) {
-    const { how } = await node.end('SIGTERM');
-    if (how !== 0) found(`${node.nodeId} was told to stop and ended with ${how}`);
-    if (node.hasSpoiledLog) continue;
+    const { status } = await node.stop('SIGTERM');
+    if (status !== 0) onViolation(`${node.nodeId} was told to stop and ended with ${status}`);
+    if (node.hasCorruptLog) continue;
     const report = await verifyState(node.dataDirectory, () => {});
-    logs.take(node.nodeId, entriesThrough(node.dataDirectory, report.index));
+    logs.add(node.nodeId, entriesThrough(node.dataDirectory, report.index));
     switch (report.kind) {
       case 'same': {
         const other = hashAt.get(report.index) ?? report.recorded;
         if (other !== report.recorded)
-          found(`I4: at entry ${report.index} there are states ${other} and ${report.recorded}`);
+          onViolation(`I4: at entry ${report.index} there are states ${other} and ${report.recorded}`);
         hashAt.set(report.index, report.recorded);
-        said.push(`${node.nodeId} matches its log at entry ${report.index}`);
+        summaries.push(`${node.nodeId} matches its log at entry ${report.index}`);
         break;
       }
       case 'out-of-reach':
-        said.push(`${node.nodeId} has undamaged rows at entry ${report.index}`);
+        summaries.push(`${node.nodeId} has undamaged rows at entry ${report.index}`);
         break;
       case 'different':
       case 'rows-damaged':
-        found(`I4: the state of ${node.nodeId} is not what its log says: ${JSON.stringify(report)}`);
+        onViolation(`I4: the state of ${node.nodeId} is not what its log says: ${JSON.stringify(report)}`);
     }
   }
-  return `${said.join(', ') || 'no node could be checked'}; ${logs.shared} entries are the same on several nodes`;
+  return `${summaries.join(', ') || 'no node could be checked'}; ${logs.shared} entries are the same on several nodes`;
 }

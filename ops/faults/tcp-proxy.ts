@@ -2,14 +2,14 @@ import { connect, createServer, type Socket } from 'node:net';
 import { portOf } from './free-ports.ts';
 
 /**
- * The wire between a node and its broker. When a cut wire is healed, everything that was held back arrives late and at
- * once, as with TCP: nothing is lost from the stream.
+ * A fault-injecting TCP proxy between a node and its broker. When a partition heals, all buffered data arrives late and
+ * at once, as with TCP: nothing is lost from the stream.
  */
 export interface TcpProxy {
   readonly port: number;
-  /** Holds back all data in that direction, on existing and on new connections. */
-  cut(way: Way): void;
-  /** Delays everything by this time, in each direction. */
+  /** Partitions one or both directions by buffering all data, on existing and new connections. */
+  cut(direction: LinkDirection): void;
+  /** Adds this much latency in each direction. */
   slow(delayMs: number): void;
   /** Resets every connection. */
   reset(): void;
@@ -17,43 +17,43 @@ export interface TcpProxy {
   close(): Promise<void>;
 }
 
-export type Way = 'to-broker' | 'from-broker' | 'both';
+export type LinkDirection = 'to-broker' | 'from-broker' | 'both';
 
 interface Pipe {
   readonly from: Socket;
-  readonly way: 'to-broker' | 'from-broker';
-  /** Sends the data that was held back. */
+  readonly direction: 'to-broker' | 'from-broker';
+  /** Flushes the buffered data. */
   release(): void;
 }
 
 export async function openTcpProxy(targetPort: number): Promise<TcpProxy> {
-  let cutWay: Way | null = null;
+  let cutDirection: LinkDirection | null = null;
   let delayMs = 0;
   const pipes = new Set<Pipe>();
-  const isCut = (way: Pipe['way']): boolean => cutWay === 'both' || cutWay === way;
+  const isCut = (direction: Pipe['direction']): boolean => cutDirection === 'both' || cutDirection === direction;
 
-  function pipe(from: Socket, to: Socket, way: Pipe['way']): void {
-    /** Keeps the order: data that comes after waiting data has to wait too. */
-    const waiting: { readonly dueMs: number; readonly chunk: Buffer }[] = [];
+  function pipe(from: Socket, to: Socket, direction: Pipe['direction']): void {
+    /** The buffered chunks. New data queues behind them to preserve the order. */
+    const buffered: { readonly dueMs: number; readonly chunk: Buffer }[] = [];
     let timer: NodeJS.Timeout | null = null;
     const drain = (): void => {
       timer = null;
-      if (isCut(way)) return;
+      if (isCut(direction)) return;
       const nowMs = performance.now();
-      for (let next = waiting[0]; next !== undefined && next.dueMs <= nowMs; next = waiting[0]) {
-        waiting.shift();
+      for (let next = buffered[0]; next !== undefined && next.dueMs <= nowMs; next = buffered[0]) {
+        buffered.shift();
         to.write(next.chunk);
       }
-      if (waiting[0] !== undefined) timer = setTimeout(drain, waiting[0].dueMs - nowMs);
+      if (buffered[0] !== undefined) timer = setTimeout(drain, buffered[0].dueMs - nowMs);
     };
     from.on('data', (chunk: Buffer) => {
-      if (delayMs === 0 && waiting.length === 0 && !isCut(way)) to.write(chunk);
+      if (delayMs === 0 && buffered.length === 0 && !isCut(direction)) to.write(chunk);
       else {
-        waiting.push({ dueMs: performance.now() + delayMs, chunk });
+        buffered.push({ dueMs: performance.now() + delayMs, chunk });
         if (timer === null) drain();
       }
     });
-    const own: Pipe = { from, way, release: drain };
+    const own: Pipe = { from, direction, release: drain };
     pipes.add(own);
     from.on('close', () => {
       pipes.delete(own);
@@ -63,31 +63,31 @@ export async function openTcpProxy(targetPort: number): Promise<TcpProxy> {
     from.on('error', () => {});
   }
 
-  const server = createServer((near) => {
-    const far = connect({ port: targetPort, host: '127.0.0.1' });
-    near.setNoDelay(true);
-    far.setNoDelay(true);
-    pipe(near, far, 'to-broker');
-    pipe(far, near, 'from-broker');
+  const server = createServer((downstream) => {
+    const upstream = connect({ port: targetPort, host: '127.0.0.1' });
+    downstream.setNoDelay(true);
+    upstream.setNoDelay(true);
+    pipe(downstream, upstream, 'to-broker');
+    pipe(upstream, downstream, 'from-broker');
   });
   await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening));
   const release = (): void => {
-    for (const { release: sendOn } of pipes) sendOn();
+    for (const { release: flush } of pipes) flush();
   };
   const reset = (): void => {
     for (const { from } of pipes) from.resetAndDestroy();
   };
   return {
     port: portOf(server),
-    cut(way) {
-      cutWay = way;
+    cut(direction) {
+      cutDirection = direction;
     },
     slow(ms) {
       delayMs = ms;
     },
     reset,
     heal() {
-      cutWay = null;
+      cutDirection = null;
       delayMs = 0;
       release();
     },

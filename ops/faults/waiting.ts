@@ -1,24 +1,24 @@
-const LOOK_EVERY_MS = 50;
+const POLL_INTERVAL_MS = 50;
 
-export const rest = (ms: number): Promise<void> => new Promise((rested) => setTimeout(rested, ms));
+export const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Waits for a condition. If it does not come true in time, this throws an error with the text of `what`. */
+/** Polls until a condition is true. On timeout, throws an error with the text from `describeFailure`. */
 export async function until(
   condition: () => boolean | Promise<boolean>,
-  what: () => string | Promise<string>,
-  withinMs: number,
+  describeFailure: () => string | Promise<string>,
+  timeoutMs: number,
 ): Promise<void> {
-  const deadlineMs = performance.now() + withinMs;
+  const deadlineMs = performance.now() + timeoutMs;
   while (!(await condition())) {
-    if (performance.now() > deadlineMs) throw new Error(`waited ${withinMs} ms in vain: ${await what()}`);
-    await rest(LOOK_EVERY_MS);
+    if (performance.now() > deadlineMs) throw new Error(`waited ${timeoutMs} ms in vain: ${await describeFailure()}`);
+    await sleep(POLL_INTERVAL_MS);
   }
 }
 
-/** Waits, but ends early once `isOver` is true. */
-export async function restUnless(isOver: () => boolean, ms: number): Promise<void> {
+/** Sleeps for `ms`, but returns early once `isStopped` is true. */
+export async function sleepUnless(isStopped: () => boolean, ms: number): Promise<void> {
   const untilMs = performance.now() + ms;
-  for (let leftMs = ms; leftMs > 0 && !isOver(); leftMs = untilMs - performance.now()) {
-    await rest(Math.min(leftMs, LOOK_EVERY_MS));
+  for (let remainingMs = ms; remainingMs > 0 && !isStopped(); remainingMs = untilMs - performance.now()) {
+    await sleep(Math.min(remainingMs, POLL_INTERVAL_MS));
   }
 }

@@ -1,18 +1,19 @@
 import type { Command, Option } from 'commander';
 import { buildProgram } from '../../src/cli/program.ts';
 import { cliFlagOf, SETTING_NAMES } from '../../src/cli/serve/settings.ts';
-import { code, sentence, table } from './markdown.ts';
+import { inlineCode, markdownTable, toSentence } from './markdown.ts';
 
-/** Options that are described once, at the top of the page, as are those that a variable stands for. */
+/** The options that are documented once at the top of the page, like those that have an environment variable. */
 const COMMON_FLAGS: ReadonlySet<string> = new Set(['--server', '--api-token-file', '--json', '--help']);
 const SETTING_FLAGS: ReadonlySet<string> = new Set(SETTING_NAMES.map(cliFlagOf));
 
 /**
- * The text of `--help`, with a section for each group of commands, and for each command that has options of its own.
+ * Generates the CLI reference from the `--help` texts, with a section for each command group and for each command that
+ * has its own options.
  */
-export function commandSections(): string {
-  const nothing = (): void => {};
-  const program = buildProgram(async () => {}, { out: nothing, err: nothing });
+export function renderCommandSections(): string {
+  const noop = (): void => {};
+  const program = buildProgram(async () => {}, { out: noop, err: noop });
   return commandsOf(program)
     .flatMap((command) => sectionsOf(command, `xcron ${command.name()}`))
     .join('\n\n');
@@ -21,17 +22,20 @@ export function commandSections(): string {
 const commandsOf = (command: Command): readonly Command[] => command.commands.filter((one) => one.name() !== 'help');
 
 function sectionsOf(command: Command, path: string): readonly string[] {
-  const inner = commandsOf(command);
-  if (inner.length === 0) return [sectionOf(command, path, '##')];
-  const rows = inner.map((one) => [code(usageOf(one, `${path} ${one.name()}`)), sentence(one.description())]);
+  const subcommands = commandsOf(command);
+  if (subcommands.length === 0) return [sectionOf(command, path, '##')];
+  const rows = subcommands.map((one) => [
+    inlineCode(usageOf(one, `${path} ${one.name()}`)),
+    toSentence(one.description()),
+  ]);
   return [
-    `## ${path}\n\n${sentence(command.description())}\n\n${table(['command', 'what it does'], rows)}`,
-    ...inner.filter(hasMore).map((one) => sectionOf(one, `${path} ${one.name()}`, '###')),
+    `## ${path}\n\n${toSentence(command.description())}\n\n${markdownTable(['command', 'what it does'], rows)}`,
+    ...subcommands.filter(needsSection).map((one) => sectionOf(one, `${path} ${one.name()}`, '###')),
   ];
 }
 
-/** Whether the command needs more than one line. */
-const hasMore = (command: Command): boolean =>
+/** Whether a command needs its own section rather than a single table row. */
+const needsSection = (command: Command): boolean =>
   ownOptions(command).length > 0 || command.registeredArguments.some(({ required }) => !required);
 
 const takesSettings = (command: Command): boolean => command.options.some(({ long }) => long === cliFlagOf('httpPort'));
@@ -56,12 +60,14 @@ function usageOf(command: Command, path: string): string {
 
 function sectionOf(command: Command, path: string, level: '##' | '###'): string {
   const rows = [
-    ...command.registeredArguments.map((argument) => [code(argument.name()), argument.description]),
-    ...ownOptions(command).map((option) => [code(option.flags), `${option.description}${defaultOf(option)}`]),
+    ...command.registeredArguments.map((argument) => [inlineCode(argument.name()), argument.description]),
+    ...ownOptions(command).map((option) => [inlineCode(option.flags), `${option.description}${defaultOf(option)}`]),
     ...(takesSettings(command) ? [['every [setting](settings.md)', 'as a flag']] : []),
   ];
   const usage = `\`\`\`\n${usageOf(command, path)}\n\`\`\``;
-  return [`${level} ${path}`, sentence(command.description()), usage, table(['', 'meaning'], rows)].join('\n\n');
+  return [`${level} ${path}`, toSentence(command.description()), usage, markdownTable(['', 'meaning'], rows)].join(
+    '\n\n',
+  );
 }
 
 const defaultOf = ({ defaultValue, envVar }: Option): string => {

@@ -1,12 +1,12 @@
-import { code, sentence } from './markdown.ts';
+import { inlineCode, toSentence } from './markdown.ts';
 
-/** The part of JSON Schema that our own schemas use. */
-export interface Schema {
+/** The subset of JSON Schema that xcron's own schemas use. */
+export interface JsonSchema {
   readonly type?: string | readonly string[];
   readonly description?: string;
-  readonly properties?: Readonly<Record<string, Schema>>;
+  readonly properties?: Readonly<Record<string, JsonSchema>>;
   readonly required?: readonly string[];
-  readonly items?: Schema;
+  readonly items?: JsonSchema;
   readonly enum?: readonly (string | number | null)[];
   readonly minimum?: number;
   readonly maximum?: number;
@@ -17,38 +17,41 @@ export interface Schema {
 const TEXT_CHARS_MIN = 64;
 const VALUES_LISTED_MAX = 12;
 
-export type Row = readonly [name: string, meaning: string];
+export type FieldRow = readonly [name: string, meaning: string];
 
-interface Telling {
-  /** Whether the table also says which fields are required. */
+interface FieldRowOptions {
+  /** Whether the table also marks the required fields. */
   readonly isRequest: boolean;
-  /** Finds the place where a schema is described already, with a link to it. `rest` has the fields that are only here. */
-  readonly see: (schema: Schema) => { readonly link: string; readonly rest: Schema } | undefined;
+  /**
+   * Finds the section that already documents a schema, and returns a link to it. `rest` has the fields that the section
+   * does not cover.
+   */
+  readonly findReference: (schema: JsonSchema) => { readonly link: string; readonly rest: JsonSchema } | undefined;
 }
 
-/** A row for each field. Fields of objects have names such as `callback.url`. */
-export function fieldRows(schema: Schema, telling: Telling, above = ''): readonly Row[] {
+/** Returns one table row per field. Nested fields have dotted names such as `callback.url`. */
+export function fieldRows(schema: JsonSchema, options: FieldRowOptions, prefix = ''): readonly FieldRow[] {
   const { properties = {}, required = [] } = schema;
   return Object.entries(properties).flatMap(([name, field]) => {
-    const path = `${above}${name}`;
+    const path = `${prefix}${name}`;
     const inner = field.items?.properties === undefined ? field : field.items;
-    const seen = telling.see(inner);
-    const deeper = fieldRows(seen?.rest ?? inner, telling, inner === field ? `${path}.` : `${path}[].`);
-    const isNeeded = telling.isRequest && required.includes(name);
+    const reference = options.findReference(inner);
+    const nested = fieldRows(reference?.rest ?? inner, options, inner === field ? `${path}.` : `${path}[].`);
+    const isRequired = options.isRequest && required.includes(name);
     const meaning = [
-      ...(field.description === undefined ? [] : [sentence(field.description)]),
-      ...(seen === undefined ? [] : [`${inner === field ? 'See' : 'Each is'} ${seen.link}.`]),
-      ...boundsOf(field),
-      ...(isNeeded ? ['Required.'] : []),
+      ...(field.description === undefined ? [] : [toSentence(field.description)]),
+      ...(reference === undefined ? [] : [`${inner === field ? 'See' : 'Each is'} ${reference.link}.`]),
+      ...describeConstraints(field),
+      ...(isRequired ? ['Required.'] : []),
     ].join(' ');
-    // An object needs no row if its fields explain everything.
-    return deeper.length > 0 && field.description === undefined && seen === undefined
-      ? deeper
-      : [[code(path), meaning] as const, ...deeper];
+    // An object needs no row of its own if it has no description and its fields have rows.
+    return nested.length > 0 && field.description === undefined && reference === undefined
+      ? nested
+      : [[inlineCode(path), meaning] as const, ...nested];
   });
 }
 
-function boundsOf({
+function describeConstraints({
   type,
   description = '',
   enum: values,
@@ -57,17 +60,17 @@ function boundsOf({
   maximum,
   maxLength,
   maxItems,
-}: Schema): readonly string[] {
+}: JsonSchema): readonly string[] {
   if (values !== undefined) {
-    // Wherever null is allowed, it means that there is no value.
-    const named = values.filter((value) => value !== null).map((value) => code(String(value)));
-    const isSaid = named.every((value) => description.includes(value));
-    return isSaid || named.length > VALUES_LISTED_MAX ? [] : [`${named.join(', ')}.`];
+    // Wherever null is allowed it means "no value", so it is not listed.
+    const named = values.filter((value) => value !== null).map((value) => inlineCode(String(value)));
+    const isInDescription = named.every((value) => description.includes(value));
+    return isInDescription || named.length > VALUES_LISTED_MAX ? [] : [`${named.join(', ')}.`];
   }
   if (maxItems !== undefined)
     return [`Up to ${maxItems}${items?.maxLength === undefined ? '' : `, of up to ${items.maxLength} characters`}.`];
   if (maximum !== undefined) return [`${minimum ?? 0} to ${maximum}.`];
-  // The description explains the form of shorter ones.
+  // Short length limits are omitted, because the description explains the format of such strings.
   return type !== 'array' && maxLength !== undefined && maxLength >= TEXT_CHARS_MIN
     ? [`Up to ${maxLength} characters.`]
     : [];

@@ -1,12 +1,12 @@
 /**
- * `npm run manual` updates the parts of the manual that come from the code. With `-- --check` it changes nothing, and
- * fails if a page is out of date.
+ * `npm run manual` regenerates the parts of the docs that are derived from the code. With `-- --check`, it writes
+ * nothing and fails if a page is out of date.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
-import { madePages, pathOf } from './pages.ts';
+import { generatePages, pathOf } from './pages.ts';
 
 const isCheck = process.argv.includes('--check');
-for (const [page, text] of madePages()) {
+for (const [page, text] of generatePages()) {
   if (readFileSync(pathOf(page), 'utf8') === text) continue;
   if (isCheck) {
     console.error(`${page} is not what the code says: run npm run manual`);

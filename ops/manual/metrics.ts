@@ -1,9 +1,12 @@
 import { createMetricsRegistry } from '../../src/http/routes/metrics.ts';
 import type { SchedulerNode } from '../../src/node/api.ts';
-import { code, table } from './markdown.ts';
+import { inlineCode, markdownTable } from './markdown.ts';
 
-/** The metrics of xcron itself. Only their names and descriptions are needed, so there is no node behind them. */
-export function metricsTable(): string {
+/**
+ * Generates the table of xcron's own metrics. Only names and descriptions are needed, so the registry gets no real
+ * node.
+ */
+export function renderMetricsTable(): string {
   const metrics = createMetricsRegistry({} as SchedulerNode, '', {
     dataDirectory: '.',
     certificateExpiresAtMs: null,
@@ -13,8 +16,8 @@ export function metricsTable(): string {
     readonly help: string;
   }[];
   const own = metrics.filter(({ name }) => name.startsWith('xcron_'));
-  return table(
+  return markdownTable(
     ['metric', 'type', 'meaning'],
-    own.map(({ name, type, help }) => [code(name), type, help]),
+    own.map(({ name, type, help }) => [inlineCode(name), type, help]),
   );
 }

@@ -6,11 +6,11 @@ import { requiredRole } from '../../src/http/permissions.ts';
 import { createTaskBody } from '../../src/http/requests/task-schema.ts';
 import { BASE_ROUTES } from '../../src/http/routes/api-operations.ts';
 import { statisticsCountsSchema } from '../../src/http/routes/statistics-operation.ts';
-import { fieldRows, type Row, type Schema } from './fields.ts';
-import { code, sentence, table } from './markdown.ts';
+import { type FieldRow, fieldRows, type JsonSchema } from './fields.ts';
+import { inlineCode, markdownTable, toSentence } from './markdown.ts';
 
-/** Answers that several requests can give. Each is described once. */
-const ANSWERS: readonly (readonly [title: string, schema: Schema])[] = [
+/** Response schemas that several routes share. Each is documented once. */
+const SHARED_RESPONSES: readonly (readonly [title: string, schema: JsonSchema])[] = [
   ['A task', answers.taskSchema],
   ['A task in short', answers.taskReferenceSchema],
   ['A run', answers.executionSchema],
@@ -23,31 +23,31 @@ const ANSWERS: readonly (readonly [title: string, schema: Schema])[] = [
   ['An error', answers.problemSchema],
 ];
 
-/** All requests with their answers. */
-export function requestSections(): string {
-  const index = table(
+/** Renders the Markdown reference of all routes and their responses. */
+export function renderRequestSections(): string {
+  const index = markdownTable(
     ['request', 'what it does', 'role'],
     BASE_ROUTES.map((operation) => [
-      `[${code(nameOf(operation))}](#${anchorOf(nameOf(operation))})`,
+      `[${inlineCode(nameOf(operation))}](#${anchorOf(nameOf(operation))})`,
       operation.summary,
       operation.isPublic === true
         ? ''
         : `${requiredRole(operation)}${operation.coversAllTasks === true ? ', all tags' : ''}`,
     ]),
   );
-  const answered = ANSWERS.map(([title, schema]) => {
+  const responseSections = SHARED_RESPONSES.map(([title, schema]) => {
     if (schema !== answers.taskSchema) return `### ${title}\n\n${fieldTable(schema, false)}`;
-    const others = rowsOf(schema, false).filter(([name]) => !MEANINGS.has(name));
-    return `### ${title}\n\n${OF_ANSWERS}\n\n${table(['field', 'meaning'], others)}`;
+    const others = rowsOf(schema, false).filter(([name]) => !FIELD_DESCRIPTIONS.has(name));
+    return `### ${title}\n\n${TASK_RESPONSE_INTRO}\n\n${markdownTable(['field', 'meaning'], others)}`;
   });
   return [
     index,
     `## ${FIELDS_TITLE}`,
     fieldTable(createTaskBody, true),
     '## Requests',
-    ...BASE_ROUTES.map(sectionOf),
+    ...BASE_ROUTES.map(renderSection),
     '## Answers',
-    ...answered,
+    ...responseSections,
   ].join('\n\n');
 }
 
@@ -55,11 +55,16 @@ const FIELDS_TITLE = 'Fields of a task';
 
 const linkTo = (title: string): string => `[${title.toLowerCase()}](#${anchorOf(title)})`;
 
-/** Some schemas are copies of a known one that may also be null, or have more fields. */
-function see({ properties = {} }: Schema): { readonly link: string; readonly rest: Schema } | undefined {
-  const isIn = (known: Schema): boolean =>
+/**
+ * Finds the shared schema that this one extends, possibly as a nullable copy. Returns a link to it and the extra
+ * fields.
+ */
+function findSharedSchema({
+  properties = {},
+}: JsonSchema): { readonly link: string; readonly rest: JsonSchema } | undefined {
+  const isExtensionOf = (known: JsonSchema): boolean =>
     Object.entries(known.properties ?? {}).every(([name, one]) => isDeepStrictEqual(properties[name], one));
-  const [title, known] = ANSWERS.find(([, one]) => isIn(one)) ?? [];
+  const [title, known] = SHARED_RESPONSES.find(([, one]) => isExtensionOf(one)) ?? [];
   if (title === undefined) return undefined;
   const rest = Object.entries(properties).filter(([name]) => known?.properties?.[name] === undefined);
   return { link: linkTo(title), rest: { properties: Object.fromEntries(rest) } };
@@ -72,78 +77,81 @@ const anchorOf = (title: string): string =>
     .replace(/[^\p{L}\p{N} _-]/gu, '')
     .replaceAll(' ', '-');
 
-function sectionOf(operation: ApiRoute): string {
+function renderSection(operation: ApiRoute): string {
   const { query, headers = [], success, errors, summary } = operation;
   const inputs = [
     ...rowsOf(query ?? {}, true).map(([name, meaning]) => [name, 'query', meaning]),
     ...headers.map(({ name, description }) => {
-      const explained = explainedAt(operation, description);
-      return [code(name), 'header', explained === null ? description : `See ${explained}.`];
+      const link = linkToFirstUse(operation, description);
+      return [inlineCode(name), 'header', link === null ? description : `See ${link}.`];
     }),
     ...bodyRows(operation).map(([name, meaning]) => [name, 'body', meaning]),
   ];
-  const { said, fields } = answerOf(operation);
+  const { suffix, fields } = describeResponse(operation);
   return [
     `### ${nameOf(operation)}`,
-    sentence(summary),
-    ...(inputs.length === 0 ? [] : [table(['field', 'in', 'meaning'], inputs)]),
-    `Answers ${success.status}${said}`,
+    toSentence(summary),
+    ...(inputs.length === 0 ? [] : [markdownTable(['field', 'in', 'meaning'], inputs)]),
+    `Answers ${success.status}${suffix}`,
     ...(fields === null ? [] : [fields]),
-    ...(errors.length === 0 ? [] : [`Errors: ${errors.map(code).join(', ')}.`]),
+    ...(errors.length === 0 ? [] : [`Errors: ${errors.map(inlineCode).join(', ')}.`]),
   ].join('\n\n');
 }
 
-/** The first request with a header, a body or an answer explains it. The others have a link to that request. */
-function explainedAt(operation: ApiRoute, part: unknown): string | null {
+/** Returns a link to the first route that documents this header, body or response. Null if this route is the first. */
+function linkToFirstUse(operation: ApiRoute, part: unknown): string | null {
   const first = BASE_ROUTES.find(
     ({ headers = [], body, success }) =>
       body === part || success.schema === part || headers.some(({ description }) => description === part),
   );
-  return first === undefined || first === operation ? null : `[${code(nameOf(first))}](#${anchorOf(nameOf(first))})`;
+  return first === undefined || first === operation
+    ? null
+    : `[${inlineCode(nameOf(first))}](#${anchorOf(nameOf(first))})`;
 }
 
-function answerOf(operation: ApiRoute): { readonly said: string; readonly fields: string | null } {
+function describeResponse(operation: ApiRoute): { readonly suffix: string; readonly fields: string | null } {
   const { schema, description } = operation.success;
-  const [title] = ANSWERS.find(([, one]) => one === schema) ?? [];
-  if (title !== undefined) return { said: ` with ${linkTo(title)}.`, fields: null };
-  if (rowsOf(schema, false).length === 0) return { said: `. ${sentence(description)}`, fields: null };
-  const explained = explainedAt(operation, schema);
-  return explained === null
-    ? { said: ':', fields: fieldTable(schema, false) }
-    : { said: `, with the same fields as ${explained}.`, fields: null };
+  const [title] = SHARED_RESPONSES.find(([, one]) => one === schema) ?? [];
+  if (title !== undefined) return { suffix: ` with ${linkTo(title)}.`, fields: null };
+  if (rowsOf(schema, false).length === 0) return { suffix: `. ${toSentence(description)}`, fields: null };
+  const link = linkToFirstUse(operation, schema);
+  return link === null
+    ? { suffix: ':', fields: fieldTable(schema, false) }
+    : { suffix: `, with the same fields as ${link}.`, fields: null };
 }
 
-/** A body that is a task, or a part of one, only names what is different there. */
-function bodyRows(operation: ApiRoute): readonly Row[] {
+/** Returns the table rows of a request body. A body that is a task, or part of one, lists only its differences. */
+function bodyRows(operation: ApiRoute): readonly FieldRow[] {
   const { type, description = '' } = (operation.body ?? {}) as {
     readonly type?: string;
     readonly description?: string;
   };
   if (type === 'array')
     return [
-      [code('application/json'), `A list. ${description}`],
-      ...Object.entries(operation.file ?? {}).map(([kind, meaning]): Row => [code(kind), meaning]),
+      [inlineCode('application/json'), `A list. ${description}`],
+      ...Object.entries(operation.file ?? {}).map(([kind, meaning]): FieldRow => [inlineCode(kind), meaning]),
     ];
   const rows = rowsOf(operation.body ?? {}, true);
-  const explained = rows.length === 0 ? null : explainedAt(operation, operation.body);
-  const others = rows.filter(([name, meaning]) => MEANINGS.get(name) !== withoutNeed(meaning));
-  if (rows.length - others.length < MEANINGS.size / 2)
-    return explained === null ? rows : [[explained, 'The same fields as there.']];
+  const link = rows.length === 0 ? null : linkToFirstUse(operation, operation.body);
+  const others = rows.filter(([name, meaning]) => FIELD_DESCRIPTIONS.get(name) !== stripRequired(meaning));
+  if (rows.length - others.length < FIELD_DESCRIPTIONS.size / 2)
+    return link === null ? rows : [[link, 'The same fields as there.']];
   return [
     [linkTo(FIELDS_TITLE), others.length === 0 ? 'All of them.' : 'All of them, with these differences:'],
     ...others,
   ];
 }
 
-const withoutNeed = (meaning: string): string => meaning.replace(/ ?Required\.$/, '');
+const stripRequired = (meaning: string): string => meaning.replace(/ ?Required\.$/, '');
 
-const rowsOf = (schema: unknown, isRequest: boolean) => fieldRows(schema as Schema, { isRequest, see });
+const rowsOf = (schema: unknown, isRequest: boolean) =>
+  fieldRows(schema as JsonSchema, { isRequest, findReference: findSharedSchema });
 
 const fieldTable = (schema: unknown, isRequest: boolean): string =>
-  table(['field', 'meaning'], rowsOf(schema, isRequest));
+  markdownTable(['field', 'meaning'], rowsOf(schema, isRequest));
 
-/** The meaning of each field of a task, by its name. */
-const MEANINGS: ReadonlyMap<string, string> = new Map(
-  rowsOf(createTaskBody, true).map(([name, meaning]) => [name, withoutNeed(meaning)]),
+/** The description of each task field, by name. */
+const FIELD_DESCRIPTIONS: ReadonlyMap<string, string> = new Map(
+  rowsOf(createTaskBody, true).map(([name, meaning]) => [name, stripRequired(meaning)]),
 );
-const OF_ANSWERS = `It has all [fields of a task](#${anchorOf(FIELDS_TITLE)}), with the defaults of those that were left out. \`timezone\` and \`dst\` are null if the schedule is not a crontab line, and \`callback.body\` is absent if there is none. Beside them:`;
+const TASK_RESPONSE_INTRO = `It has all [fields of a task](#${anchorOf(FIELDS_TITLE)}), with the defaults of those that were left out. \`timezone\` and \`dst\` are null if the schedule is not a crontab line, and \`callback.body\` is absent if there is none. Beside them:`;

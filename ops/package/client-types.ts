@@ -3,8 +3,8 @@ import type { RequestFields, ResponseFields } from '../../src/tasks/fields/field
 import type { FieldName } from '../../src/tasks/fields/task-fields.ts';
 
 /**
- * The package has the types of the client as one file that reads no other, so they are written by hand. This file does
- * not compile if a field of the table (task-fields.ts) is missing there, or has another type.
+ * The client's types are maintained manually, because the package ships them as one file without imports. This file
+ * fails to compile if a field of `task-fields.ts` is missing there, or has another type.
  */
 ({}) as ResponseFields satisfies Pick<Task, FieldName>;
 ({}) as Pick<Task, FieldName> satisfies ResponseFields;

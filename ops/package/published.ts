@@ -1,6 +1,6 @@
 /**
- * The parts of package.json and package-lock.json that are published. They contain neither the pinned Node (decision
- * 2), nor packages for development, nor scripts, which would need the clone. This is pure, so that it can be tested.
+ * Computes the published parts of package.json and package-lock.json. They exclude the pinned Node (decision 2),
+ * development dependencies, and scripts, which would need the clone. The module is pure, so that it can be tested.
  */
 export interface ProjectManifest {
   readonly name: string;
@@ -18,8 +18,8 @@ export interface Lockfile {
   readonly packages: Readonly<Record<string, { readonly dev?: boolean; readonly link?: boolean }>>;
 }
 
-/** Files that are the same in the package and in the clone. The launcher is plain JavaScript in both. */
-export const AS_THEY_ARE = [
+/** Files that are copied into the package unchanged. The launcher is plain JavaScript in the clone too. */
+export const COPIED_FILES = [
   'README.md',
   'LICENSE',
   'CHANGELOG.md',
@@ -39,26 +39,26 @@ export const AS_THEY_ARE = [
   'src/cli/launch/follow-launcher.cjs',
 ] as const;
 
-const MADE = ['dist/src', 'dist/machines', 'dist/types', 'dist/ui', 'npm-shrinkwrap.json'] as const;
+const GENERATED_FILES = ['dist/src', 'dist/machines', 'dist/types', 'dist/ui', 'npm-shrinkwrap.json'] as const;
 
-/** What other programs can import: compiled, and with types. */
+/** The package's entry points: compiled, and with type declarations. */
 const EXPORTS = {
   '.': { types: './dist/types/embedded/embedded.d.ts', default: './dist/src/embedded/embedded.js' },
   './client': { types: './dist/types/client/client.d.ts', default: './dist/src/client/client.js' },
   './webhook': { types: './dist/types/webhook/webhook.d.ts', default: './dist/src/webhook/webhook.js' },
 } as const;
 
-export function publishedManifest(manifest: ProjectManifest) {
+export function createPublishedManifest(manifest: ProjectManifest) {
   const { name, version, description, license, type, bin, engines, dependencies } = manifest;
-  const files = [...AS_THEY_ARE, ...MADE];
+  const files = [...COPIED_FILES, ...GENERATED_FILES];
   return { name, version, description, license, type, bin, exports: EXPORTS, engines, files, dependencies };
 }
 
 /**
- * Users get exactly the versions of all packages with which xcron was tested. `pinnedNode` names the packages with the
- * Node of a clone.
+ * Creates npm-shrinkwrap.json, so that users get exactly the dependency versions that xcron was tested with.
+ * `pinnedNode` lists the packages with the clone's pinned Node, which are omitted.
  */
-export function shrinkwrapOf(
+export function createShrinkwrap(
   lockfile: Lockfile,
   manifest: ProjectManifest,
   pinnedNode: Readonly<Record<string, string>>,

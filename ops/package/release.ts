@@ -1,8 +1,8 @@
 /**
  * npm run release -- VERSION [--image NAME] [--publish]
  *
- * Makes the package, the image (if there is a Docker engine and a name for it), their checksums and the notes in
- * dist/release. Without --publish, that is all, and the files of the project stay as they are. With it, the version is
+ * Builds the package, the image (given a Docker engine and an image name), their checksums and the release notes in
+ * dist/release. Without --publish, this is a dry run that leaves the project's files unchanged. With it, the version is
  * committed and tagged, and everything is published.
  */
 import { spawnSync } from 'node:child_process';
@@ -12,10 +12,10 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { removeOwn } from '../scripts/remove-own.mjs';
-import { releaseOf } from './release-files.ts';
+import { planRelease } from './release-files.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-const MADE = join('dist', 'release');
+const OUTPUT_DIR = join('dist', 'release');
 const EXIT_USAGE = 2;
 const USAGE = 'usage: npm run release -- VERSION [--image NAME] [--publish]';
 
@@ -23,27 +23,27 @@ type Command = readonly [program: string, ...args: string[]];
 
 const run = ([program, ...args]: Command): boolean =>
   spawnSync(program, args, { cwd: ROOT, stdio: 'inherit' }).status === 0;
-const told = ([program, ...args]: Command): string | null => {
+const capture = ([program, ...args]: Command): string | null => {
   const { status, stdout } = spawnSync(program, args, { cwd: ROOT, encoding: 'utf8' });
   return status === 0 ? stdout.trim() : null;
 };
-const inWords = (command: Command): string =>
+const formatCommand = (command: Command): string =>
   command.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word}'`)).join(' ');
 
 process.exitCode = main();
 
 function main(): number {
-  const given = readArguments();
-  if (given === null) return fail(USAGE, EXIT_USAGE);
-  const { version, image, publish } = given;
-  const release = releaseOf(version, new Date().toISOString().slice(0, 10), (path) =>
+  const options = readArguments();
+  if (options === null) return fail(USAGE, EXIT_USAGE);
+  const { version, image, publish } = options;
+  const release = planRelease(version, new Date().toISOString().slice(0, 10), (path) =>
     readFileSync(join(ROOT, path), 'utf8'),
   );
   if (!release.ok) return fail(release.error, EXIT_USAGE);
-  // Changes that are not committed would be in the package, but not in the repository.
-  if (told(['git', 'status', '--porcelain']) !== '') return fail('commit your changes first');
+  // Uncommitted changes would be in the package, but not in the repository.
+  if (capture(['git', 'status', '--porcelain']) !== '') return fail('commit your changes first');
   const tag = `v${version}`;
-  if (told(['git', 'tag', '--list', tag]) !== '') return fail(`there is a tag ${tag} already`);
+  if (capture(['git', 'tag', '--list', tag]) !== '') return fail(`there is a tag ${tag} already`);
 
   const { files, notes } = release.value;
   const before = [...files.keys()].map((path) => [path, readFileSync(join(ROOT, path), 'utf8')] as const);
@@ -51,34 +51,34 @@ function main(): number {
     for (const [path, text] of texts) writeFileSync(join(ROOT, path), text);
   };
   const imageName = image === undefined ? null : `${image}:${version}`;
-  let isMade = false;
+  let isBuilt = false;
   try {
     write(files);
-    isMade = make(version, notes, imageName);
+    isBuilt = buildArtifacts(version, notes, imageName);
   } finally {
-    if (!publish || !isMade) write(before);
+    if (!publish || !isBuilt) write(before);
   }
-  if (!isMade) return fail('nothing was published');
-  console.log(`\nmade in ${MADE}:`);
-  for (const name of readdirSync(join(ROOT, MADE))) console.log(`  ${name}`);
+  if (!isBuilt) return fail('nothing was published');
+  console.log(`\nmade in ${OUTPUT_DIR}:`);
+  for (const name of readdirSync(join(ROOT, OUTPUT_DIR))) console.log(`  ${name}`);
 
   const steps: readonly Command[] = [
     ['git', 'commit', '--quiet', '--all', '--message', `Release ${version}`],
-    ['git', 'tag', '--annotate', tag, '--cleanup', 'verbatim', '--file', join(MADE, 'notes.md')],
-    ['npm', 'publish', join(MADE, `xcron-${version}.tgz`), '--access', 'public'],
+    ['git', 'tag', '--annotate', tag, '--cleanup', 'verbatim', '--file', join(OUTPUT_DIR, 'notes.md')],
+    ['npm', 'publish', join(OUTPUT_DIR, `xcron-${version}.tgz`), '--access', 'public'],
     ...(imageName === null ? [] : [['docker', 'push', imageName] as const]),
     ['git', 'push', '--follow-tags'],
   ];
   if (!publish) {
     console.log('\nNothing was published. With --publish, these commands follow:');
-    for (const step of steps) console.log(`  ${inWords(step)}`);
+    for (const step of steps) console.log(`  ${formatCommand(step)}`);
     return 0;
   }
   for (const [at, step] of steps.entries()) {
-    console.log(`\n${inWords(step)}`);
+    console.log(`\n${formatCommand(step)}`);
     if (run(step)) continue;
     console.error('\nxcron: this failed. When you have mended the cause, go on by hand with:');
-    for (const left of steps.slice(at)) console.error(`  ${inWords(left)}`);
+    for (const remaining of steps.slice(at)) console.error(`  ${formatCommand(remaining)}`);
     return 1;
   }
   return 0;
@@ -95,23 +95,23 @@ function readArguments(): { version: string; image: string | undefined; publish:
   }
 }
 
-function make(version: string, notes: string, imageName: string | null): boolean {
-  const folder = join(ROOT, MADE);
+function buildArtifacts(version: string, notes: string, imageName: string | null): boolean {
+  const folder = join(ROOT, OUTPUT_DIR);
   removeOwn(folder);
   if (!run([process.execPath, 'ops/package/main.ts'])) return false;
   mkdirSync(folder, { recursive: true });
   const tarball = `xcron-${version}.tgz`;
   copyFileSync(join(ROOT, 'dist', tarball), join(folder, tarball));
   writeFileSync(join(folder, 'notes.md'), notes);
-  const made = [tarball];
+  const artifacts = [tarball];
   if (imageName !== null) {
     const archive = `xcron-${version}-image.tar`;
     if (!run(['docker', 'build', '--file', 'ops/Dockerfile', '--tag', imageName, '.'])) return false;
-    if (!run(['docker', 'save', '--output', join(MADE, archive), imageName])) return false;
-    made.push(archive);
+    if (!run(['docker', 'save', '--output', join(OUTPUT_DIR, archive), imageName])) return false;
+    artifacts.push(archive);
   }
   // The format that `sha256sum --check SHA256SUMS` reads.
-  const sums = made.map((name) => `${hash('sha256', readFileSync(join(folder, name)), 'hex')}  ${name}\n`);
+  const sums = artifacts.map((name) => `${hash('sha256', readFileSync(join(folder, name)), 'hex')}  ${name}\n`);
   writeFileSync(join(folder, 'SHA256SUMS'), sums.join(''));
   return true;
 }

@@ -1,6 +1,6 @@
 /**
- * Collects the files of an installed xcron in dist/package. Sources are compiled, because Node does not strip types in
- * node_modules. The launcher and the files for operators are copied, and so are the built pages.
+ * Stages the files of the package in dist/package. Sources are compiled, because Node does not strip types in
+ * node_modules. The launcher, the operator files and the built dashboard are copied.
  */
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -9,16 +9,22 @@ import { ensureBuilt, PAGES, STAMP_FILE } from '../../src/cli/launch/build.mjs';
 import { runChild } from '../../src/cli/launch/child.mjs';
 import { removeOwn } from '../scripts/remove-own.mjs';
 import './client-types.ts';
-import { AS_THEY_ARE, type Lockfile, type ProjectManifest, publishedManifest, shrinkwrapOf } from './published.ts';
+import {
+  COPIED_FILES,
+  createPublishedManifest,
+  createShrinkwrap,
+  type Lockfile,
+  type ProjectManifest,
+} from './published.ts';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-export const STAGE = join(ROOT, 'dist', 'package');
+export const STAGE_DIR = join(ROOT, 'dist', 'package');
 
 /**
- * Writes the types of everything that programs may import. All exports of these files have explicit types, so no other
- * file has to be read.
+ * The tsc arguments that emit declarations for the public entry points. All exports of these files have explicit types,
+ * so no other file has to be read.
  */
-const TYPES_OF_EXPORTS = [
+const DECLARATION_ARGS = [
   ...['--ignoreConfig', '--declaration', '--emitDeclarationOnly', '--isolatedDeclarations', '--noResolve', '--noCheck'],
   ...['--target', 'esnext', '--module', 'nodenext', '--allowImportingTsExtensions', '--rootDir', 'src'],
   ...['--outDir', 'dist/package/dist/types'],
@@ -36,10 +42,10 @@ const TYPES_OF_EXPORTS = [
 export const readJson = (path: string): unknown => JSON.parse(readFileSync(join(ROOT, path), 'utf8'));
 
 /** Resolves to the exit code of the step that failed, or to 0. */
-export async function makeStage(): Promise<number> {
-  removeOwn(STAGE);
-  mkdirSync(STAGE, { recursive: true });
-  for (const args of [['-p', 'tsconfig.dist.json'], TYPES_OF_EXPORTS]) {
+export async function stagePackage(): Promise<number> {
+  removeOwn(STAGE_DIR);
+  mkdirSync(STAGE_DIR, { recursive: true });
+  for (const args of [['-p', 'tsconfig.dist.json'], DECLARATION_ARGS]) {
     const code = await runChild(join(ROOT, 'node_modules', '.bin', 'tsc'), args, {
       cwd: ROOT,
       stdio: ['ignore', 2, 2],
@@ -47,24 +53,27 @@ export async function makeStage(): Promise<number> {
     if (code !== 0) return code;
   }
   if (!(await ensureBuilt(ROOT, (line) => process.stderr.write(`xcron: ${line}\n`), [PAGES]))) return 1;
-  cpSync(join(ROOT, PAGES.directory), join(STAGE, 'dist', 'ui'), {
+  cpSync(join(ROOT, PAGES.directory), join(STAGE_DIR, 'dist', 'ui'), {
     recursive: true,
-    // This note names files that only a clone has.
+    // The build stamp lists files that only a clone has.
     filter: (path) => basename(path) !== STAMP_FILE,
   });
-  for (const path of AS_THEY_ARE) {
-    mkdirSync(dirname(join(STAGE, path)), { recursive: true });
-    cpSync(join(ROOT, path), join(STAGE, path), { recursive: true });
+  for (const path of COPIED_FILES) {
+    mkdirSync(dirname(join(STAGE_DIR, path)), { recursive: true });
+    cpSync(join(ROOT, path), join(STAGE_DIR, path), { recursive: true });
   }
   const manifest = readJson('package.json') as ProjectManifest;
   const { optionalDependencies } = readJson('ops/node/package.json') as {
     readonly optionalDependencies: Readonly<Record<string, string>>;
   };
-  write('package.json', publishedManifest(manifest));
-  write('npm-shrinkwrap.json', shrinkwrapOf(readJson('package-lock.json') as Lockfile, manifest, optionalDependencies));
+  write('package.json', createPublishedManifest(manifest));
+  write(
+    'npm-shrinkwrap.json',
+    createShrinkwrap(readJson('package-lock.json') as Lockfile, manifest, optionalDependencies),
+  );
   return 0;
 }
 
 function write(path: string, content: unknown): void {
-  writeFileSync(join(STAGE, path), `${JSON.stringify(content, null, 2)}\n`);
+  writeFileSync(join(STAGE_DIR, path), `${JSON.stringify(content, null, 2)}\n`);
 }

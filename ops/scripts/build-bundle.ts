@@ -1,19 +1,19 @@
 /**
- * Bundles the command line and the node into a few files, from src into dist/bundle. `npm start`, `npm test` and others
- * do this by themselves.
+ * Bundles the CLI and the node from src into a few files in dist/bundle. `npm start`, `npm test` and other scripts run
+ * this automatically.
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'vite';
 import { BUNDLE, STAMP_FILE, stampOf } from '../../src/cli/launch/build.mjs';
-import { putInPlace } from './put-in-place.ts';
+import { buildAndReplaceDirectory } from './put-in-place.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
-// Taken before the build, so that a file that changes during the build is built again the next time.
+// The stamp is computed before the build, so that a file that changes during the build triggers another one.
 const stamp = stampOf(ROOT, BUNDLE);
-await putInPlace(join(ROOT, BUNDLE.directory), async (outDir) => {
+await buildAndReplaceDirectory(join(ROOT, BUNDLE.directory), async (outDir) => {
   await build({
     root: ROOT,
     configFile: false,

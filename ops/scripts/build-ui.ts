@@ -1,38 +1,38 @@
 /**
- * `npm run ui`: builds the browser pages from src/ui into dist/ui. `npm start` and `npm run cluster` do this by
- * themselves.
+ * `npm run ui`: builds the dashboard from src/ui into dist/ui. `npm start` and `npm run cluster` run this
+ * automatically.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build, type Plugin } from 'vite';
 import { PAGES, STAMP_FILE, stampOf } from '../../src/cli/launch/build.mjs';
-import { drawAll } from '../statecharts/all.ts';
-import { pageAlone } from './page-alone.ts';
-import { putInPlace } from './put-in-place.ts';
+import { drawAllCharts } from '../statecharts/all.ts';
+import { buildStandalonePage } from './page-alone.ts';
+import { buildAndReplaceDirectory } from './put-in-place.ts';
 import { removeOwn } from './remove-own.mjs';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const SOURCES = join(ROOT, 'src/ui');
-let charts: ReturnType<typeof drawAll> | null = null;
+let charts: ReturnType<typeof drawAllCharts> | null = null;
 
-// Taken before the build, so that a file that changes during the build is built again the next time.
+// The stamp is computed before the build, so that a file that changes during the build triggers another one.
 const stamp = stampOf(ROOT, PAGES);
-await putInPlace(join(ROOT, PAGES.directory), async (directory) => {
+await buildAndReplaceDirectory(join(ROOT, PAGES.directory), async (directory) => {
   await buildPages(directory, ['index.html', 'debug.html', 'sandbox.html']);
-  // The debugger and the sandbox for a machine that has no node: the same pages, as one file each.
-  const alone = join(directory, 'alone');
+  // Also build the debugger and the sandbox as standalone single files, for use without a node.
+  const standaloneDir = join(directory, 'alone');
   const pages = new Map<string, string>();
   for (const [from, name] of [
     ['debug.html', 'debugger.html'],
     ['sandbox.html', 'sandbox.html'],
   ] as const) {
-    await buildPages(alone, [from]);
-    pages.set(name, pageAlone(alone, from));
-    removeOwn(alone);
+    await buildPages(standaloneDir, [from]);
+    pages.set(name, buildStandalonePage(standaloneDir, from));
+    removeOwn(standaloneDir);
   }
-  mkdirSync(alone);
-  for (const [name, page] of pages) writeFileSync(join(alone, name), page);
+  mkdirSync(standaloneDir);
+  for (const [name, page] of pages) writeFileSync(join(standaloneDir, name), page);
   writeFileSync(join(directory, STAMP_FILE), stamp);
 });
 
@@ -43,14 +43,17 @@ async function buildPages(outDir: string, pages: readonly string[]): Promise<voi
     // Relative paths, so that the same files work under any base path.
     base: './',
     logLevel: 'warn',
-    plugins: [made('virtual:statecharts', 'charts', drawn), made('virtual:version', 'version', ownVersion)],
+    plugins: [
+      createVirtualModule('virtual:statecharts', 'charts', getCharts),
+      createVirtualModule('virtual:version', 'version', readVersion),
+    ],
     publicDir: join(SOURCES, 'public'),
     oxc: { jsx: { runtime: 'automatic', importSource: 'preact' } },
     build: {
       outDir,
       emptyOutDir: true,
       target: 'es2023',
-      // Never turns small files into data: URLs, because the content policy would have to allow them.
+      // Never inline small files as data: URLs, because the Content Security Policy would have to allow them.
       assetsInlineLimit: 0,
       modulePreload: { polyfill: false },
       reportCompressedSize: false,
@@ -63,21 +66,21 @@ async function buildPages(outDir: string, pages: readonly string[]): Promise<voi
   });
 }
 
-/** A module that exports one value, which is made during the build. */
-function made(name: string, exported: string, make: () => unknown): Plugin {
+/** Creates a Vite plugin for a virtual module that exports one value computed at build time. */
+function createVirtualModule(name: string, exported: string, compute: () => unknown): Plugin {
   return {
     name,
     resolveId: (id) => (id === name ? `\0${name}` : null),
-    load: async (id) => (id === `\0${name}` ? `export const ${exported} = ${JSON.stringify(await make())};` : null),
+    load: async (id) => (id === `\0${name}` ? `export const ${exported} = ${JSON.stringify(await compute())};` : null),
   };
 }
 
-/** The charts of the current machines. Their layout takes a second or two, so the pages do not compute it. */
-function drawn(): ReturnType<typeof drawAll> {
-  charts ??= drawAll();
+/** Returns the statecharts of the machines. Their layout takes a second or two, so it is computed at build time. */
+function getCharts(): ReturnType<typeof drawAllCharts> {
+  charts ??= drawAllCharts();
   return charts;
 }
 
-function ownVersion(): string {
+function readVersion(): string {
   return JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')).version;
 }

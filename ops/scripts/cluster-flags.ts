@@ -17,20 +17,20 @@ export const USAGE = `usage: npm run cluster -- [--first-port N] [--nats-port N]
 const NODES = 3;
 const PORT_MAX = 65_535;
 
-/** Returns null if help was asked for, and a text if the flags are wrong, which says what is wrong. */
-export function readFlags(args: readonly string[]): ClusterFlags | string | null {
-  const read = parsed(args);
-  if (typeof read === 'string') return read;
-  if (read.help === true) return null;
-  const firstPort = portOf(read['first-port'], PORT_MAX - NODES + 1);
-  if (firstPort === null) return noPort('--first-port', read['first-port'], PORT_MAX - NODES + 1);
-  const natsPort = portOf(read['nats-port'], PORT_MAX);
-  if (natsPort === null) return noPort('--nats-port', read['nats-port'], PORT_MAX);
-  const directory = read['data-dir'];
+/** Parses the flags. Returns null for --help, or an error message if a flag is invalid. */
+export function parseClusterFlags(args: readonly string[]): ClusterFlags | string | null {
+  const values = tryParseArgs(args);
+  if (typeof values === 'string') return values;
+  if (values.help === true) return null;
+  const firstPort = parsePort(values['first-port'], PORT_MAX - NODES + 1);
+  if (firstPort === null) return formatPortError('--first-port', values['first-port'], PORT_MAX - NODES + 1);
+  const natsPort = parsePort(values['nats-port'], PORT_MAX);
+  if (natsPort === null) return formatPortError('--nats-port', values['nats-port'], PORT_MAX);
+  const directory = values['data-dir'];
   return directory === '' ? '--data-dir needs a value' : { firstPort, natsPort, directory };
 }
 
-function parsed(args: readonly string[]) {
+function tryParseArgs(args: readonly string[]) {
   try {
     return parseArgs({
       args: [...args],
@@ -46,10 +46,10 @@ function parsed(args: readonly string[]) {
   }
 }
 
-function portOf(text: string, max: number): number | null {
+function parsePort(text: string, max: number): number | null {
   const port = /^[0-9]{1,5}$/.test(text) ? Number(text) : 0;
   return port >= 1 && port <= max ? port : null;
 }
 
-const noPort = (flag: string, text: string, max: number): string =>
+const formatPortError = (flag: string, text: string, max: number): string =>
   `${flag} ${text} is not a port: use a whole number from 1 to ${max}`;

@@ -1,6 +1,6 @@
 /**
- * `npm run cluster`: starts a NATS server and three nodes on this machine, to try out and to kill. One Ctrl-C ends all
- * of them.
+ * `npm run cluster`: starts a NATS server and three nodes on this machine, for experiments such as killing the leader.
+ * Ctrl-C stops all of them.
  *
  *   npm run cluster -- --first-port 9001 --nats-port 4333 --data-dir elsewhere
  */
@@ -14,11 +14,11 @@ import { fileURLToPath } from 'node:url';
 import { commandLine, ensureBuilt } from '../../src/cli/launch/build.mjs';
 import { nodeFlags } from '../../src/cli/launch/runtime.mjs';
 import { prettyPrintLogLine } from '../../src/cli/serve/node-log.ts';
-import { readFlags, USAGE } from './cluster-flags.ts';
+import { parseClusterFlags, USAGE } from './cluster-flags.ts';
 import { type NatsServer, startNatsServer } from './nats-server.ts';
-import { ensureSystemTools, NATS_SERVER, thisMachine } from './system-tools.ts';
+import { ensureSystemTools, localMachine, NATS_SERVER } from './system-tools.ts';
 
-const flags = readFlags(process.argv.slice(2));
+const flags = parseClusterFlags(process.argv.slice(2));
 if (flags === null || typeof flags === 'string') {
   if (flags === null) console.log(USAGE);
   else console.error(`xcron: ${flags}\n${USAGE}`);
@@ -31,17 +31,17 @@ interface DevNode {
 }
 const NODES: readonly DevNode[] = [0, 1, 2].map((at) => ({ nodeId: `n${at + 1}`, port: FIRST_PORT + at }));
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-/** Loaded into each node, so that it ends when this process is gone, even if this process was killed. */
-const FOLLOW = fileURLToPath(new URL('../../src/cli/launch/follow-launcher.cjs', import.meta.url));
+/** Preloaded into each node, so that the node exits with this process, even if this process is killed. */
+const PARENT_WATCHER = fileURLToPath(new URL('../../src/cli/launch/follow-launcher.cjs', import.meta.url));
 const READY_MS_MAX = 60_000;
 const EXIT_USAGE = 2;
 
-/** Exists only while the node runs, because another process may get the same number afterwards. */
+/** The PID file exists only while the node runs, because the PID may be reused afterwards. */
 const pidFileOf = (nodeId: string): string => join(DIRECTORY, `${nodeId}.pid`);
 
-const say = (who: string, line: string): void => console.log(`${who.padEnd(4)} ${line}`);
+const print = (source: string, line: string): void => console.log(`${source.padEnd(4)} ${line}`);
 
-const serving = ({ nodeId, port }: DevNode, natsUrl: string): readonly string[] => [
+const serveArgs = ({ nodeId, port }: DevNode, natsUrl: string): readonly string[] => [
   ...['serve', '--node-id', nodeId, '--http-port', String(port), '--data-dir', join(DIRECTORY, nodeId)],
   ...['--cluster', 'demo', '--nats-url', natsUrl, '--peers', NODES.map((node) => node.nodeId).join(',')],
 ];
@@ -50,17 +50,17 @@ function startNode(node: DevNode, natsUrl: string): ChildProcess {
   const { nodeId } = node;
   const child = spawn(
     process.execPath,
-    [...nodeFlags(['serve']), '--require', FOLLOW, commandLine(ROOT), ...serving(node, natsUrl)],
+    [...nodeFlags(['serve']), '--require', PARENT_WATCHER, commandLine(ROOT), ...serveArgs(node, natsUrl)],
     {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
       detached: true,
       env: { ...process.env, XCRON_FOLLOW_LAUNCHER: '1' },
     },
   );
-  // Shows only the log, from stderr. What a node prints to stdout are the first steps with a single node, not with a
+  // Show only the log on stderr. A node's stdout has getting-started hints for a single node, which do not apply to a
   // cluster.
   createInterface({ input: child.stderr as NodeJS.ReadableStream }).on('line', (line) =>
-    say(nodeId, line.startsWith('{') ? prettyPrintLogLine(line) : line),
+    print(nodeId, line.startsWith('{') ? prettyPrintLogLine(line) : line),
   );
   (child.stdout as NodeJS.ReadableStream).resume();
   writeFileSync(pidFileOf(nodeId), `${child.pid}\n`);
@@ -75,16 +75,16 @@ async function isReady(port: number): Promise<boolean> {
   }
 }
 
-async function allReady(isOver: () => boolean): Promise<boolean> {
+async function waitUntilReady(isStopping: () => boolean): Promise<boolean> {
   const untilMs = Date.now() + READY_MS_MAX;
-  while (!isOver() && Date.now() < untilMs) {
+  while (!isStopping() && Date.now() < untilMs) {
     if ((await Promise.all(NODES.map(({ port }) => isReady(port)))).every(Boolean)) return true;
-    await new Promise((looked) => setTimeout(looked, 100));
+    await new Promise((resolve) => setTimeout(resolve, 100));
   }
   return false;
 }
 
-function sayFirstSteps(natsUrl: string): void {
+function printFirstSteps(natsUrl: string): void {
   const [first, second, third] = NODES.map(({ port }) => `http://127.0.0.1:${port}`);
   const leader = `$(curl -s ${second}/v1/cluster | sed 's/.*"leader_id":"\\([^"]*\\)".*/\\1/')`;
   const task = `{"schedule":"'$(($(date +%s)+15))'","callback":{"url":"http://127.0.0.1:9000/","body":{"hello":"cluster"}}}`;
@@ -103,56 +103,56 @@ function sayFirstSteps(natsUrl: string): void {
     console.log(line);
 }
 
-const isTaken = (port: number): Promise<boolean> =>
-  new Promise((known) => {
+const isPortInUse = (port: number): Promise<boolean> =>
+  new Promise((resolve) => {
     const socket = connect({ port, host: '127.0.0.1' });
     socket.once('connect', () => {
       socket.destroy();
-      known(true);
+      resolve(true);
     });
-    socket.once('error', () => known(false));
+    socket.once('error', () => resolve(false));
   });
 
 async function run(): Promise<number> {
   for (const { nodeId, port } of NODES) {
-    if (!(await isTaken(port))) continue;
+    if (!(await isPortInUse(port))) continue;
     console.error(`xcron: port ${port} for node ${nodeId} is in use; choose other ports with --first-port`);
     return EXIT_USAGE;
   }
   let stopping = false;
-  const { promise: told, resolve } = Promise.withResolvers<void>();
+  const { promise: stopRequested, resolve } = Promise.withResolvers<void>();
   const stop = (): void => {
     stopping = true;
     resolve();
   };
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, stop);
-  // If the terminal is closed, the next line cannot be written. Everything that was started here still has to end.
+  // Writing fails once the terminal is closed. The child processes still have to be stopped.
   for (const output of [process.stdout, process.stderr]) output.on('error', stop);
-  await ensureBuilt(ROOT, thisMachine.say);
+  await ensureBuilt(ROOT, localMachine.print);
   mkdirSync(DIRECTORY, { recursive: true });
-  const nats: NatsServer = await startNatsServer((await isTaken(NATS_PORT)) ? {} : { port: NATS_PORT });
-  say('nats', `nats-server listens on ${nats.url}`);
+  const nats: NatsServer = await startNatsServer((await isPortInUse(NATS_PORT)) ? {} : { port: NATS_PORT });
+  print('nats', `nats-server listens on ${nats.url}`);
   const nodes = NODES.map((node) => ({ node, child: startNode(node, nats.url) }));
   let wasKilled = false;
-  const ends = nodes.map(async ({ node, child }) => {
+  const exits = nodes.map(async ({ node, child }) => {
     const [code, signal] = (await once(child, 'exit')) as [number | null, string | null];
     rmSync(pidFileOf(node.nodeId), { force: true });
     wasKilled ||= signal !== null;
-    const again =
-      signal === null ? '' : `; start it again with: npx --no -- xcron ${serving(node, nats.url).join(' ')}`;
-    if (!stopping) say(node.nodeId, `ended (${signal ?? `exit ${code}`})${again}`);
+    const restartHint =
+      signal === null ? '' : `; start it again with: npx --no -- xcron ${serveArgs(node, nats.url).join(' ')}`;
+    if (!stopping) print(node.nodeId, `ended (${signal ?? `exit ${code}`})${restartHint}`);
     return code ?? 0;
   });
-  void Promise.all(ends).then(() => {
+  void Promise.all(exits).then(() => {
     if (!wasKilled) stop();
-    else if (!stopping) say('nats', 'still runs for nodes that you start again; Ctrl-C ends it');
+    else if (!stopping) print('nats', 'still runs for nodes that you start again; Ctrl-C ends it');
   });
-  if (await allReady(() => stopping)) sayFirstSteps(nats.url);
-  await told;
+  if (await waitUntilReady(() => stopping)) printFirstSteps(nats.url);
+  await stopRequested;
   for (const { child } of nodes) child.kill('SIGTERM');
-  const codes = await Promise.all(ends);
+  const codes = await Promise.all(exits);
   await nats.kill('SIGTERM');
   return Math.max(...codes);
 }
 
-process.exitCode = (await ensureSystemTools([NATS_SERVER], thisMachine, 'a cluster needs')) ? await run() : EXIT_USAGE;
+process.exitCode = (await ensureSystemTools([NATS_SERVER], localMachine, 'a cluster needs')) ? await run() : EXIT_USAGE;

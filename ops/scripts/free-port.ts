@@ -1,7 +1,7 @@
 import { createServer } from 'node:net';
 
-/** Finds a port on loopback that nothing listens on at this moment. */
-export async function freePort(): Promise<number> {
+/** Finds a loopback port that is currently free. */
+export async function findFreePort(): Promise<number> {
   const server = createServer();
   await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening));
   const address = server.address();

@@ -3,8 +3,8 @@ import { runScript } from '../../test/raft/script/run-script.ts';
 import { diffScripts, parseScript, writeScript } from '../../test/raft/script/script-file.ts';
 
 /**
- * Runs the golden scripts of consensus. With --rewrite, the current behaviour becomes the expected one: read the diff
- * before you commit it.
+ * Runs the golden-file scripts of the Raft core. With --rewrite, the current behaviour becomes the expected one: review
+ * the diff before you commit it.
  */
 const folder = new URL('../../test/raft/scripts/', import.meta.url);
 const rewrite = process.argv.includes('--rewrite');
@@ -13,14 +13,14 @@ for (const name of readdirSync(folder).sort()) {
   const path = `test/raft/scripts/${name}`;
   const file = new URL(name, folder);
   const lines = parseScript(readFileSync(file, 'utf8'));
-  const now = runScript(path, lines);
-  const found = diffScripts(path, lines, now);
-  if (found === null) continue;
+  const actual = runScript(path, lines);
+  const diff = diffScripts(path, lines, actual);
+  if (diff === null) continue;
   if (rewrite) {
-    writeFileSync(file, writeScript(now));
+    writeFileSync(file, writeScript(actual));
     console.log(`rewritten: ${path}`);
   } else {
-    console.error(found);
+    console.error(diff);
     process.exitCode = 1;
   }
 }

@@ -12,16 +12,16 @@ import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import { runCliInProcess } from '../../test/cli/running.ts';
 import { createTask, readJson } from '../../test/whole/client.ts';
-import { type Serving, serve, until } from '../../test/whole/serving.ts';
+import { type NodeProcess, startNodeProcess, until } from '../../test/whole/serving.ts';
 import { startNatsServer } from './nats-server.ts';
 import { removeOwn } from './remove-own.mjs';
 
 /**
- * Packs a data directory and a backup that this version wrote, as test fixtures for later versions. Run it before you
- * raise ENTRY_VERSION (test/fixtures/data-directories/README.md describes the content).
+ * Packs a data directory and a backup written by this version, as compatibility fixtures for later versions. Run it
+ * before you raise ENTRY_VERSION (test/fixtures/data-directories/README.md describes the content).
  *
- * Only a cluster claims runs ahead of their time. So two nodes write the directory. After both were killed, that of the
- * first is made the only member of a new cluster.
+ * Two nodes write the directory, so that it contains the preclaims of a cluster. After both are killed, the first
+ * node's directory becomes the only member of a new cluster.
  */
 const YEARLY = '0 0 1 1 *';
 const NODES = ['n1', 'n2'];
@@ -62,16 +62,16 @@ const flags = [
   `${LOOK_AHEAD_MS}ms`,
 ];
 const nodes = await Promise.all(
-  NODES.map((nodeId) => serve(join(temporary, nodeId), { flags: ['--node-id', nodeId, ...flags] })),
+  NODES.map((nodeId) => startNodeProcess(join(temporary, nodeId), { flags: ['--node-id', nodeId, ...flags] })),
 );
-const node = nodes[0] as Serving;
+const node = nodes[0] as NodeProcess;
 
 const create = async (name: string, schedule: string, path = '/ok', more: object = {}): Promise<string> => {
   const { status, taskId } = await createTask(node.url, { name, schedule, callback: { url: origin + path }, ...more });
   if (status !== 201) throw new Error(`"${name}" was answered ${status}`);
   return taskId;
 };
-const ask = async (method: string, path: string, body?: string): Promise<void> => {
+const request = async (method: string, path: string, body?: string): Promise<void> => {
   const json = body === undefined ? {} : { headers: { 'content-type': 'application/json' }, body };
   const { ok, status } = await fetch(`${node.url}${path}`, { method, ...json });
   if (!ok) throw new Error(`${method} ${path} was answered ${status}`);
@@ -79,7 +79,7 @@ const ask = async (method: string, path: string, body?: string): Promise<void> =
 const fixture = (name: string): string =>
   fileURLToPath(new URL(`../../test/fixtures/data-directories/${name}`, import.meta.url));
 const inMs = (ms: number): string => new Date(Date.now() + ms).toISOString();
-const untilState = (taskId: string, state: string): Promise<void> =>
+const waitForState = (taskId: string, state: string): Promise<void> =>
   until(
     async () => {
       const { value } = await readJson<{ readonly items: readonly { readonly state: string }[] }>(
@@ -96,8 +96,11 @@ interface Trace {
 }
 const traceAfter = async (line: number): Promise<Trace> =>
   (await readJson<Trace>(`${node.url}/v1/cluster/read-trace?watch_ms=10000&after=${line}`)).value;
-/** Clients do not see what happens to a run before its due time. So this waits until the log of the node has it. */
-async function untilWritten(event: string, work: () => Promise<string>): Promise<string> {
+/**
+ * Runs `work` and waits until the node's log has the event, because the API does not show what happens to a run before
+ * its due time.
+ */
+async function waitForLogEvent(event: string, work: () => Promise<string>): Promise<string> {
   const { newest } = await traceAfter(0);
   const taskId = await work();
   await until(
@@ -110,8 +113,8 @@ async function untilWritten(event: string, work: () => Promise<string>): Promise
   );
   return taskId;
 }
-const createHeld = (name: string): Promise<string> =>
-  untilWritten('claimed', () => create(name, inMs(LOOK_AHEAD_MS + 500)));
+const createPreclaimed = (name: string): Promise<string> =>
+  waitForLogEvent('claimed', () => create(name, inMs(LOOK_AHEAD_MS + 500)));
 
 /** Creates runs for a target that is down, and waits until the state records the outage. */
 async function recordOutage(): Promise<void> {
@@ -131,7 +134,7 @@ async function xcron(...args: readonly string[]): Promise<void> {
   if (code !== 0) throw new Error(err);
 }
 
-function checkClaimsAhead(backup: string, expected: Readonly<Record<string, Execution['state']>>): void {
+function checkPreclaims(backup: string, expected: Readonly<Record<string, Execution['state']>>): void {
   const database = openStateFileReadOnly(backup);
   const read = database.prepare('SELECT document FROM executions WHERE task_id = ?').pluck();
   for (const [taskId, state] of Object.entries(expected)) {
@@ -145,42 +148,42 @@ function checkClaimsAhead(backup: string, expected: Readonly<Record<string, Exec
 }
 
 try {
-  // The body is given as text, because the order of its keys and the 1.0 must be kept.
+  // The body is a string, because its key order and the `1.0` must be preserved.
   const yearly = `{"name":"every new year","schedule":"${YEARLY}","callback":{"url":"${origin}/ok","body":{"2":1,"1":1.0}}}`;
-  await ask('POST', '/v1/tasks', yearly);
-  await ask('POST', '/v1/cluster/set-limit', '{"name":"mail","rate":"1/m"}');
-  await ask('POST', '/v1/tokens', '{"name":"ci","role":"editor"}');
+  await request('POST', '/v1/tasks', yearly);
+  await request('POST', '/v1/cluster/set-limit', '{"name":"mail","rate":"1/m"}');
+  await request('POST', '/v1/tokens', '{"name":"ci","role":"editor"}');
   await create('limited', YEARLY, '/ok', { key: 'limited', limit: 'mail', max_runs: 12 });
-  await ask('PUT', '/v1/targets', '{"url":"https://api.example","concurrency":400}');
-  await ask('PUT', '/v1/calendars/holidays', '["2099-12-24/2099-12-26"]');
+  await request('PUT', '/v1/targets', '{"url":"https://api.example","concurrency":400}');
+  await request('PUT', '/v1/calendars/holidays', '["2099-12-24/2099-12-26"]');
   const namespaced = { name: 'namespaced', schedule: YEARLY, except: ['holidays'], callback: { url: `${origin}/ok` } };
-  await ask('PUT', '/v1/namespaces/shop/tasks/key:report', JSON.stringify(namespaced));
+  await request('PUT', '/v1/namespaces/shop/tasks/key:report', JSON.stringify(namespaced));
   await recordOutage();
-  await ask('POST', `/v1/tasks/${await create('paused', '* * * * *')}/pause`);
-  await ask('DELETE', `/v1/tasks/${await create('cancelled', '* * * * *')}`);
+  await request('POST', `/v1/tasks/${await create('paused', '* * * * *')}/pause`);
+  await request('DELETE', `/v1/tasks/${await create('cancelled', '* * * * *')}`);
   const done = await create('done', inMs(500));
   const failed = await create('failed for good', inMs(500), '/fail', { retry: { attempts: 1 } });
-  await untilState(done, 'succeeded');
-  await untilState(failed, 'failed');
-  for (const verb of ['pause', 'resume']) await xcron('cluster', verb, '--server', node.url);
-  const withdrawn = await createHeld('withdrawn');
-  await ask('PATCH', `/v1/tasks/${withdrawn}`, JSON.stringify({ schedule: YEARLY }));
-  const givenBack = await createHeld('given back');
-  await untilWritten('AttemptWithheld', async () => {
-    await ask('POST', `/v1/tasks/${givenBack}/pause`);
-    return givenBack;
+  await waitForState(done, 'succeeded');
+  await waitForState(failed, 'failed');
+  for (const operation of ['pause', 'resume']) await xcron('cluster', operation, '--server', node.url);
+  const withdrawn = await createPreclaimed('withdrawn');
+  await request('PATCH', `/v1/tasks/${withdrawn}`, JSON.stringify({ schedule: YEARLY }));
+  const returned = await createPreclaimed('given back');
+  await waitForLogEvent('AttemptWithheld', async () => {
+    await request('POST', `/v1/tasks/${returned}/pause`);
+    return returned;
   });
-  await untilState(await create('claimed and cut off', inMs(0), '/hang'), 'attempting');
-  const held = await createHeld('held');
+  await waitForState(await create('claimed and cut off', inMs(0), '/hang'), 'attempting');
+  const held = await createPreclaimed('held');
   await Promise.all(nodes.map((one) => one.kill('SIGKILL')));
 
   await xcron('store', 'force-new-cluster', '--data-dir', directory, '--i-know-this-loses-quorum');
   const backup = join(temporary, 'backup');
   await xcron('store', 'backup', backup, '--data-dir', directory);
-  checkClaimsAhead(backup, { [withdrawn]: 'cancelled', [givenBack]: 'waiting', [held]: 'held' });
-  const nobody = ['--owner=0', '--group=0', '--numeric-owner'];
+  checkPreclaims(backup, { [withdrawn]: 'cancelled', [returned]: 'waiting', [held]: 'held' });
+  const ownerFlags = ['--owner=0', '--group=0', '--numeric-owner'];
   const packed = fixture(`entries-${ENTRY_VERSION}.tgz`);
-  const { status, stderr } = spawnSync('tar', ['-czf', packed, ...nobody, '-C', directory, '.']);
+  const { status, stderr } = spawnSync('tar', ['-czf', packed, ...ownerFlags, '-C', directory, '.']);
   if (status !== 0) throw new Error(String(stderr));
   writeFileSync(fixture(`backup-${ENTRY_VERSION}.gz`), gzipSync(readFileSync(backup)));
   console.log(`kept: ${packed}, and a backup beside it`);

@@ -1,5 +1,4 @@
-// Loaded by `npm run verify` before the tests: property tests then try 1,000 cases each, instead of 100 as in `npm
-// test`.
+// Preloaded by `npm run verify`, so that each property test runs 1,000 cases instead of the 100 of `npm test`.
 import fc from 'fast-check';
 
 fc.configureGlobal({ numRuns: 1_000 });

@@ -1,23 +1,24 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { NATS_SERVER, programPath } from './system-tools.ts';
+import { findProgram, NATS_SERVER } from './system-tools.ts';
 
 /**
- * Starts a nats-server for tests, benches and `npm run cluster`: on loopback, and on a free port unless one is given.
+ * A nats-server for tests, benchmarks and `npm run cluster`. It listens on loopback, on a free port unless one is
+ * given.
  */
 export interface NatsServer {
   readonly url: string;
   readonly port: number;
   readonly pid: number;
-  /** Everything that the server has printed. */
+  /** Returns everything that the server has printed. */
   output(): string;
-  /** Resolves when the server has ended. */
+  /** Sends the signal, and resolves when the server has exited. */
   kill(signal: 'SIGKILL' | 'SIGTERM'): Promise<void>;
 }
 
 export interface NatsServerOptions {
   readonly port?: number;
-  /** More flags for the server, such as `-c FILE`. The address and port above override those in the file. */
+  /** Extra server flags, such as `-c FILE`. The address and port on the command line override those in the file. */
   readonly flags?: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
 }
@@ -27,9 +28,8 @@ const START_MS_MAX = 10_000;
 
 export async function startNatsServer(options: NatsServerOptions = {}): Promise<NatsServer> {
   const { port = ANY_PORT, flags = [], environment = {} } = options;
-  const program = process.env[NATS_SERVER.variable ?? ''] || (programPath(NATS_SERVER.command) ?? NATS_SERVER.command);
-  // The server has its own process group, so that Ctrl-C reaches only the process that started it, which ends the
-  // server last.
+  const program = process.env[NATS_SERVER.variable ?? ''] || (findProgram(NATS_SERVER.command) ?? NATS_SERVER.command);
+  // The server has its own process group, so that Ctrl-C reaches only its parent, which stops the server last.
   const child = spawn(program, ['-a', '127.0.0.1', '-p', String(port), ...flags], {
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: true,
@@ -42,13 +42,13 @@ export async function startNatsServer(options: NatsServerOptions = {}): Promise<
       output += text;
     });
   }
-  const ended = once(child, 'exit').catch(() => {});
+  const exited = once(child, 'exit').catch(() => {});
   const failed = once(child, 'error').then(([error]) => {
-    throw new Error(`${program} does not start (${String(error)}): ${NATS_SERVER.elsewhere}`);
+    throw new Error(`${program} does not start (${String(error)}): ${NATS_SERVER.installHint}`);
   });
-  const found = await Promise.race([
+  const boundPort = await Promise.race([
     failed,
-    portOf(
+    waitForPort(
       () => output,
       () => child.exitCode !== null,
     ),
@@ -58,23 +58,23 @@ export async function startNatsServer(options: NatsServerOptions = {}): Promise<
   });
   failed.catch(() => {});
   return {
-    url: `nats://127.0.0.1:${found}`,
-    port: found,
+    url: `nats://127.0.0.1:${boundPort}`,
+    port: boundPort,
     pid: child.pid ?? 0,
     output: () => output,
     async kill(signal) {
       if (child.exitCode === null && child.signalCode === null) child.kill(signal);
-      await ended;
+      await exited;
     },
   };
 }
 
-async function portOf(output: () => string, hasEnded: () => boolean): Promise<number> {
+async function waitForPort(output: () => string, hasExited: () => boolean): Promise<number> {
   const untilMs = Date.now() + START_MS_MAX;
   for (;;) {
     const [, port] = /Listening for client connections on \S+?:(\d+)\s/.exec(output()) ?? [];
     if (port !== undefined && output().includes('Server is ready')) return Number(port);
-    if (hasEnded() || Date.now() > untilMs) throw new Error(`nats-server does not start:\n${output()}`);
-    await new Promise((looked) => setTimeout(looked, 5));
+    if (hasExited() || Date.now() > untilMs) throw new Error(`nats-server does not start:\n${output()}`);
+    await new Promise((resolve) => setTimeout(resolve, 5));
   }
 }

@@ -1,18 +1,18 @@
 import { after } from 'node:test';
 
-/** How long a process may go on after its last test. */
-const LEFT_MS_MAX = 20_000;
+/** How long a process may keep running after its last test. */
+const EXIT_GRACE_MS = 20_000;
 
 /**
- * Node's test runner waits for as long as anything goes on in a process of tests, also for a test that took too long and
- * was given up. This ends the process, and says what was left.
+ * Exits the process if it keeps running after its tests, and prints the leaked handles. Node's test runner would
+ * otherwise wait for as long as any handle is open, even one from a test that timed out.
  */
 export function endWhenDone(): void {
   after(() => {
     setTimeout(() => {
-      const left = process.getActiveResourcesInfo().join(', ');
-      process.stderr.write(`the tests of this process have ended, but it goes on because of: ${left}\n`);
+      const leaked = process.getActiveResourcesInfo().join(', ');
+      process.stderr.write(`the tests of this process have ended, but it goes on because of: ${leaked}\n`);
       process.exit();
-    }, LEFT_MS_MAX).unref();
+    }, EXIT_GRACE_MS).unref();
   });
 }

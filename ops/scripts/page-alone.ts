@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 /**
- * Puts a page and everything it needs into one file that can be opened from a disk, because browsers load no modules
- * from there. Its content policy forbids all requests. `directory` holds a build of only that page, in one script.
+ * Inlines a page and all of its assets into one file that can be opened from disk, where browsers load no modules. Its
+ * Content Security Policy forbids all requests. `directory` holds a build of only that page, with one script.
  */
-export function pageAlone(directory: string, name: string): string {
+export function buildStandalonePage(directory: string, name: string): string {
   const read = (path: string): string => readFileSync(join(directory, path), 'utf8');
   const icon = `data:image/svg+xml;base64,${Buffer.from(read('icon.svg')).toString('base64')}`;
   const inline = (path: string): string =>

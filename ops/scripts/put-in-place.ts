@@ -3,27 +3,30 @@ import { basename, dirname, join } from 'node:path';
 import { removeOwn } from './remove-own.mjs';
 
 /**
- * Makes a directory beside its final place, and then moves it there as a whole, because other processes may build or
- * read it at the same time.
+ * Builds a directory next to its destination and then renames it into place, because other processes may build or read
+ * it concurrently.
  */
-export async function putInPlace(directory: string, make: (made: string) => Promise<void>): Promise<void> {
+export async function buildAndReplaceDirectory(
+  directory: string,
+  build: (temporary: string) => Promise<void>,
+): Promise<void> {
   mkdirSync(dirname(directory), { recursive: true });
-  const made = mkdtempSync(join(dirname(directory), `${basename(directory)}-`));
+  const temporary = mkdtempSync(join(dirname(directory), `${basename(directory)}-`));
   try {
-    await make(made);
-    const before = `${made}-before`;
+    await build(temporary);
+    const previous = `${temporary}-before`;
     try {
-      renameSync(directory, before);
+      renameSync(directory, previous);
     } catch {
       // There was no earlier directory.
     }
     try {
-      renameSync(made, directory);
+      renameSync(temporary, directory);
     } catch {
-      // Another process has put its own build of the same sources there meanwhile.
+      // Another process has installed its own build of the same sources in the meantime.
     }
-    removeOwn(before);
+    removeOwn(previous);
   } finally {
-    removeOwn(made);
+    removeOwn(temporary);
   }
 }

@@ -1,17 +1,17 @@
-// The only place where tests and scripts remove folders. Otherwise a mistake in a path could cost somebody who runs
-// them as root the whole machine.
+// All tests and scripts delete directories through this module. Otherwise a wrong path could wipe the machine of a user
+// who runs them as root.
 import { existsSync, lstatSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, relative, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-/** Folders in a clone that its own commands fill. Their content can be removed, but not the folders themselves. */
-const MADE_HERE = ['dist', 'node_modules', 'data'];
-/** The names of all temporary folders of xcron begin like this. */
-const OURS = /^xcron-./;
+/** The generated directories of a clone. Their content may be deleted, but not the directories themselves. */
+const GENERATED_DIRS = ['dist', 'node_modules', 'data'];
+/** The prefix of all temporary directories of xcron. */
+const TEMP_DIR_PREFIX = /^xcron-./;
 
-/** Throws and removes nothing if `isOwn` is false. If the path does not exist, there is nothing to do. */
+/** Deletes a path recursively, or throws if `isOwn` rejects it. Does nothing if the path does not exist. */
 export function removeOwn(path) {
   if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return;
   if (!isOwn(path))
@@ -21,20 +21,23 @@ export function removeOwn(path) {
   rmSync(path, { recursive: true, force: true });
 }
 
-/** Decides by the real location of the path. A link counts as itself: what it points to stays. */
+/**
+ * Whether xcron created this path, based on its real location. A symlink counts as itself, and its target is not
+ * deleted.
+ */
 export function isOwn(path) {
-  const above = dirname(resolve(path));
-  if (!existsSync(above)) return false;
-  const at = join(realpathSync(above), basename(resolve(path)));
-  const [made = '', ...below] = partsBelow(ROOT, at);
-  if (made !== '') return MADE_HERE.includes(made) && below.length > 0;
-  const [temporary = ''] = partsBelow(tmpdir(), at);
-  // A clone may be in a temporary folder itself, and that folder must stay.
-  return OURS.test(temporary) && !`${realpathSync(ROOT)}${sep}`.startsWith(`${at}${sep}`);
+  const parent = dirname(resolve(path));
+  if (!existsSync(parent)) return false;
+  const at = join(realpathSync(parent), basename(resolve(path)));
+  const [made = '', ...below] = segmentsBelow(ROOT, at);
+  if (made !== '') return GENERATED_DIRS.includes(made) && below.length > 0;
+  const [temporary = ''] = segmentsBelow(tmpdir(), at);
+  // The clone may itself be in a temporary directory, which must not be deleted.
+  return TEMP_DIR_PREFIX.test(temporary) && !`${realpathSync(ROOT)}${sep}`.startsWith(`${at}${sep}`);
 }
 
-/** The names on the way from a folder down to a path. None if the path is not below the folder. */
-function partsBelow(folder, at) {
+/** Returns the path segments from a directory down to a path, or none if the path is outside it. */
+function segmentsBelow(folder, at) {
   const [first, ...more] = relative(realpathSync(folder), at).split(sep);
   return first === '..' || first === '' ? [] : [first, ...more];
 }

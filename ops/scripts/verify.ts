@@ -1,5 +1,5 @@
 /**
- * `npm run verify [-- --except NAME …]`: runs everything that must hold before a change is pushed, and prints one line
+ * `npm run verify [-- --except NAME …]`: runs all checks that must pass before a change is pushed, and prints one line
  * per check. All checks run even if one fails. The output of a failed check follows its line.
  */
 import { spawn } from 'node:child_process';
@@ -7,47 +7,51 @@ import { existsSync, globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { runNode } from '../../src/cli/launch/child.mjs';
-import { ensureSystemTools, SYSTEM_TOOLS, thisMachine } from './system-tools.ts';
+import { ensureSystemTools, localMachine, SYSTEM_TOOLS } from './system-tools.ts';
 
 interface Check {
   readonly name: string;
   readonly command: string;
   readonly args: readonly string[];
-  /** Checks that take minutes show their output while they run. */
-  readonly shown?: true;
+  /** Set for checks that take minutes, to stream their output. */
+  readonly isStreamed?: true;
 }
 
 const node = process.execPath;
 const bin = (name: string) => join('node_modules', '.bin', name);
 const tests = (...files: readonly string[]) => ['--test', '--test-reporter=dot', ...files];
-const houseTests = (...names: readonly string[]) => tests(...names.map((name) => `test/house/${name}.test.ts`));
+const lintTests = (...names: readonly string[]) => tests(...names.map((name) => `test/house/${name}.test.ts`));
 
-/** Tests that draw their cases at random, or try more of them here. */
+/** Tests with random cases, or with more cases under `verify`. */
 const propertyTests = globSync('test/**/*.test.ts').filter((file) =>
   /'fast-check'|thorough\.ts'/.test(readFileSync(file, 'utf8')),
 );
 
 const opsTests = (...names: readonly string[]) => tests(...names.map((name) => `ops/checks/${name}.test.ts`));
-/** Checks that leave out a part if the machine lacks a program for it. The reporter tells which part, and why. */
+/** Checks that skip a part if a program is missing. The spec reporter shows which part, and why. */
 const partialTests = (name: string) => ['--test', '--test-reporter=spec', `ops/checks/${name}.test.ts`];
-const LEFT_OUT = /^\s*﹣ (.*) \([\d.]+ms\) # (.*)$/gm;
+const SKIPPED_TEST = /^\s*﹣ (.*) \([\d.]+ms\) # (.*)$/gm;
 
 const CHECKS: readonly Check[] = [
   { name: 'format-and-lint', command: bin('biome'), args: ['ci', '--error-on-warnings', '.'] },
   { name: 'types', command: bin('tsc'), args: ['-p', '.'] },
   { name: 'types-of-pages', command: bin('tsc'), args: ['-p', 'src/ui'] },
   { name: 'unused-exports', command: bin('knip'), args: ['--no-progress', '--no-config-hints'] },
-  { name: 'layering', command: node, args: houseTests('layering') },
-  { name: 'house-rules', command: node, args: houseTests('tidy', 'documentation') },
-  { name: 'launcher', command: node, args: houseTests('launcher', 'bundle', 'system-tools', 'test-command') },
+  { name: 'layering', command: node, args: lintTests('layering') },
+  { name: 'house-rules', command: node, args: lintTests('tidy', 'documentation') },
+  { name: 'launcher', command: node, args: lintTests('launcher', 'bundle', 'system-tools', 'test-command') },
   { name: 'tools', command: node, args: tests(...globSync('test/{ops,faults}/*.test.ts')) },
   { name: 'manual', command: node, args: opsTests('manual') },
   { name: 'monitoring', command: node, args: opsTests('monitoring') },
   { name: 'pages', command: node, args: opsTests('pages', 'cluster-page') },
   { name: 'package', command: node, args: opsTests('package', 'programs') },
-  // Half a minute with a seed that contains a bit of everything. `npm run faults` draws other seeds, and runs as long
-  // as you tell it to.
-  { name: 'faults', command: node, args: ['ops/faults/main.ts', '--minutes', '0.35', '--seed', '35'], shown: true },
+  // Half a minute with a seed that covers many kinds of fault. `npm run faults` uses other seeds and any duration.
+  {
+    name: 'faults',
+    command: node,
+    args: ['ops/faults/main.ts', '--minutes', '0.35', '--seed', '35'],
+    isStreamed: true,
+  },
   {
     name: 'quiet-faults',
     command: node,
@@ -56,7 +60,7 @@ const CHECKS: readonly Check[] = [
       ...['lost-wal', 'damaged-task', 'wrong-clock'].flatMap((name) => ['--scenario', name]),
       ...['--rounds', '1'],
     ],
-    shown: true,
+    isStreamed: true,
   },
   {
     name: 'properties',
@@ -78,31 +82,31 @@ const CHECKS: readonly Check[] = [
   { name: 'image', command: node, args: partialTests('image') },
   { name: 'kubernetes', command: node, args: partialTests('kubernetes') },
   { name: 'runbook', command: node, args: opsTests('runbook') },
-  { name: 'tests', command: node, args: ['ops/scripts/test.ts'], shown: true },
+  { name: 'tests', command: node, args: ['ops/scripts/test.ts'], isStreamed: true },
 ];
 
 const EXIT_FAILED = 1;
 const EXIT_USAGE = 2;
 
-const except = readExcept(process.argv.slice(2));
+const except = parseExcept(process.argv.slice(2));
 if (except === undefined) {
   process.stderr.write(`usage: npm run verify [-- --except NAME …]   NAME: ${CHECKS.map((c) => c.name).join(', ')}\n`);
   process.exitCode = EXIT_USAGE;
-} else if (!(await ensureSystemTools(SYSTEM_TOOLS, thisMachine, 'the checks need'))) {
+} else if (!(await ensureSystemTools(SYSTEM_TOOLS, localMachine, 'the checks need'))) {
   process.exitCode = EXIT_USAGE;
 } else {
   process.exitCode = (await verify(CHECKS.filter((check) => !except.includes(check.name)))) ? 0 : EXIT_FAILED;
 }
 
-function readExcept(args: readonly string[]): readonly string[] | undefined {
+function parseExcept(args: readonly string[]): readonly string[] | undefined {
   const names = args.filter((_, position) => position % 2 === 1);
-  const flagsRight = args.every((argument, position) => position % 2 === 1 || argument === '--except');
-  const namesRight = names.every((name) => CHECKS.some((check) => check.name === name));
-  return flagsRight && namesRight && args.length === names.length * 2 ? names : undefined;
+  const areFlagsValid = args.every((argument, position) => position % 2 === 1 || argument === '--except');
+  const areNamesValid = names.every((name) => CHECKS.some((check) => check.name === name));
+  return areFlagsValid && areNamesValid && args.length === names.length * 2 ? names : undefined;
 }
 
 async function verify(checks: readonly Check[]): Promise<boolean> {
-  const began = performance.now();
+  const startedAtMs = performance.now();
   const failed: string[] = [];
   for (const check of checks) {
     const file = check.args.find((argument) => argument.endsWith('.ts'));
@@ -111,26 +115,26 @@ async function verify(checks: readonly Check[]): Promise<boolean> {
       failed.push(check.name);
       continue;
     }
-    const checkBegan = performance.now();
-    const { code, output } = check.shown ? await show(check) : await capture(check);
+    const checkStartedAtMs = performance.now();
+    const { code, output } = check.isStreamed ? await runStreamed(check) : await runCaptured(check);
     if (code !== 0) failed.push(check.name);
-    console.log(`${code === 0 ? 'ok    ' : 'FAILED'}  ${check.name.padEnd(16)} ${seconds(checkBegan)}`);
+    console.log(`${code === 0 ? 'ok    ' : 'FAILED'}  ${check.name.padEnd(16)} ${formatElapsed(checkStartedAtMs)}`);
     if (code !== 0) process.stdout.write(output);
-    else for (const [, part, why] of output.matchAll(LEFT_OUT)) console.log(`        left out: ${part}: ${why}`);
+    else for (const [, part, why] of output.matchAll(SKIPPED_TEST)) console.log(`        left out: ${part}: ${why}`);
   }
   console.log(
     failed.length === 0
-      ? `all checks hold (${seconds(began).trim()})`
-      : `${failed.length} of ${checks.length} checks failed: ${failed.join(', ')} (${seconds(began).trim()})`,
+      ? `all checks hold (${formatElapsed(startedAtMs).trim()})`
+      : `${failed.length} of ${checks.length} checks failed: ${failed.join(', ')} (${formatElapsed(startedAtMs).trim()})`,
   );
   return failed.length === 0;
 }
 
-async function show(check: Check): Promise<{ code: number; output: string }> {
+async function runStreamed(check: Check): Promise<{ code: number; output: string }> {
   return { code: await runNode(check.command, check.args), output: '' };
 }
 
-function capture(check: Check): Promise<{ code: number; output: string }> {
+function runCaptured(check: Check): Promise<{ code: number; output: string }> {
   return new Promise((resolve) => {
     const chunks: Buffer[] = [];
     const child = spawn(check.command, check.args, { stdio: ['ignore', 'pipe', 'pipe'] });
@@ -141,6 +145,6 @@ function capture(check: Check): Promise<{ code: number; output: string }> {
   });
 }
 
-function seconds(sinceMs: number): string {
+function formatElapsed(sinceMs: number): string {
   return `${((performance.now() - sinceMs) / 1000).toFixed(1).padStart(6)} s`;
 }

@@ -3,6 +3,6 @@ import { chartOf } from '../../machines/chart.ts';
 import type { ChartLayout } from '../../src/ui/debug/drawn-chart.ts';
 import { drawChart } from './layout.ts';
 
-/** The charts of all machines. */
-export const drawAll = (): Promise<readonly ChartLayout[]> =>
+/** Lays out the statecharts of all machines. */
+export const drawAllCharts = (): Promise<readonly ChartLayout[]> =>
   Promise.all(Object.entries(machines).map(([name, machine]) => drawChart(chartOf(name, machine))));

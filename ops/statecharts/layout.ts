@@ -5,14 +5,11 @@ import { formatTransition } from '../../machines/chart.ts';
 import type { ArrowLayout, ChartLayout, LabelLayout, StateLayout } from '../../src/ui/debug/drawn-chart.ts';
 
 /**
- * Places everything in a chart. We draw it ourselves, but a library finds the places for boxes and arrows, so that few
- * arrows cross and labels cover nothing (ops/decisions/0001-packages.md).
+ * Lays out a statechart. xcron renders it itself, but ELK positions the boxes and arrows, so that few arrows cross and
+ * labels cover nothing (ops/decisions/0001-packages.md).
  */
 
-/**
- * The width of a character in the monospaced font of the pages, at the size that charts use. None of the fonts that may
- * replace it is wider.
- */
+/** The width of a character in the dashboard's monospace font, at the chart font size. No fallback font is wider. */
 export const CHAR_WIDTH = 6.7;
 export const LINE_HEIGHT = 15;
 const TITLE_CHAR_WIDTH = 8.2;
@@ -37,13 +34,13 @@ const OPTIONS = {
   'elk.layered.edgeLabels.sideSelection': 'ALWAYS_DOWN',
   'elk.layered.nodePlacement.strategy': 'NETWORK_SIMPLEX',
   'elk.layered.thoroughness': '60',
-  // Machines list their states in the order of a life, and the chart keeps that order.
+  // Machines list their states in lifecycle order, and the chart keeps that order.
   'elk.layered.cycleBreaking.strategy': 'MODEL_ORDER',
   'elk.layered.considerModelOrder.strategy': 'PREFER_EDGES',
   'elk.padding': '[top=12,left=12,bottom=12,right=12]',
 };
 
-// The types of this package describe an ES module, which it is not. The import returns the class itself.
+// The package's types wrongly describe an ES module. The import returns the class itself.
 const elk = new (elkModule as unknown as new () => ELK)();
 
 export async function drawChart(chart: Chart): Promise<ChartLayout> {
@@ -77,7 +74,7 @@ export async function drawChart(chart: Chart): Promise<ChartLayout> {
   const box = new Map(boxes.map((one) => [one.id, one]));
   const states = (placed.children ?? [])
     .filter(({ id }) => id !== START)
-    .map((node) => drawnState(node, box.get(node.id.slice('state-'.length))));
+    .map((node) => toDrawnState(node, box.get(node.id.slice('state-'.length))));
   const lines = new Map(arrows.map((arrow) => [arrow.id, arrow]));
   const drawn = (placed.edges ?? []).map((edge): ArrowLayout => {
     const arrow = lines.get(edge.id);
@@ -89,8 +86,8 @@ export async function drawChart(chart: Chart): Promise<ChartLayout> {
       path: pathOf(edge),
       lines: arrow.lines.map((line, at) => ({
         ...line,
-        x: whole(label?.x),
-        y: whole(label?.y) + (at + 0.75) * LINE_HEIGHT,
+        x: roundToTenth(label?.x),
+        y: roundToTenth(label?.y) + (at + 0.75) * LINE_HEIGHT,
       })),
     };
   });
@@ -100,7 +97,7 @@ export async function drawChart(chart: Chart): Promise<ChartLayout> {
     height: Math.ceil(placed.height ?? 0),
     states,
     arrows: drawn,
-    start: { x: whole(start.x) + 5, y: whole(start.y) + 5 },
+    start: { x: roundToTenth(start.x) + 5, y: roundToTenth(start.y) + 5 },
   };
 }
 
@@ -131,8 +128,8 @@ const linesOf = (move: ChartTransition): readonly Line[] =>
 const widthOf = (lines: readonly { readonly text: string }[]): number =>
   Math.max(0, ...lines.map(({ text }) => text.length * CHAR_WIDTH));
 
-function drawnState({ x, y, width = 0, height = 0 }: ElkNode, box: Box | undefined): StateLayout {
-  const at = { x: whole(x), y: whole(y), width, height };
+function toDrawnState({ x, y, width = 0, height = 0 }: ElkNode, box: Box | undefined): StateLayout {
+  const at = { x: roundToTenth(x), y: roundToTenth(y), width, height };
   if (box === undefined)
     return { ...at, id: ANY, title: ANY_TITLE, description: 'Wherever it stands.', isFinal: false, lines: [] };
   const { state, lines } = box;
@@ -156,32 +153,32 @@ function nodeOf({ children = [] }: ElkNode, id: string): ElkNode {
   return found;
 }
 
-const ROUND = 7;
+const CORNER_RADIUS = 7;
 
-/** Corners are rounded, because the eye can follow such an arrow more easily. */
+/** Returns the SVG path of an edge. Corners are rounded, which makes arrows easier to follow. */
 function pathOf({ sections = [] }: ElkExtendedEdge): string {
   return sections.map(sectionPath).join(' ');
 }
 
 function sectionPath({ startPoint, bendPoints = [], endPoint }: ElkEdgeSection): string {
   const points = [startPoint, ...bendPoints, endPoint];
-  const parts = [`M${whole(startPoint.x)} ${whole(startPoint.y)}`];
+  const parts = [`M${roundToTenth(startPoint.x)} ${roundToTenth(startPoint.y)}`];
   for (let at = 1; at < points.length - 1; at += 1) {
     const [before, corner, after] = [points[at - 1], points[at], points[at + 1]];
     if (before === undefined || corner === undefined || after === undefined) break;
-    const enter = toward(corner, before);
-    const leave = toward(corner, after);
+    const enter = stepToward(corner, before);
+    const leave = stepToward(corner, after);
     parts.push(
-      `L${whole(enter.x)} ${whole(enter.y)}Q${whole(corner.x)} ${whole(corner.y)} ${whole(leave.x)} ${whole(leave.y)}`,
+      `L${roundToTenth(enter.x)} ${roundToTenth(enter.y)}Q${roundToTenth(corner.x)} ${roundToTenth(corner.y)} ${roundToTenth(leave.x)} ${roundToTenth(leave.y)}`,
     );
   }
-  parts.push(`L${whole(endPoint.x)} ${whole(endPoint.y)}`);
+  parts.push(`L${roundToTenth(endPoint.x)} ${roundToTenth(endPoint.y)}`);
   return parts.join('');
 }
 
-function toward(from: Point, to: Point): Point {
+function stepToward(from: Point, to: Point): Point {
   const length = Math.hypot(to.x - from.x, to.y - from.y);
-  const step = length === 0 ? 0 : Math.min(ROUND, length / 2) / length;
+  const step = length === 0 ? 0 : Math.min(CORNER_RADIUS, length / 2) / length;
   return { x: from.x + (to.x - from.x) * step, y: from.y + (to.y - from.y) * step };
 }
 
@@ -190,4 +187,4 @@ interface Point {
   readonly y: number;
 }
 
-const whole = (value: number | undefined): number => Math.round((value ?? 0) * 10) / 10;
+const roundToTenth = (value: number | undefined): number => Math.round((value ?? 0) * 10) / 10;

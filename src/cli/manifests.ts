@@ -1,4 +1,4 @@
-import { UNDECODED } from '../decoded-text.ts';
+import { UNDECODABLE_MARKER } from '../decoded-text.ts';
 import { ok, type Result, refused } from '../result.ts';
 import { stripCodeFences } from './apply/pasted-yaml.ts';
 import { getField, getText } from './client/task-answer.ts';
@@ -16,7 +16,7 @@ export interface KubernetesManifest {
  * its items.
  */
 export function parseKubernetesManifests(source: string): Result<readonly KubernetesManifest[], TextSyntaxError> {
-  const undecodedAt = source.indexOf(UNDECODED);
+  const undecodedAt = source.indexOf(UNDECODABLE_MARKER);
   if (undecodedAt >= 0) {
     const line = source.slice(0, undecodedAt).split('\n').length;
     return refused({ line, message: 'this is not UTF-8: save the file as UTF-8' });

@@ -1,6 +1,6 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { parsedJson } from '../parsed-json.ts';
+import { tryParseJson } from '../parsed-json.ts';
 import type { AcceptedRun } from './types.ts';
 
 /**
@@ -316,6 +316,6 @@ async function toReceivedRun(request: Request): Promise<ReceivedRun> {
     headers: Object.fromEntries(headers),
     accepted: token === null ? null : { id, token },
     text,
-    json: parsedJson(text),
+    json: tryParseJson(text),
   };
 }

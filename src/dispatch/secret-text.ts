@@ -1,4 +1,4 @@
-import { plainLineEnds, UNDECODED } from '../decoded-text.ts';
+import { normalizeLineEndings, UNDECODABLE_MARKER } from '../decoded-text.ts';
 
 /** Normalizes the text of a secret, tolerating the artifacts of editors and of copy and paste. */
 const PADDING = '[\\s\\p{Cc}\\p{Cf}]';
@@ -8,7 +8,7 @@ const QUOTED = /^(\p{Quotation_Mark})(.*)(\p{Quotation_Mark})$/su;
 
 /** Splits a secret into trimmed, non-empty lines. */
 export const splitSecretLines = (text: string): readonly string[] =>
-  plainLineEnds(text)
+  normalizeLineEndings(text)
     .split('\n')
     .map(trimLine)
     .filter((line) => line !== '');
@@ -32,7 +32,8 @@ export const isQuoted = (line: string): boolean => /^(["'`]).*\1$/.test(line);
 export function describeInvalidCharacter(line: string): string | null {
   const [found] = /[^\t -~]/u.exec(line) ?? [];
   if (found === undefined) return null;
-  if (found === '\uFFFD' || found === UNDECODED.charAt(0)) return 'characters that cannot be read: save it as UTF-8';
+  if (found === '\uFFFD' || found === UNDECODABLE_MARKER.charAt(0))
+    return 'characters that cannot be read: save it as UTF-8';
   const code = `U+${(found.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0')}`;
   if (/[\s\p{Cc}\p{Cf}]/u.test(found)) return `an invisible character inside (${code}): remove it`;
   if (/\p{Quotation_Mark}/u.test(found)) return `a typographic quotation mark inside (${code}): write a plain one`;

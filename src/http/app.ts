@@ -5,7 +5,7 @@ import type { Writable } from 'node:stream';
 import type { SecureContextOptions } from 'node:tls';
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify';
 import type { Logger } from 'pino';
-import { encodingOf } from '../decoded-text.ts';
+import { detectEncoding } from '../decoded-text.ts';
 import { invariant } from '../invariant.ts';
 import { ANONYMOUS_CALLER, type Authenticator, type AuthResult, type Caller } from './admission.ts';
 import {
@@ -487,7 +487,7 @@ function validateContentHeaders({ headers, method }: FastifyRequest, bytes: Buff
   const [, charset = 'utf-8'] = /;\s*charset\s*=\s*"?([^\s;"]*)/i.exec(type) ?? [];
   // Some older Java and .NET libraries declare another charset by default. That is harmless if the body is ASCII, which
   // almost all charsets encode identically, or UTF-16, which is detected automatically.
-  const ignoresCharset = isAscii(bytes) || encodingOf(bytes) !== 'utf-8';
+  const ignoresCharset = isAscii(bytes) || detectEncoding(bytes) !== 'utf-8';
   if (!ignoresCharset && !/^(?:utf-?8|us-ascii)$/i.test(charset)) {
     return apiError(
       'content_type_refused',

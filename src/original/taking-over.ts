@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
-import { type Clock, givingTurns } from '../clock.ts';
+import { type Clock, createPeriodicYield } from '../clock.ts';
 import type { SchedulerNode } from '../node/api.ts';
 import type { Result } from '../result.ts';
 import { writeFileDurably } from '../store/durable-file.ts';
@@ -116,7 +116,7 @@ function formatReport(version: string, { created, existing, old, left, leftFirst
 
 async function scanLegacyData(directory: string, signal: AbortSignal): Promise<LegacyScan> {
   const scan = createLegacyScan();
-  const yieldToEventLoop = givingTurns(SLICE_MS);
+  const yieldToEventLoop = createPeriodicYield(SLICE_MS);
   for (const record of readLegacyRecords(directory)) {
     scanRecord(scan, record);
     await yieldToEventLoop();
@@ -132,7 +132,7 @@ async function migrateTasks(
   signal: AbortSignal,
 ): Promise<MigrationReport> {
   const { directory, clock } = options;
-  const yieldToEventLoop = givingTurns(SLICE_MS);
+  const yieldToEventLoop = createPeriodicYield(SLICE_MS);
   const counts = { created: 0, existing: 0, old: 0, left: 0 };
   const leftFirst: SkippedLegacyTask[] = [];
   const recordSkipped = ({ taskId, dueAtMs }: LegacyTask, reason: string): void => {

@@ -1,4 +1,4 @@
-import { printDuration } from '../duration.ts';
+import { serializeDuration } from '../duration.ts';
 import type { ClaimContext } from './claim.ts';
 import { nextDueExpiresAtMs, runExpiresAtMs } from './due-times.ts';
 import { failUnsentRun, type RunEndDecision } from './ending-unsent.ts';
@@ -23,7 +23,7 @@ export function decideExpiry(
   const nowMs = postponedUntilMs === null ? context.nowMs : postponedUntilMs - 1;
   const atMs =
     execution === undefined ? nextDueExpiresAtMs(task, { ...context, nowMs }) : runExpiresAtMs(task, execution);
-  const duration = printDuration(giveUpAfterMs);
+  const duration = serializeDuration(giveUpAfterMs);
   const detail =
     context.nowMs < atMs
       ? `days off keep it for longer than ${duration} after its due time`

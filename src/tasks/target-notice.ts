@@ -1,4 +1,4 @@
-import { printDuration } from '../duration.ts';
+import { serializeDuration } from '../duration.ts';
 import { buildNotificationTask, type NotificationLabels, type NotificationRecipient } from './notice.ts';
 import type { Outage, TargetChanges, TargetRecovery } from './outage.ts';
 import type { TaskDefinition } from './task.ts';
@@ -21,7 +21,7 @@ export function buildOutageNotification(
       ...toOutageJson(one),
       back_at: toIsoString(one.backAtMs),
       delivered: one.delivered,
-      took: printDuration(one.tookMs),
+      took: serializeDuration(one.tookMs),
       waiting: one.waiting,
     })),
   };

@@ -1,4 +1,4 @@
-import { parsedJson } from '../parsed-json.ts';
+import { tryParseJson } from '../parsed-json.ts';
 import { type EndLine, TRACE_FORMAT, TRACE_VERSION, type TraceHeader, type TraceLine } from './format.ts';
 import { classifyTraceLine, isTraceHeader } from './line-shape.ts';
 
@@ -36,7 +36,7 @@ export function readTrace(text: string): ParsedTrace | UnreadableTrace {
         problem: `The file has more than ${LINES_READ_MAX} lines, which is as many as are shown.`,
       };
     }
-    const line = parsedJson(row);
+    const line = tryParseJson(row);
     if (line === undefined) {
       return {
         header,
@@ -60,7 +60,7 @@ export function readTrace(text: string): ParsedTrace | UnreadableTrace {
 function readHeader(text: string): { readonly header: TraceHeader; readonly length: number } | UnreadableTrace {
   const newline = text.indexOf('\n');
   const first = (newline < 0 ? text : text.slice(0, newline)).replace(/^\uFEFF/, '');
-  const value = parsedJson(first);
+  const value = tryParseJson(first);
   const format = typeof value === 'object' && value !== null ? (value as Partial<TraceHeader>).format : undefined;
   if (text.trim() === '') return { header: null, problem: 'The file is empty.' };
   if (value === undefined && newline < 0 && isHeaderPrefix(first)) {

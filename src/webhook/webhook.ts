@@ -1,5 +1,5 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
-import { parsedJson } from '../parsed-json.ts';
+import { tryParseJson } from '../parsed-json.ts';
 
 /**
  * Signature verification for callback targets: `import { verifyCallback } from 'xcron/webhook'` verifies that a request
@@ -101,7 +101,7 @@ export function verifyCallback(options: VerifyOptions): ReceivedCallback {
     attempt: Number(header('xcron-attempt')),
     accepted: token === '' ? null : { id, token },
     text,
-    json: parsedJson(text),
+    json: tryParseJson(text),
   };
 }
 

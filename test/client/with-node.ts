@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { startNode } from '../../src/embedded/embedded.ts';
-import { childWithOutput } from '../whole/serving.ts';
+import { captureChildOutput } from '../whole/serving.ts';
 
 const CLIENTS = join(import.meta.dirname, '..', '..', 'clients');
 
@@ -19,6 +19,6 @@ export async function runClientTestSuite(
   const node = await startNode({ token, secrets: { test: secret }, log: () => {} });
   t.after(node.stop);
   const env = { ...process.env, XCRON_URL: node.url, XCRON_API_TOKEN: token, XCRON_SECRET: secret };
-  const tests = childWithOutput(spawn(command, args, { cwd: join(CLIENTS, folder), env }));
+  const tests = captureChildOutput(spawn(command, args, { cwd: join(CLIENTS, folder), env }));
   assert.equal(await tests.ended, 0, tests.output());
 }

@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Cluster, Machine } from '../../ops/faults/cluster.ts';
-import { createInflicting } from '../../ops/faults/inflicting.ts';
+import type { ChaosCluster, Machine } from '../../ops/faults/cluster.ts';
+import { createFaultInjector } from '../../ops/faults/inflicting.ts';
 
-/** Three voters that do not really run. The test records what would be done to them. */
-function threeVoters(isReady: (nodeId: string) => boolean) {
+/** Creates three fake voters, and records the faults that would be injected into them. */
+function createThreeVoters(isReady: (nodeId: string) => boolean) {
   const done: string[] = [];
   const voters = ['n1', 'n2', 'n3'].map((nodeId): Machine => {
     const node = {
       nodeId,
       isRunning: true,
-      end: (signal: string) => {
+      stop: (signal: string) => {
         done.push(`${signal} ${nodeId}`);
         throw new Error('seen enough');
       },
@@ -24,35 +24,35 @@ function threeVoters(isReady: (nodeId: string) => boolean) {
     brokers: [],
     leader: () => Promise.resolve(voters[0] ?? null),
     isReady: ({ node }: Machine) => Promise.resolve(isReady(node.nodeId)),
-  } as unknown as Cluster;
-  const inflicting = createInflicting({
+  } as unknown as ChaosCluster;
+  const inflicting = createFaultInjector({
     cluster,
-    say: () => undefined,
-    found: () => undefined,
-    leaderLost: () => undefined,
-    leaderKept: () => undefined,
-    schedulingPaused: () => undefined,
+    log: () => undefined,
+    onViolation: () => undefined,
+    onLeaderLost: () => undefined,
+    onLeaderKept: () => undefined,
+    onSchedulingPaused: () => undefined,
   });
   return { inflicting, done };
 }
 
 const REPLACE = { kind: 'replace', target: 'follower' } as const;
 
-test('a voter is not replaced while another is away: the majority would be gone for good', async () => {
-  const { inflicting, done } = threeVoters((nodeId) => nodeId !== 'n3');
-  const began: string[] = [];
-  await inflicting.inflict(REPLACE, (whom) => began.push(whom));
-  assert.deepEqual(began, ['left out: n3 is not ready']);
+test('the fault injector does not replace a voter while another is down, which would lose the quorum', async () => {
+  const { inflicting, done } = createThreeVoters((nodeId) => nodeId !== 'n3');
+  const started: string[] = [];
+  await inflicting.inject(REPLACE, (target) => started.push(target));
+  assert.deepEqual(started, ['left out: n3 is not ready']);
   assert.deepEqual(done, []);
 });
 
-test('it is while all others are there', async () => {
-  const { inflicting, done } = threeVoters(() => true);
-  const began: string[] = [];
+test('the fault injector replaces a voter while all other voters are ready', async () => {
+  const { inflicting, done } = createThreeVoters(() => true);
+  const started: string[] = [];
   await assert.rejects(
-    inflicting.inflict(REPLACE, (whom) => began.push(whom)),
+    inflicting.inject(REPLACE, (target) => started.push(target)),
     /seen enough/,
   );
-  assert.deepEqual(began, ['n2 (follower)']);
+  assert.deepEqual(started, ['n2 (follower)']);
   assert.deepEqual(done, ['SIGKILL n2']);
 });

@@ -1,31 +1,34 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { type Evidence, type Fault, judge } from '../../ops/faults/judging.ts';
-import { createLedger, type TaskEntry, type TaskKind } from '../../ops/faults/ledger.ts';
-import { hasFailed, reportLines } from '../../ops/faults/report.ts';
-import type { Callback } from '../../ops/faults/sink.ts';
+import { checkGuarantees, type Evidence, type ViolationKind } from '../../ops/faults/judging.ts';
+import { createLedger, type LedgerEntry, type TaskKind } from '../../ops/faults/ledger.ts';
+import { formatSoakReport, hasFailed } from '../../ops/faults/report.ts';
+import type { ReceivedCallback } from '../../ops/faults/sink.ts';
 
-/** Gives the judge of `npm run faults` results that it must reject. */
+/** Feeds the checker of `npm run faults` with histories that it must reject. */
 const BEGAN_MS = 1_800_000_000_000;
 const TASK = '4711';
 
-interface Told {
+interface CheckerCase {
   readonly evidence: Evidence;
-  readonly entry: TaskEntry;
+  readonly entry: LedgerEntry;
 }
 
 /**
- * A task that fires in each of five seconds, and whose callbacks all arrive in time. `change` removes or adds
+ * Creates a task that fires in each of five seconds and whose callbacks all arrive on time. `change` removes or adds
  * something.
  */
-function told(kind: TaskKind, change: (told: { entry: TaskEntry; callbacks: Callback[] }) => void): Told {
+function createCase(
+  kind: TaskKind,
+  change: (createCase: { entry: LedgerEntry; callbacks: ReceivedCallback[] }) => void,
+): CheckerCase {
   const ledger = createLedger(1);
-  const entry: TaskEntry = { ...ledger.open(kind), askedAtMs: BEGAN_MS - 100 };
+  const entry: LedgerEntry = { ...ledger.open(kind), requestedAtMs: BEGAN_MS - 100 };
   entry.taskIds.add(TASK);
   entry.firstDueMs = BEGAN_MS;
   const count = kind === 'cron' ? 5 : 1;
   const callbacks = Array.from({ length: count }, (_, second) =>
-    received({ scheduledAtMs: BEGAN_MS + second * 1_000 }),
+    createCallback({ scheduledAtMs: BEGAN_MS + second * 1_000 }),
   );
   change({ entry, callbacks });
   const untilMs = BEGAN_MS + 4_000;
@@ -35,7 +38,7 @@ function told(kind: TaskKind, change: (told: { entry: TaskEntry; callbacks: Call
   };
 }
 
-function received(of: Partial<Callback>): Callback {
+function createCallback(of: Partial<ReceivedCallback>): ReceivedCallback {
   const scheduledAtMs = of.scheduledAtMs ?? BEGAN_MS;
   return {
     webhookId: `${TASK}-${scheduledAtMs}`,
@@ -48,77 +51,84 @@ function received(of: Partial<Callback>): Callback {
   };
 }
 
-const faultsIn = ({ evidence }: Told): readonly Fault[] => judge(evidence).findings.map(({ fault }) => fault);
+const faultsOf = ({ evidence }: CheckerCase): readonly ViolationKind[] =>
+  checkGuarantees(evidence).findings.map(({ fault }) => fault);
 
-test('what is as promised is held', () => {
-  const judgement = judge(told('cron', () => {}).evidence);
-  assert.deepEqual(judgement.findings, []);
-  assert.equal(judgement.expected, 5);
-  assert.deepEqual(judgement.latenessMs, [5, 5, 5, 5, 5]);
+test('the checker accepts a history in which every callback arrives on time', () => {
+  const result = checkGuarantees(createCase('cron', () => {}).evidence);
+  assert.deepEqual(result.findings, []);
+  assert.equal(result.expected, 5);
+  assert.deepEqual(result.latenessMs, [5, 5, 5, 5, 5]);
 });
 
-test('a run that was still tried when its task was cancelled is not missing, however long that took', () => {
-  const late = told('cron', ({ callbacks }) => callbacks.splice(2, 1));
+test('the checker excuses a run that was still being retried when its task was cancelled', () => {
+  const late = createCase('cron', ({ callbacks }) => callbacks.splice(2, 1));
   const withdrawn = new Map([[TASK, new Set([BEGAN_MS + 2_000])]]);
   const evidence = { ...late.evidence, withdrawn };
-  assert.deepEqual(faultsIn({ ...late, evidence }), ['missing'], 'nobody cancelled anything');
+  assert.deepEqual(faultsOf({ ...late, evidence }), ['missing'], 'the task was not cancelled');
   late.entry.excused.push({ fromMs: BEGAN_MS + 60_000, untilMs: Number.POSITIVE_INFINITY });
-  assert.deepEqual(faultsIn({ ...late, evidence }), []);
-  assert.deepEqual(faultsIn(late), ['missing']);
+  assert.deepEqual(faultsOf({ ...late, evidence }), []);
+  assert.deepEqual(faultsOf(late), ['missing']);
 });
 
-test('a second that is missing is found; not around a cancel', () => {
-  const missing = told('cron', ({ callbacks }) => callbacks.splice(2, 1));
-  assert.deepEqual(faultsIn(missing), ['missing']);
+test('the checker detects a missing callback, except around a cancellation', () => {
+  const missing = createCase('cron', ({ callbacks }) => callbacks.splice(2, 1));
+  assert.deepEqual(faultsOf(missing), ['missing']);
   missing.entry.excused.push({ fromMs: BEGAN_MS + 1_500, untilMs: Number.POSITIVE_INFINITY });
-  assert.deepEqual(faultsIn(missing), []);
-  assert.equal(judge(missing.evidence).excused, 3 - 2);
+  assert.deepEqual(faultsOf(missing), []);
+  assert.equal(checkGuarantees(missing.evidence).excused, 3 - 2);
 });
 
-test('a one-shot that never came is found', () => {
-  assert.deepEqual(faultsIn(told('once', ({ callbacks }) => callbacks.splice(0))), ['missing']);
+test('the checker detects a one-time task that never fired', () => {
+  assert.deepEqual(faultsOf(createCase('once', ({ callbacks }) => callbacks.splice(0))), ['missing']);
 });
 
-describe('due times that were passed over', () => {
-  const skipped = (goneOnMs: number): Told => {
-    const { entry, evidence } = told('cron', ({ callbacks }) => {
+describe('skipped due times', () => {
+  const skipped = (resumedAfterMs: number): CheckerCase => {
+    const { entry, evidence } = createCase('cron', ({ callbacks }) => {
       callbacks.splice(0, 3);
-      callbacks.splice(0, 2, received({ scheduledAtMs: BEGAN_MS + 3_000, receivedAtMs: BEGAN_MS + goneOnMs }));
-      callbacks.push(received({ scheduledAtMs: BEGAN_MS + 4_000, receivedAtMs: BEGAN_MS + goneOnMs }));
+      callbacks.splice(
+        0,
+        2,
+        createCallback({ scheduledAtMs: BEGAN_MS + 3_000, receivedAtMs: BEGAN_MS + resumedAfterMs }),
+      );
+      callbacks.push(createCallback({ scheduledAtMs: BEGAN_MS + 4_000, receivedAtMs: BEGAN_MS + resumedAfterMs }));
     });
     const skips = new Map([[TASK, [{ fromMs: BEGAN_MS, throughMs: BEGAN_MS + 2_999 }]]]);
     return { entry, evidence: { ...evidence, skips } };
   };
 
-  test('are no loss after a long outage', () => {
-    const judgement = judge(skipped(20_000).evidence);
-    assert.deepEqual(judgement.findings, []);
-    assert.equal(judgement.passedOver, 3);
+  test('the checker accepts skipped due times after a long downtime', () => {
+    const result = checkGuarantees(skipped(20_000).evidence);
+    assert.deepEqual(result.findings, []);
+    assert.equal(result.passedOver, 3);
   });
 
-  test('are found where there was no such outage', () => {
-    assert.deepEqual(faultsIn(skipped(4_000)), ['passed over in time', 'passed over in time', 'passed over in time']);
+  test('the checker detects skipped due times without a long downtime', () => {
+    assert.deepEqual(faultsOf(skipped(4_000)), ['passed over in time', 'passed over in time', 'passed over in time']);
   });
 });
 
-test('another id for the same time is found, the same id is a repetition', () => {
-  const again = told('cron', ({ callbacks }) => callbacks.push(received({ attempt: 2 })));
-  assert.deepEqual(faultsIn(again), []);
-  assert.equal(judge(again.evidence).repeatedSameId, 1);
-  const other = told('cron', ({ callbacks }) => callbacks.push(received({ attempt: 2, webhookId: 'another' })));
-  assert.deepEqual(faultsIn(other), ['second id']);
+test('the checker accepts a redelivery with the same id, and detects a second id for one due time', () => {
+  const again = createCase('cron', ({ callbacks }) => callbacks.push(createCallback({ attempt: 2 })));
+  assert.deepEqual(faultsOf(again), []);
+  assert.equal(checkGuarantees(again.evidence).repeatedSameId, 1);
+  const other = createCase('cron', ({ callbacks }) =>
+    callbacks.push(createCallback({ attempt: 2, webhookId: 'another' })),
+  );
+  assert.deepEqual(faultsOf(other), ['second id']);
 });
 
-test('an id that two fires share is found: whoever does each id once would leave one undone', () => {
-  const shared = told('cron', ({ callbacks }) => {
+test('the checker detects an id that two fires share, which would break deduplication', () => {
+  const shared = createCase('cron', ({ callbacks }) => {
     const [first] = callbacks;
-    callbacks.splice(1, 1, received({ scheduledAtMs: BEGAN_MS + 1_000, webhookId: first?.webhookId ?? '' }));
+    callbacks.splice(1, 1, createCallback({ scheduledAtMs: BEGAN_MS + 1_000, webhookId: first?.webhookId ?? '' }));
   });
-  assert.deepEqual(faultsIn(shared), ['id of another']);
+  assert.deepEqual(faultsOf(shared), ['id of another']);
 });
 
-test('a run without an expected callback fails, because it proves nothing', () => {
-  const none = told('cron', () => {});
+test('a chaos run that expects no callback fails, because it proves nothing', () => {
+  const none = createCase('cron', () => {});
   const report = {
     seed: 1,
     lastedMs: 1,
@@ -129,59 +139,65 @@ test('a run without an expected callback fails, because it proves nothing', () =
     states: '',
     broken: [],
   };
-  assert.equal(hasFailed({ ...report, judgement: judge(none.evidence) }), false);
+  assert.equal(hasFailed({ ...report, judgement: checkGuarantees(none.evidence) }), false);
   none.entry.firstDueMs = null;
-  const judgement = judge(none.evidence);
-  assert.deepEqual(judgement.findings, []);
-  assert.equal(hasFailed({ ...report, judgement }), true);
-  assert.match(reportLines({ ...report, judgement }).join(), /FOUND the run proves nothing/);
+  const result = checkGuarantees(none.evidence);
+  assert.deepEqual(result.findings, []);
+  assert.equal(hasFailed({ ...report, judgement: result }), true);
+  assert.match(formatSoakReport({ ...report, judgement: result }).join(), /FOUND the run proves nothing/);
 });
 
-test('an attempt that was sent twice is found', () => {
-  assert.deepEqual(faultsIn(told('cron', ({ callbacks }) => callbacks.push(received({})))), ['attempt sent twice']);
+test('the checker detects an attempt that was sent twice', () => {
+  assert.deepEqual(faultsOf(createCase('cron', ({ callbacks }) => callbacks.push(createCallback({})))), [
+    'attempt sent twice',
+  ]);
 });
 
-test('at most once is once; what nobody received has to have ended as unknown', () => {
-  const twice = told('once-at-most', ({ callbacks }) => callbacks.push(received({ attempt: 2 })));
-  assert.deepEqual(faultsIn(twice), ['sent at most once, twice']);
-  const never = told('once-at-most', ({ callbacks }) => callbacks.splice(0));
-  assert.deepEqual(faultsIn(never), ['missing']);
+test('the checker requires an at-most-once run to arrive once or to end as unknown', () => {
+  const twice = createCase('once-at-most', ({ callbacks }) => callbacks.push(createCallback({ attempt: 2 })));
+  assert.deepEqual(faultsOf(twice), ['sent at most once, twice']);
+  const never = createCase('once-at-most', ({ callbacks }) => callbacks.splice(0));
+  assert.deepEqual(faultsOf(never), ['missing']);
   const ended = { ...never.evidence, unsent: new Map([[TASK, ['unknown']]]) };
-  assert.deepEqual(judge(ended).findings, []);
-  assert.equal(judge(ended).endedUnknown, 1);
+  assert.deepEqual(checkGuarantees(ended).findings, []);
+  assert.equal(checkGuarantees(ended).endedUnknown, 1);
 });
 
-test('what comes after an acknowledged cancel is found', () => {
-  const late = told('cron', ({ entry }) => {
-    entry.silent.push({ why: 'cancelled', fromMs: BEGAN_MS + 3_500, untilMs: Number.POSITIVE_INFINITY });
+test('the checker detects a callback after an acknowledged cancellation', () => {
+  const late = createCase('cron', ({ entry }) => {
+    entry.quietPeriods.push({ why: 'cancelled', fromMs: BEGAN_MS + 3_500, untilMs: Number.POSITIVE_INFINITY });
   });
-  assert.deepEqual(faultsIn(late), ['sent in silence']);
+  assert.deepEqual(faultsOf(late), ['sent in silence']);
 });
 
-test('what comes before its time, or was never due, is found', () => {
+test('the checker detects callbacks that are early, were never due, or belong to an unknown task', () => {
   assert.deepEqual(
-    faultsIn(told('once', ({ callbacks }) => callbacks.splice(0, 1, received({ receivedAtMs: BEGAN_MS - 500 })))),
+    faultsOf(
+      createCase('once', ({ callbacks }) => callbacks.splice(0, 1, createCallback({ receivedAtMs: BEGAN_MS - 500 }))),
+    ),
     ['sent early'],
   );
   assert.deepEqual(
-    faultsIn(told('cron', ({ callbacks }) => callbacks.push(received({ scheduledAtMs: BEGAN_MS + 500 })))),
+    faultsOf(createCase('cron', ({ callbacks }) => callbacks.push(createCallback({ scheduledAtMs: BEGAN_MS + 500 })))),
     ['never due'],
   );
   assert.deepEqual(
-    faultsIn(told('cron', ({ callbacks }) => callbacks.push(received({ scheduledAtMs: BEGAN_MS - 1_000 })))),
+    faultsOf(
+      createCase('cron', ({ callbacks }) => callbacks.push(createCallback({ scheduledAtMs: BEGAN_MS - 1_000 }))),
+    ),
     ['never due'],
   );
-  assert.deepEqual(faultsIn(told('cron', ({ callbacks }) => callbacks.push(received({ serial: 9 })))), [
+  assert.deepEqual(faultsOf(createCase('cron', ({ callbacks }) => callbacks.push(createCallback({ serial: 9 })))), [
     'unknown task',
   ]);
 });
 
-test('a key that made two tasks is found', () => {
-  assert.deepEqual(faultsIn(told('cron', ({ entry }) => entry.taskIds.add('4712'))), ['key made two tasks']);
+test('the checker detects an idempotency key that created two tasks', () => {
+  assert.deepEqual(faultsOf(createCase('cron', ({ entry }) => entry.taskIds.add('4712'))), ['key made two tasks']);
 });
 
-test('a history that no single copy explains is found', () => {
-  const stale = told('register', ({ entry, callbacks }) => {
+test('the checker detects a history that is not linearizable', () => {
+  const stale = createCase('register', ({ entry, callbacks }) => {
     callbacks.splice(0);
     entry.history.push(
       { call: 'create', invokedAt: 1, outcome: { kind: 'ok', result: 'live', returnedAt: 2 } },
@@ -189,5 +205,5 @@ test('a history that no single copy explains is found', () => {
       { call: 'read', invokedAt: 5, outcome: { kind: 'ok', result: 'live', returnedAt: 6 } },
     );
   });
-  assert.deepEqual(faultsIn(stale), ['not linearizable']);
+  assert.deepEqual(faultsOf(stale), ['not linearizable']);
 });

@@ -3,14 +3,14 @@ import { EventEmitter, once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { test } from 'node:test';
 import { portOf } from '../../ops/faults/free-ports.ts';
-import { headerOf, onRequests, pathOf } from '../../ops/faults/plain-request.ts';
+import { headerOf, pathOf, readRequests } from '../../ops/faults/plain-request.ts';
 
-test('a request is taken once it is whole, however its bytes arrive, and the next one after it', async () => {
-  const taken: string[] = [];
+test('the raw HTTP parser emits each request once it is complete, however its bytes are split', async () => {
+  const requests: string[] = [];
   const arrivals = new EventEmitter();
   const server = createServer((socket) => {
-    onRequests(socket, (head) => {
-      taken.push(`${pathOf(head)} ${headerOf(head, 'webhook-id')}${headerOf(head, 'nothing')}`);
+    readRequests(socket, (head) => {
+      requests.push(`${pathOf(head)} ${headerOf(head, 'webhook-id')}${headerOf(head, 'nothing')}`);
       socket.write('+');
     });
     socket.on('data', () => arrivals.emit('data'));
@@ -22,13 +22,13 @@ test('a request is taken once it is whole, however its bytes arrive, and the nex
     const arrived = once(arrivals, 'data');
     socket.write(request.slice(0, at));
     await arrived;
-    const answered = once(socket, 'data');
+    const responded = once(socket, 'data');
     socket.write(request.slice(at));
-    await answered;
+    await responded;
   }
   socket.write('GET /8 HTTP/1.1\r\nwebhook-id: e2\r\n\r\n');
   await once(socket, 'data');
-  assert.deepEqual(taken, ['/7 e1', '/7 e1', '/7 e1', '/8 e2']);
+  assert.deepEqual(requests, ['/7 e1', '/7 e1', '/7 e1', '/8 e2']);
   socket.destroy();
   server.close();
 });

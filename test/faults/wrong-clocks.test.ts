@@ -1,34 +1,34 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { judgeClock, type WatchedTask, type WrongTime } from '../../ops/faults/clocks/judging.ts';
-import type { Callback } from '../../ops/faults/sink.ts';
+import { type ClockFaultTimeline, checkClockTask, type ObservedTask } from '../../ops/faults/clocks/judging.ts';
+import type { ReceivedCallback } from '../../ops/faults/sink.ts';
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
 const HOUR = 60 * MINUTE;
-const MADE_MS = Date.UTC(2027, 0, 1);
+const CREATED_MS = Date.UTC(2027, 0, 1);
 /** The clock was an hour ahead from the tenth second to the thirtieth. */
-const TIME: WrongTime = {
+const TIME: ClockFaultTimeline = {
   byMs: HOUR,
-  wrongMs: MADE_MS + 10 * SECOND,
-  rightMs: MADE_MS + 30 * SECOND,
-  offMs: 0,
-  untilMs: MADE_MS + MINUTE,
+  wrongMs: CREATED_MS + 10 * SECOND,
+  rightMs: CREATED_MS + 30 * SECOND,
+  downtimeMs: 0,
+  untilMs: CREATED_MS + MINUTE,
 };
 
-const EVERY_SECOND: WatchedTask = {
+const EVERY_SECOND: ObservedTask = {
   id: '1',
   kind: 'second',
   dueMs: 0,
-  everyMs: SECOND,
-  madeAtMs: MADE_MS,
-  madeForMs: 0,
-  isMadeWhileWrong: false,
+  intervalMs: SECOND,
+  createdAtMs: CREATED_MS,
+  creationMs: 0,
+  isCreatedWhileWrong: false,
   nextAtMs: TIME.untilMs,
-  missed: [{ fromMs: MADE_MS + 10 * SECOND, throughMs: MADE_MS + 20 * SECOND - 1 }],
+  missed: [{ fromMs: CREATED_MS + 10 * SECOND, throughMs: CREATED_MS + 20 * SECOND - 1 }],
 };
 
-const sent = (scheduledAtMs: number, receivedAtMs = scheduledAtMs): Callback => ({
+const createCallback = (scheduledAtMs: number, receivedAtMs = scheduledAtMs): ReceivedCallback => ({
   webhookId: '',
   taskId: '1',
   serial: 0,
@@ -36,37 +36,53 @@ const sent = (scheduledAtMs: number, receivedAtMs = scheduledAtMs): Callback => 
   scheduledAtMs,
   receivedAtMs,
 });
-const seconds = (from: number, to: number, aheadMs = 0): readonly Callback[] =>
-  Array.from({ length: to - from }, (_, at) => MADE_MS + (from + at) * SECOND).map((ms) => sent(ms + aheadMs, ms));
-/** The due times of ten seconds come late. Those of ten more are listed. */
-const late = seconds(20, 30).map(({ scheduledAtMs }) => sent(scheduledAtMs, TIME.rightMs + SECOND));
-const HELD = [...seconds(0, 10), ...seconds(10, 30, HOUR), ...late, ...seconds(30, 60)];
+const callbacksForSeconds = (from: number, to: number, aheadMs = 0): readonly ReceivedCallback[] =>
+  Array.from({ length: to - from }, (_, at) => CREATED_MS + (from + at) * SECOND).map((ms) =>
+    createCallback(ms + aheadMs, ms),
+  );
+/** The due times of ten seconds are sent late. Those of another ten seconds are recorded as skipped. */
+const late = callbacksForSeconds(20, 30).map(({ scheduledAtMs }) =>
+  createCallback(scheduledAtMs, TIME.rightMs + SECOND),
+);
+const VALID_CALLBACKS = [
+  ...callbacksForSeconds(0, 10),
+  ...callbacksForSeconds(10, 30, HOUR),
+  ...late,
+  ...callbacksForSeconds(30, 60),
+];
 
-const brokenIn = (callbacks: readonly Callback[], task = EVERY_SECOND) => judgeClock(task, callbacks, TIME).broken;
+const violationsOf = (callbacks: readonly ReceivedCallback[], task = EVERY_SECOND) =>
+  checkClockTask(task, callbacks, TIME).broken;
 
-test('a task that went on as its schedule says, after a clock was ahead', () => {
-  const { broken, ...counts } = judgeClock(EVERY_SECOND, HELD, TIME);
+test('the clock checker accepts a task that followed its schedule after the clock was ahead', () => {
+  const { broken, ...counts } = checkClockTask(EVERY_SECOND, VALID_CALLBACKS, TIME);
   assert.deepEqual(broken, []);
-  assert.deepEqual(counts, { backMs: 0, sentWhileWrong: 20, sentAfter: 40, listed: 10, twice: 0 });
+  assert.deepEqual(counts, { recoveryMs: 0, sentWhileWrong: 20, sentAfter: 40, listed: 10, twice: 0 });
 });
 
-test('what a clock that was wrong may not cause is found', () => {
-  assert.match(brokenIn([...HELD, ...seconds(40, 41)]).join(), /1 times were sent twice/);
-  assert.match(brokenIn(HELD, { ...EVERY_SECOND, missed: [] }).join(), /10 due times were neither sent nor listed/);
-  const missed = [{ fromMs: MADE_MS - HOUR, throughMs: MADE_MS + 20 * SECOND }];
-  assert.match(brokenIn(HELD, { ...EVERY_SECOND, missed }).join(), /sent and are listed.*never due/);
-  assert.match(brokenIn([...HELD, sent(MADE_MS - MINUTE, TIME.untilMs)]).join(), /before it was made/);
+test('the clock checker detects duplicate, lost and wrongly skipped due times', () => {
+  assert.match(violationsOf([...VALID_CALLBACKS, ...callbacksForSeconds(40, 41)]).join(), /1 times were sent twice/);
+  assert.match(
+    violationsOf(VALID_CALLBACKS, { ...EVERY_SECOND, missed: [] }).join(),
+    /10 due times were neither sent nor listed/,
+  );
+  const missed = [{ fromMs: CREATED_MS - HOUR, throughMs: CREATED_MS + 20 * SECOND }];
+  assert.match(violationsOf(VALID_CALLBACKS, { ...EVERY_SECOND, missed }).join(), /sent and are listed.*never due/);
+  assert.match(
+    violationsOf([...VALID_CALLBACKS, createCallback(CREATED_MS - MINUTE, TIME.untilMs)]).join(),
+    /before it was made/,
+  );
 });
 
-test('an instant that the wrong clock reached was sent, and a later one waits', () => {
-  const once = (dueMs: number, nextAtMs: number | null): WatchedTask => ({
+test('the clock checker requires an instant that the wrong clock reached to be sent, and a later one to wait', () => {
+  const once = (dueMs: number, nextAtMs: number | null): ObservedTask => ({
     ...EVERY_SECOND,
-    ...{ dueMs, nextAtMs, everyMs: null, missed: [] },
+    ...{ dueMs, nextAtMs, intervalMs: null, missed: [] },
   });
-  const soonMs = MADE_MS + HOUR / 2;
-  const laterMs = MADE_MS + 2 * HOUR;
-  assert.deepEqual(brokenIn([sent(soonMs, MADE_MS + 10 * SECOND)], once(soonMs, null)), []);
-  assert.deepEqual(brokenIn([], once(laterMs, laterMs)), []);
-  assert.match(brokenIn([], once(soonMs, soonMs)).join(), /sent 0 times/);
-  assert.match(brokenIn([], once(laterMs, laterMs + HOUR)).join(), /due next/);
+  const soonMs = CREATED_MS + HOUR / 2;
+  const laterMs = CREATED_MS + 2 * HOUR;
+  assert.deepEqual(violationsOf([createCallback(soonMs, CREATED_MS + 10 * SECOND)], once(soonMs, null)), []);
+  assert.deepEqual(violationsOf([], once(laterMs, laterMs)), []);
+  assert.match(violationsOf([], once(soonMs, soonMs)).join(), /sent 0 times/);
+  assert.match(violationsOf([], once(laterMs, laterMs + HOUR)).join(), /due next/);
 });

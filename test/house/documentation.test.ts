@@ -3,14 +3,14 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { EVENT_KINDS } from '../../src/node/events/feed-event.ts';
-import { projectFiles, ROOT, readProjectFile } from './project-files.ts';
+import { listProjectFiles, ROOT, readProjectFile } from './project-files.ts';
 
-/** Pages that people read. Everything that they name or link to must exist. */
-const pages = projectFiles().filter((path) => /^(?:[A-Z]+|docs\/[\w-]+|ops\/[\w-]+)\.md$/.test(path));
-/** The changelog is left out, because old entries keep the names that were right at the time. */
-const present = pages.filter((path) => path !== 'CHANGELOG.md');
+/** The documentation pages. Every file that they mention or link to must exist. */
+const pages = listProjectFiles().filter((path) => /^(?:[A-Z]+|docs\/[\w-]+|ops\/[\w-]+)\.md$/.test(path));
+/** The changelog is excluded, because old entries keep the names that were correct at the time. */
+const currentPages = pages.filter((path) => path !== 'CHANGELOG.md');
 
-/** GitHub makes anchors from headings like this: small letters, dashes for blanks, and no other signs. */
+/** Computes anchors from headings as GitHub does: lowercase, dashes for spaces, and no other punctuation. */
 const anchorsOf = (markdown: string): ReadonlySet<string> =>
   new Set(
     [...markdown.matchAll(/^#{1,6} (.+)$/gm)].map(([, title = '']) =>
@@ -21,8 +21,8 @@ const anchorsOf = (markdown: string): ReadonlySet<string> =>
     ),
   );
 
-test('every file that a page names is there', () => {
-  const named = present.flatMap((page) =>
+test('every file path mentioned in the docs exists', () => {
+  const named = currentPages.flatMap((page) =>
     [...readProjectFile(page).matchAll(/`((?:src|machines|ops|docs|test)\/[\w./-]+?)`/g)].map(
       ([, path = '']) => [page, path] as const,
     ),
@@ -32,7 +32,7 @@ test('every file that a page names is there', () => {
   assert.deepEqual(absent, []);
 });
 
-test('every link between pages leads to a file and a heading that it has', () => {
+test('every link in the docs points to an existing file and heading', () => {
   const broken: string[] = [];
   let links = 0;
   for (const page of pages) {
@@ -49,13 +49,13 @@ test('every link between pages leads to a file and a heading that it has', () =>
   assert.deepEqual(broken, []);
 });
 
-test('no page has npx run whatever somebody publishes as xcron', () => {
-  const commands = present.flatMap((page) => readProjectFile(page).match(/\bnpx\s[^`\n]*?\bxcron\b/g) ?? []);
+test('the docs only use npx with --no, so it cannot download an unrelated xcron package', () => {
+  const commands = currentPages.flatMap((page) => readProjectFile(page).match(/\bnpx\s[^`\n]*?\bxcron\b/g) ?? []);
   assert.ok(commands.length > 5);
   assert.deepEqual([...new Set(commands)], ['npx --no -- xcron']);
 });
 
-test('docs/events.md names every kind of event', () => {
+test('docs/events.md lists every event kind', () => {
   const page = readProjectFile('docs/events.md');
   assert.deepEqual(
     EVENT_KINDS.filter((kind) => !page.includes(`\`${kind}\``)),
@@ -63,7 +63,7 @@ test('docs/events.md names every kind of event', () => {
   );
 });
 
-test('the HTTP reference explains every field', () => {
+test('the HTTP reference describes every field', () => {
   const rows = readProjectFile('docs/http-api.md').match(/^\| `[\w.[\]]+` \|.*$/gm) ?? [];
   assert.ok(rows.length > 300);
   assert.deepEqual(
@@ -72,12 +72,12 @@ test('the HTTP reference explains every field', () => {
   );
 });
 
-test('the README names every page of the manual', () => {
+test('every docs page is reachable from the README within two links', () => {
   const readme = readProjectFile('README.md');
   const reached = new Set([...readme.matchAll(/\]\((docs\/[\w-]+\.md)/g)].map(([, path]) => path));
   const deeper = [...reached].flatMap((page = '') =>
     [...readProjectFile(page).matchAll(/\]\(([\w-]+\.md)/g)].map(([, path]) => `docs/${path}`),
   );
-  const lost = pages.filter((path) => path.startsWith('docs/') && !reached.has(path) && !deeper.includes(path));
-  assert.deepEqual(lost, [], 'no way leads there from the README');
+  const unreachable = pages.filter((path) => path.startsWith('docs/') && !reached.has(path) && !deeper.includes(path));
+  assert.deepEqual(unreachable, [], 'these pages are unreachable from the README');
 });

@@ -17,39 +17,39 @@ import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { pinnedPackage } from '../../src/cli/launch/runtime.mjs';
 import { ROOT } from './project-files.ts';
 
-export const THIS_NODE_IS_FINE = '>=22.19';
-/** With this requirement, every version of Node is too old. */
-export const THIS_NODE_IS_OLD = '>=9999.0';
+export const SATISFIED_ENGINES = '>=22.19';
+/** An `engines` range for which every version of Node is too old. */
+export const UNSATISFIABLE_ENGINES = '>=9999.0';
 
 const PINNED = pinnedPackage();
 
-/** A small project around the real launcher, in a folder of its own. */
+/** A minimal project around the real launcher, in a temporary directory. */
 export interface LauncherProject {
   readonly root: string;
   write(path: string, content: string): void;
   read(path: string): string;
   /** Makes node_modules match the lockfile. */
-  installed(): void;
-  run(args: readonly string[], env?: Readonly<Record<string, string>>): Promise<Ended>;
-  start(args: readonly string[], env?: Readonly<Record<string, string>>): Running;
+  markInstalled(): void;
+  run(args: readonly string[], env?: Readonly<Record<string, string>>): Promise<ProcessResult>;
+  start(args: readonly string[], env?: Readonly<Record<string, string>>): RunningProcess;
 }
 
-export interface Ended {
+export interface ProcessResult {
   readonly code: number | null;
   readonly stdout: string;
   readonly stderr: string;
 }
 
-export interface Running {
+export interface RunningProcess {
   readonly process: ChildProcess;
   stdout(): string;
   /** Resolves when the output matches. */
-  printed(pattern: RegExp): Promise<RegExpExecArray>;
-  readonly ended: Promise<Ended>;
+  waitForOutput(pattern: RegExp): Promise<RegExpExecArray>;
+  readonly ended: Promise<ProcessResult>;
 }
 
-/** Stands for npm: it records that it ran, and leaves the files that `npm ci` would leave. */
-const NPM_STAND_IN = `
+/** A stub for npm: it records that it ran, and creates the files that `npm ci` would create. */
+const NPM_STUB = `
 const fs = require('node:fs');
 fs.appendFileSync('npm-ran', process.argv.slice(2).join(' ') + '\\n');
 if (process.env.NPM_FAILS) process.exit(1);
@@ -61,7 +61,11 @@ setTimeout(() => {
 }, 200);
 `;
 
-export function launcherProject(t: TestContext, engines: string, options: { pinned?: boolean } = {}): LauncherProject {
+export function createLauncherProject(
+  t: TestContext,
+  engines: string,
+  options: { pinned?: boolean } = {},
+): LauncherProject {
   const root = realpathSync(mkdtempSync(join(tmpdir(), 'xcron-launcher-')));
   t.after(() => removeOwn(root));
   const write = (path: string, content: string) => {
@@ -81,13 +85,13 @@ export function launcherProject(t: TestContext, engines: string, options: { pinn
   const pinned = options.pinned === false ? {} : { [`node_modules/${PINNED}`]: { ...needed, optional: true } };
   write('package-lock.json', JSON.stringify({ packages: { '': {}, 'node_modules/needed': needed, ...pinned } }));
   write('npm/package.json', '{ "type": "commonjs" }');
-  write('npm/npm-cli.js', NPM_STAND_IN);
+  write('npm/npm-cli.js', NPM_STUB);
 
-  const start = (args: readonly string[], env: Readonly<Record<string, string>> = {}): Running => {
+  const start = (args: readonly string[], env: Readonly<Record<string, string>> = {}): RunningProcess => {
     const inherited = Object.entries(process.env).filter(([name]) => !/^(npm_|NODE_|XCRON_)/i.test(name));
     const child = spawn(process.execPath, args, {
       cwd: root,
-      // A process group of its own, as a terminal gives to each command.
+      // Use a separate process group, as a terminal does for each command.
       detached: true,
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { ...Object.fromEntries(inherited), npm_execpath: join(root, 'npm/npm-cli.js'), ...env },
@@ -99,7 +103,7 @@ export function launcherProject(t: TestContext, engines: string, options: { pinn
     root,
     write,
     read: (path) => readFileSync(join(root, path), 'utf8'),
-    installed: () => {
+    markInstalled: () => {
       mkdirSync(join(root, 'node_modules', PINNED, 'bin'), { recursive: true });
       symlinkSync(process.execPath, join(root, 'node_modules', PINNED, 'bin', 'node'));
       cpSync(join(root, 'package-lock.json'), join(root, 'node_modules/.package-lock.json'));
@@ -109,27 +113,27 @@ export function launcherProject(t: TestContext, engines: string, options: { pinn
   };
 }
 
-function watch(child: ChildProcess): Running {
+function watch(child: ChildProcess): RunningProcess {
   let stdout = '';
   let stderr = '';
   const waiting = new Set<() => void>();
-  const look = () => {
+  const checkWaiters = () => {
     for (const check of waiting) check();
   };
   child.stdout?.on('data', (chunk: Buffer) => {
     stdout += chunk.toString('utf8');
-    look();
+    checkWaiters();
   });
   child.stderr?.on('data', (chunk: Buffer) => {
     stderr += chunk.toString('utf8');
-    look();
+    checkWaiters();
   });
-  const ended = once(child, 'close').then(([code]): Ended => ({ code, stdout, stderr }));
-  void ended.then(look);
+  const ended = once(child, 'close').then(([code]): ProcessResult => ({ code, stdout, stderr }));
+  void ended.then(checkWaiters);
   return {
     process: child,
     stdout: () => stdout,
-    printed: (pattern) =>
+    waitForOutput: (pattern) =>
       new Promise((resolve, reject) => {
         const check = () => {
           const match = pattern.exec(stdout + stderr);

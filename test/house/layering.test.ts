@@ -2,26 +2,26 @@ import assert from 'node:assert/strict';
 import { posix } from 'node:path';
 import { describe, test } from 'node:test';
 import { PAGES } from '../../src/cli/launch/build.mjs';
-import { forbiddenImports, importCycles, impureCalls, unknownRooms } from './layering.ts';
-import { projectFiles, readProjectFile } from './project-files.ts';
-import { EXCEPTIONS } from './rooms.ts';
-import { importsOf } from './source-code.ts';
+import { findFilesOutsideLayers, findForbiddenImports, findImportCycles, findImpureCalls } from './layering.ts';
+import { listProjectFiles, readProjectFile } from './project-files.ts';
+import { IMPORT_EXCEPTIONS } from './rooms.ts';
+import { parseImports } from './source-code.ts';
 
-const production = [...projectFiles('src/'), ...projectFiles('machines/')].filter((path) =>
+const production = [...listProjectFiles('src/'), ...listProjectFiles('machines/')].filter((path) =>
   /\.(ts|tsx|mjs)$/.test(path),
 );
 const sources = new Map(production.map((path) => [path, readProjectFile(path)]));
-const none = (problems: readonly string[]) => assert.equal(problems.join('\n'), '');
+const assertNoProblems = (problems: readonly string[]) => assert.equal(problems.join('\n'), '');
 
-describe('who may import whom', () => {
-  test('every file stands in a room of the design', () => none(unknownRooms(production)));
-  test('no import that the table does not allow, no exception that is not needed', () => {
+describe('layering rules', () => {
+  test('every production file belongs to a known layer', () => assertNoProblems(findFilesOutsideLayers(production)));
+  test('all imports follow the layering table, and every exception is used', () => {
     const used = new Set<string>();
-    none(forbiddenImports(sources, used));
-    assert.deepEqual([...used].sort(), Object.keys(EXCEPTIONS).sort());
+    assertNoProblems(findForbiddenImports(sources, used));
+    assert.deepEqual([...used].sort(), Object.keys(IMPORT_EXCEPTIONS).sort());
   });
-  test('pure rooms see no clock, no randomness, no I/O (I9)', () => none(impureCalls(sources)));
-  test('files that are broken, or of the original xcron, are read by code that is loaded only for them', () => {
+  test('pure layers use no clock, randomness or I/O (I9)', () => assertNoProblems(findImpureCalls(sources)));
+  test('salvage and legacy migration code is only loaded on demand', () => {
     const reads = /^src\/(?:node\/rescue|original)\//;
     const loads = /^(?:import|export) (?!type )[^;]* from '[^']*\/(?:rescue|original)\//m;
     const loading = [...sources].filter(([path, source]) => !reads.test(path) && loads.test(source));
@@ -30,19 +30,19 @@ describe('who may import whom', () => {
       ['src/cli/store/store-rescue.ts'],
     );
   });
-  test('no cycles', () => none(importCycles(sources)));
-  test('the pages are built again when anything that they import has changed', () => {
+  test('the import graph has no cycles', () => assertNoProblems(findImportCycles(sources)));
+  test('the dashboard build watches every file that the dashboard imports', () => {
     const imported = new Set([...sources.keys()].filter((path) => path.startsWith('src/ui/')));
     for (const path of imported)
-      for (const { specifier, typeOnly } of importsOf(sources.get(path) ?? ''))
+      for (const { specifier, typeOnly } of parseImports(sources.get(path) ?? ''))
         if (specifier.startsWith('.') && !typeOnly) imported.add(posix.join(posix.dirname(path), specifier));
     const isWatched = (path: string) => PAGES.sources.some((source) => `${path}/`.startsWith(`${source}/`));
-    none([...imported].filter((path) => !isWatched(path)));
+    assertNoProblems([...imported].filter((path) => !isWatched(path)));
   });
 });
 
-describe('the check itself', () => {
-  const verdict = (path: string, source: string) => forbiddenImports(new Map([[path, source]]));
+describe('the layering checker', () => {
+  const checkImports = (path: string, source: string) => findForbiddenImports(new Map([[path, source]]));
 
   const forbidden: readonly (readonly [path: string, source: string, why: RegExp])[] = [
     ['src/raft/a.ts', "import type { Task } from '../tasks/task.ts';", /raft may not know tasks/],
@@ -69,11 +69,11 @@ describe('the check itself', () => {
     ['src/node/due/a.ts', "import { send } from '../sending/b.ts';", /node\/due comes before node\/sending/],
     ['src/brand.ts', "import type { Term } from './raft/types.ts';", /shared files stand on nothing/],
   ];
-  for (const [path, source, why] of forbidden) {
-    test(`refuses ${JSON.stringify(source)} in ${path}`, () => {
-      const problems = verdict(path, source);
+  for (const [path, source, expectedMessage] of forbidden) {
+    test(`the layering checker rejects ${JSON.stringify(source)} in ${path}`, () => {
+      const problems = checkImports(path, source);
       assert.equal(problems.length, 1);
-      assert.match(problems[0] ?? '', why);
+      assert.match(problems[0] ?? '', expectedMessage);
     });
   }
 
@@ -88,13 +88,14 @@ describe('the check itself', () => {
     ['src/node/a.ts', "import { step } from '../raft/step.ts';\nimport { setTimeout } from 'node:timers/promises';"],
   ];
   for (const [path, source] of allowed) {
-    test(`allows ${JSON.stringify(source)} in ${path}`, () => none(verdict(path, source)));
+    test(`the layering checker allows ${JSON.stringify(source)} in ${path}`, () =>
+      assertNoProblems(checkImports(path, source)));
   }
 
-  test('reads what kind of import it is, and where', () => {
+  test('the import parser reports each import’s kind and line', () => {
     const source =
       "/* a\n */ import type A from './a.ts';\nimport b, { type C } from './b.ts'; export type { D } from './d.ts';";
-    assert.deepEqual(importsOf(source), [
+    assert.deepEqual(parseImports(source), [
       { specifier: './a.ts', typeOnly: true, line: 2 },
       { specifier: './b.ts', typeOnly: false, line: 3 },
       { specifier: './d.ts', typeOnly: true, line: 3 },
@@ -115,9 +116,9 @@ describe('the check itself', () => {
     ...['`${Date.now()}`', 'a / b; Date.now(); c / d', '/[\'"]/; Math.random()', 'f(import.meta.url)'],
   ];
   for (const code of impure) {
-    test(`sees ${code} in a pure room`, () => {
-      assert.equal(impureCalls(new Map([['src/tasks/a.ts', code]])).length, 1);
-      none(impureCalls(new Map([['src/node/a.ts', code]])));
+    test(`the purity check flags ${code} in a pure layer only`, () => {
+      assert.equal(findImpureCalls(new Map([['src/tasks/a.ts', code]])).length, 1);
+      assertNoProblems(findImpureCalls(new Map([['src/node/a.ts', code]])));
     });
   }
   for (const code of [
@@ -128,23 +129,24 @@ describe('the check itself', () => {
     'task.process.id',
     '/Date.now()/',
   ]) {
-    test(`sees nothing in ${code}`, () => none(impureCalls(new Map([['src/tasks/a.ts', code]]))));
+    test(`the purity check does not flag ${code}`, () =>
+      assertNoProblems(findImpureCalls(new Map([['src/tasks/a.ts', code]]))));
   }
-  test('zones are allowed in schedule, clocks are not', () => {
-    none(impureCalls(new Map([['src/schedule/a.ts', 'new Intl.DateTimeFormat()']])));
-    assert.equal(impureCalls(new Map([['src/schedule/a.ts', 'Date.now()']])).length, 1);
+  test('the purity check allows time zones in the schedule layer, but not clocks', () => {
+    assertNoProblems(findImpureCalls(new Map([['src/schedule/a.ts', 'new Intl.DateTimeFormat()']])));
+    assert.equal(findImpureCalls(new Map([['src/schedule/a.ts', 'Date.now()']])).length, 1);
   });
 
-  test('finds a cycle, also through types and from outside it', () => {
+  test('the cycle check finds a cycle through type imports when entered from outside', () => {
     const cycle = new Map([
       ['src/raft/a.ts', "import './b.ts';"],
       ['src/raft/b.ts', "import type { C } from './c.ts';"],
       ['src/raft/c.ts', "import { b } from './b.ts';"],
     ]);
-    assert.deepEqual(importCycles(cycle), ['src/raft/b.ts → src/raft/c.ts → src/raft/b.ts']);
+    assert.deepEqual(findImportCycles(cycle), ['src/raft/b.ts → src/raft/c.ts → src/raft/b.ts']);
   });
-  test('finds a file outside every room', () => {
-    assert.deepEqual(unknownRooms(['src/utils/a.ts', 'src/stray.ts', 'src/raft/a.ts']), [
+  test('the layering checker finds a file outside every layer', () => {
+    assert.deepEqual(findFilesOutsideLayers(['src/utils/a.ts', 'src/stray.ts', 'src/raft/a.ts']), [
       'src/utils/a.ts',
       'src/stray.ts',
     ]);

@@ -1,67 +1,79 @@
 import { isBuiltin } from 'node:module';
 import { posix } from 'node:path';
-import { CLOCK_FILE, EXCEPTIONS, ORDERS, PARTS, PURE_ROOMS, partOf, RULES, roomOf, SHARED_FILES } from './rooms.ts';
-import { blank, importsOf } from './source-code.ts';
+import {
+  CLOCK_FILE,
+  IMPORT_EXCEPTIONS,
+  LAYER_RULES,
+  layerOf,
+  PURE_LAYERS,
+  SHARED_FILES,
+  SUBMODULE_ORDERS,
+  SUBMODULE_RULES,
+  submoduleOf,
+} from './rooms.ts';
+import { maskSource, parseImports } from './source-code.ts';
 
-/** Sources by their path from the root of the project. */
-export type Sources = ReadonlyMap<string, string>;
+/** Source texts, keyed by their path from the project root. */
+export type SourcesByPath = ReadonlyMap<string, string>;
 
-/** Returns a line for each import that the table in rooms.ts does not allow. */
-export function forbiddenImports(sources: Sources, used: Set<string> = new Set()): string[] {
+/** Returns one message for each import that the layering table in layers.ts forbids. */
+export function findForbiddenImports(sources: SourcesByPath, used: Set<string> = new Set()): string[] {
   const problems: string[] = [];
   for (const [path, source] of sources) {
-    for (const { specifier, typeOnly, line } of importsOf(source)) {
+    for (const { specifier, typeOnly, line } of parseImports(source)) {
       const target = specifier.startsWith('.') ? posix.join(posix.dirname(path), specifier) : specifier;
       const exception = [path, `${posix.dirname(path)}/*`]
         .map((from) => `${from} → ${target}`)
-        .find((key) => key in EXCEPTIONS);
-      const why = specifier.startsWith('.') ? whyNotFile(path, target, typeOnly) : whyNotPackage(path, specifier);
-      if (why === undefined) continue;
+        .find((key) => key in IMPORT_EXCEPTIONS);
+      const reason = specifier.startsWith('.')
+        ? checkFileImport(path, target, typeOnly)
+        : checkPackageImport(path, specifier);
+      if (reason === undefined) continue;
       if (exception !== undefined) used.add(exception);
-      else problems.push(`${path}:${line} imports ${typeOnly ? 'types of ' : ''}${target}: ${why}`);
+      else problems.push(`${path}:${line} imports ${typeOnly ? 'types of ' : ''}${target}: ${reason}`);
     }
   }
   return problems;
 }
 
-function whyNotFile(path: string, target: string, typeOnly: boolean): string | undefined {
-  const room = roomOf(path);
-  const targetRoom = roomOf(target);
+function checkFileImport(path: string, target: string, typeOnly: boolean): string | undefined {
+  const layer = layerOf(path);
+  const targetLayer = layerOf(target);
   if (SHARED_FILES.includes(target)) {
-    const seesClock = target === CLOCK_FILE && !typeOnly && room !== undefined && PURE_ROOMS.includes(room);
-    return seesClock ? 'pure rooms see no clock: import its type' : undefined;
+    const seesClock = target === CLOCK_FILE && !typeOnly && layer !== undefined && PURE_LAYERS.includes(layer);
+    return seesClock ? 'pure layers see no clock: import its type' : undefined;
   }
   if (SHARED_FILES.includes(path)) return 'shared files stand on nothing';
-  if (room === undefined) return 'only the shared files stand outside the rooms';
-  const rule = RULES[room];
-  if (rule === undefined) return `"${room}" is no room of the design`;
-  if (targetRoom === undefined) return 'production code imports production code only';
-  if (targetRoom === room) return whyNotPart(room, partOf(path), partOf(target), typeOnly);
-  if (rule.values.includes(targetRoom)) return undefined;
-  if (!rule.types.includes(targetRoom)) return `${room} may not know ${targetRoom}`;
-  return typeOnly ? undefined : `${room} may import types of ${targetRoom} only`;
+  if (layer === undefined) return 'only the shared files may be outside the layers';
+  const rule = LAYER_RULES[layer];
+  if (rule === undefined) return `"${layer}" is not a known layer`;
+  if (targetLayer === undefined) return 'production code imports production code only';
+  if (targetLayer === layer) return checkSubmoduleImport(layer, submoduleOf(path), submoduleOf(target), typeOnly);
+  if (rule.values.includes(targetLayer)) return undefined;
+  if (!rule.types.includes(targetLayer)) return `${layer} may not know ${targetLayer}`;
+  return typeOnly ? undefined : `${layer} may import types of ${targetLayer} only`;
 }
 
-function whyNotPart(
-  room: string,
-  part: string | undefined,
+function checkSubmoduleImport(
+  layer: string,
+  submodule: string | undefined,
   target: string | undefined,
   typeOnly: boolean,
 ): string | undefined {
-  if (part === undefined || target === undefined || part === target) return undefined;
-  const order = ORDERS[room] ?? [];
-  if (order.indexOf(target) > order.indexOf(part)) return `${room}/${part} comes before ${room}/${target}`;
+  if (submodule === undefined || target === undefined || submodule === target) return undefined;
+  const order = SUBMODULE_ORDERS[layer] ?? [];
+  if (order.indexOf(target) > order.indexOf(submodule)) return `${layer}/${submodule} comes before ${layer}/${target}`;
   if (typeOnly) return undefined;
-  const allowed = PARTS[room]?.[part] ?? [];
-  return allowed.includes(target) ? undefined : `${room}/${part} may import types of ${room}/${target} only`;
+  const allowed = SUBMODULE_RULES[layer]?.[submodule] ?? [];
+  return allowed.includes(target) ? undefined : `${layer}/${submodule} may import types of ${layer}/${target} only`;
 }
 
-function whyNotPackage(path: string, specifier: string): string | undefined {
-  const room = roomOf(path);
-  const rule = room === undefined ? undefined : RULES[room];
+function checkPackageImport(path: string, specifier: string): string | undefined {
+  const layer = layerOf(path);
+  const rule = layer === undefined ? undefined : LAYER_RULES[layer];
   const packages = rule?.packages ?? [];
   if (packages === 'any') return undefined;
-  if (isBuiltin(specifier) && !packages.includes(specifier)) return `${room ?? 'a shared file'} does no I/O`;
+  if (isBuiltin(specifier) && !packages.includes(specifier)) return `${layer ?? 'a shared file'} does no I/O`;
   if (isBuiltin(specifier)) return undefined;
   const name = specifier
     .split('/')
@@ -69,14 +81,14 @@ function whyNotPackage(path: string, specifier: string): string | undefined {
     .join('/');
   return packages.includes(name)
     ? undefined
-    : `of packages, ${room ?? 'a shared file'} may import ${packages.join(', ') || 'none'}`;
+    : `of packages, ${layer ?? 'a shared file'} may import ${packages.join(', ') || 'none'}`;
 }
 
 /**
- * Calls that a pure room may not make, and what each would bring in. `new Date(x)` is allowed, because with an argument
- * it only computes.
+ * Calls that a pure layer must not make, and the impurity that each introduces. `new Date(x)` is allowed, because with
+ * an argument it is deterministic.
  */
-const IMPURE: readonly (readonly [RegExp, string])[] = [
+const IMPURE_PATTERNS: readonly (readonly [RegExp, string])[] = [
   [/\bDate\s*\.\s*now\b/g, 'a clock'],
   [/\bnew\s+Date\s*(?:\(\s*\)|(?!\s*\())/g, 'a clock'],
   [/(?<!\bnew\s+)(?<![\w$.])Date\s*\(/g, 'a clock'],
@@ -94,20 +106,20 @@ const IMPURE: readonly (readonly [RegExp, string])[] = [
   [/\.\s*getTimezoneOffset\s*\(/g, 'the zone of this machine'],
 ];
 
-/** The schedule needs time zones. It computes with them only once, on the leader (I3). */
-const MAY: Readonly<Record<string, string>> = { schedule: 'a locale or tz data' };
+/** The schedule layer needs time zones. They are only used once per due time, on the leader (I3). */
+const ALLOWED_IMPURITY: Readonly<Record<string, string>> = { schedule: 'a locale or tz data' };
 
-export function impureCalls(sources: Sources): string[] {
+export function findImpureCalls(sources: SourcesByPath): string[] {
   const problems: string[] = [];
   for (const [path, source] of sources) {
-    const room = roomOf(path);
-    if (room === undefined || !PURE_ROOMS.includes(room)) continue;
-    const code = blank(source, 'comments-and-strings');
-    for (const [pattern, letsIn] of IMPURE) {
-      if (MAY[room] === letsIn) continue;
+    const layer = layerOf(path);
+    if (layer === undefined || !PURE_LAYERS.includes(layer)) continue;
+    const code = maskSource(source, 'comments-and-strings');
+    for (const [pattern, impurity] of IMPURE_PATTERNS) {
+      if (ALLOWED_IMPURITY[layer] === impurity) continue;
       for (const match of code.matchAll(pattern)) {
         const line = code.slice(0, match.index).split('\n').length;
-        problems.push(`${path}:${line} uses ${match[0].trim()}: ${room} is pure, and this lets in ${letsIn} (I9)`);
+        problems.push(`${path}:${line} uses ${match[0].trim()}: ${layer} is pure, and this lets in ${impurity} (I9)`);
       }
     }
   }
@@ -115,13 +127,12 @@ export function impureCalls(sources: Sources): string[] {
 }
 
 /**
- * Finds each cycle of imports once. Imports of types count too, because files that need each other's types belong
- * together.
+ * Reports each import cycle once. Type imports count too, because files that need each other's types belong together.
  */
-export function importCycles(sources: Sources): string[] {
+export function findImportCycles(sources: SourcesByPath): string[] {
   const edges = new Map<string, string[]>();
   for (const [path, source] of sources) {
-    const targets = importsOf(source)
+    const targets = parseImports(source)
       .filter(({ specifier }) => specifier.startsWith('.'))
       .map(({ specifier }) => posix.join(posix.dirname(path), specifier));
     edges.set(path, targets);
@@ -139,11 +150,13 @@ export function importCycles(sources: Sources): string[] {
   return cycles;
 }
 
-export function unknownRooms(paths: Iterable<string>): string[] {
+export function findFilesOutsideLayers(paths: Iterable<string>): string[] {
   return [...paths].filter((path) => {
-    const room = roomOf(path);
-    if (room === undefined) return !SHARED_FILES.includes(path);
-    const part = partOf(path);
-    return RULES[room] === undefined || (part !== undefined && PARTS[room]?.[part] === undefined);
+    const layer = layerOf(path);
+    if (layer === undefined) return !SHARED_FILES.includes(path);
+    const submodule = submoduleOf(path);
+    return (
+      LAYER_RULES[layer] === undefined || (submodule !== undefined && SUBMODULE_RULES[layer]?.[submodule] === undefined)
+    );
   });
 }

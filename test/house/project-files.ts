@@ -4,14 +4,14 @@ import { fileURLToPath } from 'node:url';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
-/** Folders that git ignores as well. */
-const NOT_OURS = new Set(['.git', 'node_modules', 'data', 'dist', '.installing']);
+/** Top-level directories that git also ignores. */
+const IGNORED_DIRECTORIES = new Set(['.git', 'node_modules', 'data', 'dist', '.installing']);
 
-/** Paths from the root with forward slashes, sorted. */
-export function projectFiles(under = ''): string[] {
+/** Returns the project's files as sorted paths from the root, with forward slashes. */
+export function listProjectFiles(under = ''): string[] {
   const walk = (folder: string): string[] =>
     readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
-      if (NOT_OURS.has(entry.name) && folder === ROOT) return [];
+      if (IGNORED_DIRECTORIES.has(entry.name) && folder === ROOT) return [];
       const path = join(folder, entry.name);
       if (entry.isDirectory()) return walk(path);
       return entry.isFile() && !entry.name.endsWith('.log') ? [relative(ROOT, path).split(sep).join('/')] : [];

@@ -1,17 +1,17 @@
-/** Understands TypeScript as far as the house rules need it: the imports, and the code without comments and texts. */
+/** A minimal TypeScript scanner for the lint rules: it finds imports, and masks comments and strings. */
 
-export interface Import {
+export interface ImportRef {
   readonly specifier: string;
-  /** True for `import type`, which is gone at run time. `import { type X }` still loads the file. */
+  /** True for `import type`, which is erased at run time. `import { type X }` still loads the file. */
   readonly typeOnly: boolean;
   readonly line: number;
 }
 
 /**
- * Replaces comments by blanks, and if asked also the contents of strings. Positions and line ends stay the same. Code
- * within `${}` is kept.
+ * Replaces comments, and optionally the contents of strings, with spaces. Positions and line breaks are preserved. Code
+ * inside `${}` is kept.
  */
-export function blank(source: string, what: 'comments' | 'comments-and-strings'): string {
+export function maskSource(source: string, what: 'comments' | 'comments-and-strings'): string {
   const out = source.split('');
   const hide = (from: number, to: number) => {
     for (let i = from; i < to; i++) if (out[i] !== '\n') out[i] = ' ';
@@ -90,16 +90,16 @@ const FROM = /(?:^|[;}\n])\s*(import|export)\s+(type\s+(?!from\b))?(?:[\w$*{][^;
 const BARE = /(?:^|[;}\n])\s*import\s*['"]([^'"\n]+)['"]/g;
 const CALL = /\b(?:import|require)\s*\(\s*(['"`])([^'"`\n]*)\1/g;
 const COMPUTED = /\b(?:import|require)\s*\((?!\s*['"`])/g;
-/** Worker threads name their module in this way. */
+/** Worker threads reference their module this way. */
 const URL_OF = /new\s+URL\s*\(\s*['"]([^'"\n]+\.[cm]?[jt]s)['"]\s*,\s*import\.meta\.url/g;
 
 /**
  * All imports of a file, including dynamic imports and re-exports. A path that is computed is returned as `(computed)`.
  */
-export function importsOf(source: string): Import[] {
-  const code = blank(source, 'comments');
-  const masked = blank(source, 'comments-and-strings');
-  const found: Import[] = [];
+export function parseImports(source: string): ImportRef[] {
+  const code = maskSource(source, 'comments');
+  const masked = maskSource(source, 'comments-and-strings');
+  const found: ImportRef[] = [];
   const add = (specifier: string, typeOnly: boolean, match: RegExpMatchArray) => {
     const at = (match.index ?? 0) + match[0].search(/[a-z]/);
     // This is not an import but an example within a string.

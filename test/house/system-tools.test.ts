@@ -1,79 +1,83 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { ensureSystemTools, type Machine, programPath, type SystemTool } from '../../ops/scripts/system-tools.ts';
+import { ensureSystemTools, findProgram, type HostMachine, type SystemTool } from '../../ops/scripts/system-tools.ts';
 
 const tool: SystemTool = {
   command: 'tracer',
   debianPackage: 'tracer-package',
-  elsewhere: 'it exists for Linux only',
+  installHint: 'it exists for Linux only',
   neededFor: 'counting',
 };
 
-function machine(options: {
+function createFakeMachine(options: {
   has: readonly string[];
   isRoot: boolean;
-  installBrings?: readonly string[];
+  installProvides?: readonly string[];
   environment?: Readonly<Record<string, string>>;
 }) {
-  const here = new Set(options.has);
+  const installed = new Set(options.has);
   const ran: string[] = [];
-  const said: string[] = [];
-  const port: Machine = {
+  const messages: string[] = [];
+  const port: HostMachine = {
     isRoot: options.isRoot,
     environment: options.environment ?? {},
-    has: (command) => here.has(command),
+    has: (command) => installed.has(command),
     run: async (command, args) => {
       ran.push([command, ...args].join(' '));
-      if (args.includes('install')) for (const brought of options.installBrings ?? []) here.add(brought);
+      if (args.includes('install')) for (const provided of options.installProvides ?? []) installed.add(provided);
       return 0;
     },
-    say: (line) => said.push(line),
+    print: (line) => messages.push(line),
   };
-  return { port, ran, said };
+  return { port, ran, messages };
 }
 
-describe('what the tests need of the system', () => {
-  test('is there: nothing is run and nothing said', async () => {
-    const { port, ran, said } = machine({ has: ['tracer'], isRoot: true });
+describe('ensureSystemTools', () => {
+  test('ensureSystemTools runs and prints nothing if the tool is installed', async () => {
+    const { port, ran, messages } = createFakeMachine({ has: ['tracer'], isRoot: true });
     assert.equal(await ensureSystemTools([tool], port), true);
-    assert.deepEqual([...ran, ...said], []);
+    assert.deepEqual([...ran, ...messages], []);
   });
 
-  test('is installed by root, with a line saying so', async () => {
-    const { port, ran, said } = machine({ has: ['apt-get'], isRoot: true, installBrings: ['tracer'] });
+  test('ensureSystemTools installs a missing tool as root and prints a message', async () => {
+    const { port, ran, messages } = createFakeMachine({ has: ['apt-get'], isRoot: true, installProvides: ['tracer'] });
     assert.equal(await ensureSystemTools([tool], port), true);
     assert.deepEqual(ran, ['apt-get -q update', 'apt-get -q install -y --no-install-recommends tracer-package']);
-    assert.deepEqual(said, ['the tests need tracer (counting): installing with apt-get …']);
+    assert.deepEqual(messages, ['the tests need tracer (counting): installing with apt-get …']);
   });
 
-  test('anybody else is told the command', async () => {
-    const { port, ran, said } = machine({ has: ['apt-get'], isRoot: false });
+  test('ensureSystemTools prints the install command for a non-root user', async () => {
+    const { port, ran, messages } = createFakeMachine({ has: ['apt-get'], isRoot: false });
     assert.equal(await ensureSystemTools([tool], port), false);
     assert.deepEqual(ran, []);
-    assert.match(said.join('\n'), /run "sudo apt-get install tracer-package" and try again/);
+    assert.match(messages.join('\n'), /run "sudo apt-get install tracer-package" and try again/);
   });
 
-  test('without apt, what to do is said', async () => {
-    const { port, said } = machine({ has: [], isRoot: true });
+  test('ensureSystemTools prints instructions if apt is unavailable', async () => {
+    const { port, messages } = createFakeMachine({ has: [], isRoot: true });
     assert.equal(await ensureSystemTools([tool], port), false);
-    assert.match(said.join('\n'), /tracer: it exists for Linux only/);
+    assert.match(messages.join('\n'), /tracer: it exists for Linux only/);
   });
 
-  test('a program that a variable names is not looked for', async () => {
-    const { port, ran, said } = machine({ has: ['apt-get'], isRoot: true, environment: { TRACER: '/opt/tracer' } });
+  test('ensureSystemTools skips a tool whose path is set in an environment variable', async () => {
+    const { port, ran, messages } = createFakeMachine({
+      has: ['apt-get'],
+      isRoot: true,
+      environment: { TRACER: '/opt/tracer' },
+    });
     assert.equal(await ensureSystemTools([{ ...tool, variable: 'TRACER' }], port), true);
-    assert.deepEqual([...ran, ...said], []);
+    assert.deepEqual([...ran, ...messages], []);
     assert.equal(await ensureSystemTools([tool], port), false);
   });
 
-  test('an install that brings nothing is a failure, whatever its exit code', async () => {
-    const { port, said } = machine({ has: ['apt-get'], isRoot: true });
+  test('ensureSystemTools fails if the tool is still missing after a successful install', async () => {
+    const { port, messages } = createFakeMachine({ has: ['apt-get'], isRoot: true });
     assert.equal(await ensureSystemTools([tool], port), false);
-    assert.match(said.at(-1) ?? '', /could not install tracer-package/);
+    assert.match(messages.at(-1) ?? '', /could not install tracer-package/);
   });
 });
 
-test('a server that lies where only root’s PATH leads, as Debian’s nats-server does, is there for everybody', () => {
-  assert.match(programPath('chroot', '/nowhere') ?? '', /\/sbin\/chroot$/);
-  assert.equal(programPath('no-such-program'), null);
+test('findProgram finds programs in sbin, such as Debian’s nats-server, even if it is not on PATH', () => {
+  assert.match(findProgram('chroot', '/nowhere') ?? '', /\/sbin\/chroot$/);
+  assert.equal(findProgram('no-such-program'), null);
 });

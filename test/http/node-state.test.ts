@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { Compile } from 'typebox/compile';
 import { clusterStatusSchema } from '../../src/control/reading-verbs.ts';
-import { parseDuration, printDuration } from '../../src/duration.ts';
+import { parseDuration, serializeDuration } from '../../src/duration.ts';
 import { healthSchema, previewSchema } from '../../src/http/answers/answer-schema.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { assertProblem, createTestServer, jsonBodyOf } from './serving.ts';
@@ -150,9 +150,9 @@ test('durations have one canonical format and round-trip through the parser', ()
     [90_000, '90s'],
     [86_400_000, '24h'],
   ] as const) {
-    assert.equal(printDuration(ms), text);
+    assert.equal(serializeDuration(ms), text);
   }
-  fc.assert(fc.property(fc.nat({ max: 999_999_999 }), (ms) => assert.equal(parseDuration(printDuration(ms)), ms)));
+  fc.assert(fc.property(fc.nat({ max: 999_999_999 }), (ms) => assert.equal(parseDuration(serializeDuration(ms)), ms)));
   for (const text of ['', '5', 's', '-5s', '5 s', '1.5s', '5S', '1h30m', '5s\n', '1234567890s']) {
     assert.equal(parseDuration(text), null, text);
   }

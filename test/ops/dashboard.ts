@@ -11,15 +11,15 @@ interface Dashboard {
   readonly templating: { readonly list: readonly Variable[] };
 }
 
-/** All queries of the dashboard, including those that fill its variables. */
+/** Returns all queries of the Grafana dashboard, including those that populate its variables. */
 export function dashboardExpressions({ panels, templating }: Dashboard): readonly { title: string; expr: string }[] {
-  const ofPanels = panels.flatMap(({ title, targets = [] }) => targets.map(({ expr }) => ({ title, expr })));
-  const ofVariables = templating.list.flatMap(({ name, query }) =>
+  const panelQueries = panels.flatMap(({ title, targets = [] }) => targets.map(({ expr }) => ({ title, expr })));
+  const variableQueries = templating.list.flatMap(({ name, query }) =>
     typeof query === 'string' ? [] : [{ title: `variable ${name}`, expr: query.query }],
   );
-  return [...ofPanels, ...ofVariables];
+  return [...panelQueries, ...variableQueries];
 }
 
-/** Grafana replaces its variables before it sends a query. This does the same. */
-export const asPrometheusGets = (expr: string): string =>
+/** Substitutes the dashboard variables in a query, as Grafana does before sending it. */
+export const substituteGrafanaVariables = (expr: string): string =>
   expr.replaceAll('$__rate_interval', '1m').replaceAll('$job', 'xcron').replaceAll('$instance', '.*');

@@ -8,25 +8,25 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { readJson } from '../whole/client.ts';
-import { childWithOutput, until } from '../whole/serving.ts';
+import { captureChildOutput, until } from '../whole/serving.ts';
 import { openSink } from '../whole/sink.ts';
 
 /**
- * Runs `npm run cluster` and the three lines that docs/clusters.md tells people to paste. Only ports and directory are
- * different.
+ * Runs `npm run cluster` and the three commands that docs/clusters.md asks users to paste. Only the ports and the
+ * directory differ.
  */
 const script = fileURLToPath(new URL('../../ops/scripts/cluster.ts', import.meta.url));
 const page = readFileSync(new URL('../../docs/clusters.md', import.meta.url), 'utf8');
-const PAGE_LINES = /dev-cluster\.test\.ts -->\n```sh\n(curl [\s\S]*?)\n```/.exec(page)?.[1]?.split('\n') ?? [];
+const DOCUMENTED_COMMANDS = /dev-cluster\.test\.ts -->\n```sh\n(curl [\s\S]*?)\n```/.exec(page)?.[1]?.split('\n') ?? [];
 
 const isFree = (port: number): Promise<boolean> =>
-  new Promise((known) => {
+  new Promise((resolve) => {
     const server = createServer();
-    server.once('error', () => known(false));
-    server.listen(port, '127.0.0.1', () => server.close(() => known(true)));
+    server.once('error', () => resolve(false));
+    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
   });
 
-async function fourFreePorts(): Promise<number> {
+async function findFourFreePorts(): Promise<number> {
   for (;;) {
     const first = 20_000 + Math.floor(Math.random() * 10_000);
     const free = await Promise.all([0, 1, 2, 3].map((at) => isFree(first + at)));
@@ -34,7 +34,7 @@ async function fourFreePorts(): Promise<number> {
   }
 }
 
-const exists = (pid: number): boolean => {
+const isRunning = (pid: number): boolean => {
   try {
     return process.kill(pid, 0);
   } catch {
@@ -42,37 +42,37 @@ const exists = (pid: number): boolean => {
   }
 };
 
-test('a cluster for trying out: its lines do what they say, Ctrl-C ends all, and the next start goes on', async () => {
+test('the dev cluster runs the documented commands, stops on Ctrl-C, and keeps its tasks across a restart', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-dev-cluster-'));
   const sink = await openSink();
-  const first = await fourFreePorts();
+  const first = await findFourFreePorts();
   const args = ['--first-port', String(first), '--nats-port', String(first + 3), '--data-dir', directory];
   const start = () =>
-    childWithOutput(spawn(process.execPath, [script, ...args], { stdio: ['ignore', 'pipe', 'pipe'] }));
+    captureChildOutput(spawn(process.execPath, [script, ...args], { stdio: ['ignore', 'pipe', 'pipe'] }));
   let cluster = start();
   const pidFiles = () => readdirSync(directory).filter((name) => name.endsWith('.pid'));
   const pidsOf = () => pidFiles().map((name) => Number(readFileSync(join(directory, name), 'utf8')));
-  const ready = () =>
+  const waitUntilReady = () =>
     until(
       () => /kill -9/.test(cluster.output()),
       () => cluster.output(),
     );
   try {
-    await ready();
+    await waitUntilReady();
     const printed = cluster
       .output()
       .split('\n')
       .flatMap((line) => (/^ {2}(?:curl|kill)/.test(line) ? [line.trim()] : []));
-    const shapeOf = (line: string): string =>
+    const localize = (line: string): string =>
       line
         .replaceAll('data/cluster', directory)
         .replace(/127\.0\.0\.1:800(\d)/g, (_, at) => `127.0.0.1:${first + Number(at) - 1}`);
-    assert.deepEqual(printed, PAGE_LINES.map(shapeOf));
+    assert.deepEqual(printed, DOCUMENTED_COMMANDS.map(localize));
     const shell = printed.map((line) =>
       line.replace('http://127.0.0.1:9000/', sink.url).replace('date +%s)+15', 'date +%s)+3'),
     );
     const run = async (line = ''): Promise<string> => {
-      const child = childWithOutput(spawn('bash', ['-c', line], { stdio: ['ignore', 'pipe', 'ignore'] }));
+      const child = captureChildOutput(spawn('bash', ['-c', line], { stdio: ['ignore', 'pipe', 'ignore'] }));
       assert.equal(await child.ended, 0, line);
       return child.output();
     };
@@ -85,28 +85,28 @@ test('a cluster for trying out: its lines do what they say, Ctrl-C ends all, and
     );
 
     const pids = pidsOf();
-    // As if the terminal were closed: what the nodes say while they stop goes nowhere.
+    // Simulate a closed terminal: the nodes' shutdown output has no reader.
     cluster.process.stdout?.destroy();
     cluster.process.kill('SIGINT');
     assert.equal(await cluster.ended, 0, cluster.output());
     assert.ok(await isFree(first + 3), 'the NATS server still runs');
-    assert.deepEqual(pids.filter(exists), []);
-    assert.deepEqual(pidFiles(), [], 'they would name whoever gets these numbers next');
+    assert.deepEqual(pids.filter(isRunning), []);
+    assert.deepEqual(pidFiles(), [], 'stale pid files could refer to unrelated processes');
 
     cluster = start();
-    await ready();
+    await waitUntilReady();
     assert.equal((await readJson(`http://127.0.0.1:${first + 2}/v1/tasks/${taskId}`)).status, 200);
     for (const pid of pidsOf()) process.kill(pid, 'SIGKILL');
     await until(
       () => /start it again with: npx --no -- xcron serve --node-id n1 [\s\S]*nats still runs/.test(cluster.output()),
       () => cluster.output(),
     );
-    assert.equal(await isFree(first + 3), false, 'each may have been started again by hand, and needs the NATS server');
+    assert.equal(await isFree(first + 3), false, 'manually restarted nodes still need the NATS server');
     cluster.process.kill('SIGTERM');
     assert.equal(await cluster.ended, 0, cluster.output());
   } finally {
     cluster.process.kill('SIGKILL');
-    for (const pid of pidsOf().filter(exists)) process.kill(pid, 'SIGKILL');
+    for (const pid of pidsOf().filter(isRunning)) process.kill(pid, 'SIGKILL');
     await sink.close();
     removeOwn(directory);
   }

@@ -8,15 +8,15 @@ import { until } from '../whole/serving.ts';
 
 const OWN_SERVERS = pathToFileURL('ops/bench/own-servers.ts').href;
 
-/** The server keeps the output of the bench open, so the output ends when both are gone. */
+/** The server inherits the benchmark's stdout, so the output closes only when both have exited. */
 const BENCH = `
-  import { folderUntil, serverUntil } from ${JSON.stringify(OWN_SERVERS)};
+  import { createTempDir, spawnServer } from ${JSON.stringify(OWN_SERVERS)};
   const end = new AsyncDisposableStack();
-  console.log(folderUntil(end, 'killed'));
-  serverUntil(end, process.execPath, ['-e', 'console.log("runs"); setInterval(() => {}, 1e9)'], { stdio: ['ignore', 'inherit', 'inherit'] });
+  console.log(createTempDir(end, 'killed'));
+  spawnServer(end, process.execPath, ['-e', 'console.log("runs"); setInterval(() => {}, 1e9)'], { stdio: ['ignore', 'inherit', 'inherit'] });
 `;
 
-test('a bench that is killed leaves no server and no folder behind', async () => {
+test('a killed benchmark leaves no server or directory behind', async () => {
   const bench = spawn(process.execPath, ['--input-type=module', '--eval', BENCH], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });

@@ -5,11 +5,11 @@ import { servicesOfKubernetes } from '../../ops/checks/containers/services.ts';
 import { healthRoutes } from '../../src/http/routes/health-operations.ts';
 import { FINAL_RESULTS_TIMEOUT_MS, STOP_TIMEOUT_MS } from '../../src/node/limits.ts';
 import { readProjectFile } from '../house/project-files.ts';
-import { judged } from './judged-settings.ts';
+import { validateEnvironment } from './judged-settings.ts';
 
 /**
- * The manifests must agree with the code. `npm run verify` also checks them against their schema and starts their
- * nodes.
+ * The Kubernetes manifests must be consistent with the code. `npm run verify` also validates them against their schema
+ * and starts their nodes.
  */
 const all = ['nats', 'xcron'].flatMap((name) =>
   parseAllDocuments(readProjectFile(`ops/kubernetes/${name}.yaml`)).map((document) => document.toJS()),
@@ -20,7 +20,7 @@ const xcron = find('StatefulSet', 'xcron');
 const { template } = xcron.spec;
 const [container] = template.spec.containers;
 
-describe('the manifests for Kubernetes', () => {
+describe('the Kubernetes manifests', () => {
   const secret = 'f'.repeat(32);
   const { all: services, natsConf } = servicesOfKubernetes({
     apiToken: secret,
@@ -28,27 +28,27 @@ describe('the manifests for Kubernetes', () => {
     natsPassword: secret,
   });
 
-  test('have settings that a node takes, and three nodes that know each other', () => {
+  test('the Kubernetes manifests configure three nodes with valid settings and each other as peers', () => {
     const nodes = services.filter(({ isNode }) => isNode);
     const names = nodes.map(({ environment }) => environment.XCRON_NODE_ID);
     assert.equal(names.length, 3);
     for (const { host, environment } of nodes) {
-      assert.deepEqual(judged({ XCRON_HTTP_HOST: '0.0.0.0', ...environment }), []);
+      assert.deepEqual(validateEnvironment({ XCRON_HTTP_HOST: '0.0.0.0', ...environment }), []);
       assert.deepEqual(environment.XCRON_PEERS?.split(','), names);
       assert.equal(environment.XCRON_HTTP_URL, `http://${host}:${container.ports[0].containerPort}`);
     }
   });
-  test('hold no secret', () => {
+  test('the Kubernetes manifests contain no literal secret', () => {
     for (const { name, value = '' } of container.env)
       assert.ok(!/TOKEN|SECRET$|PASSWORD/.test(name) || value === '', name);
   });
-  test('ask what a node answers, and restart none for want of a leader', () => {
+  test('the Kubernetes probes use existing health endpoints, and liveness does not depend on a leader', () => {
     const paths = healthRoutes.map(({ path }) => path);
     const { startupProbe, livenessProbe, readinessProbe } = container;
     for (const { httpGet } of [startupProbe, livenessProbe, readinessProbe]) assert.ok(paths.includes(httpGet.path));
     assert.deepEqual([startupProbe.httpGet.path, livenessProbe.httpGet.path], ['/livez', '/livez']);
   });
-  test('speak HTTPS in every place, if they do at all', () => {
+  test('the HTTPS overlay switches every Kubernetes probe to HTTPS', () => {
     const [https] = parseAllDocuments(readProjectFile('ops/kubernetes-https/nodes.yaml')).map((one) => one.toJS());
     const { env, ...changes } = https.spec.template.spec.containers[0];
     assert.deepEqual(
@@ -59,28 +59,28 @@ describe('the manifests for Kubernetes', () => {
     const probes = Object.keys(container).filter((key) => key.endsWith('Probe'));
     for (const probe of probes) assert.equal(changes[probe].httpGet.scheme, 'HTTPS', probe);
   });
-  test('are let in where the standard "restricted" is enforced', () => {
+  test('the Kubernetes pods satisfy the "restricted" Pod Security Standard', () => {
     for (const name of ['nats', 'xcron']) {
       const { securityContext, containers } = find('StatefulSet', name).spec.template.spec;
       assert.equal(securityContext.runAsNonRoot, true, name);
       assert.deepEqual(securityContext.seccompProfile, { type: 'RuntimeDefault' }, name);
-      const own = { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } };
-      for (const one of containers) assert.deepEqual(one.securityContext, own, name);
+      const expected = { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } };
+      for (const one of containers) assert.deepEqual(one.securityContext, expected, name);
     }
   });
-  test('give a stop its time, and take one node away at a time', () => {
-    const leavingMs = container.lifecycle.preStop.sleep.seconds * 1_000;
+  test('the Kubernetes manifests allow time for a graceful shutdown and disrupt one pod at a time', () => {
+    const preStopMs = container.lifecycle.preStop.sleep.seconds * 1_000;
     const graceMs = template.spec.terminationGracePeriodSeconds * 1_000;
-    assert.ok(graceMs > leavingMs + STOP_TIMEOUT_MS + FINAL_RESULTS_TIMEOUT_MS);
+    assert.ok(graceMs > preStopMs + STOP_TIMEOUT_MS + FINAL_RESULTS_TIMEOUT_MS);
     for (const name of ['nats', 'xcron']) {
       const { maxUnavailable, selector } = find('PodDisruptionBudget', name).spec;
       assert.equal(maxUnavailable, 1);
       assert.deepEqual(selector, find('StatefulSet', name).spec.selector);
     }
-    // If the pods started one after the other, the first would wait for the others forever.
+    // If the pods started sequentially, the first one would wait for the others forever.
     assert.equal(xcron.spec.podManagementPolicy, 'Parallel');
   });
-  test('use the configuration and the image of the compose file for NATS', () => {
+  test('the Kubernetes manifests use the same NATS configuration and image as the compose file', () => {
     const [, ...conf] = readProjectFile('ops/compose/nats.conf').split('\n');
     assert.equal(natsConf, conf.join('\n'));
     const { image } = find('StatefulSet', 'nats').spec.template.spec.containers[0];

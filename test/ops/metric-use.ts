@@ -1,4 +1,4 @@
-/** A metric that a PromQL expression uses, to be compared with what /metrics serves. */
+/** A metric that a PromQL expression references, to be checked against what /metrics serves. */
 interface MetricUse {
   readonly name: string;
   /** For each label, the values that the expression compares it with. Empty if they cannot be listed. */
@@ -6,15 +6,15 @@ interface MetricUse {
 }
 
 /** Prometheus creates these metrics itself. */
-const OF_PROMETHEUS = new Set(['up', 'ALERTS']);
-const LABELS_OF_THE_SCRAPE = new Set(['job', 'instance']);
+const BUILT_IN_METRICS = new Set(['up', 'ALERTS']);
+const SCRAPE_LABELS = new Set(['job', 'instance']);
 
-/** Finds names that are followed by a selector, and names that begin as those of our metrics do. */
-const SELECTED = /\b([a-z_]\w*)\s*\{([^}]*)\}|\b((?:xcron|nodejs|process)_\w+)/g;
+/** Matches metric names that are followed by a selector, and names with one of xcron's metric prefixes. */
+const METRIC_REFERENCE = /\b([a-z_]\w*)\s*\{([^}]*)\}|\b((?:xcron|nodejs|process)_\w+)/g;
 const MATCHER = /(\w+)\s*(?:=~|!~|!=|=)\s*"([^"]*)"/g;
 
-function metricsIn(expression: string): readonly MetricUse[] {
-  return [...expression.matchAll(SELECTED)].map(([, selected, matchers = '', bare]) => ({
+function parseMetricUses(expression: string): readonly MetricUse[] {
+  return [...expression.matchAll(METRIC_REFERENCE)].map(([, selected, matchers = '', bare]) => ({
     name: selected ?? bare ?? '',
     labels: new Map(
       [...matchers.matchAll(MATCHER)].map(([, label = '', values = '']) => [
@@ -25,12 +25,12 @@ function metricsIn(expression: string): readonly MetricUse[] {
   }));
 }
 
-/** For each metric its labels, and for each label the values that were served. */
-export type Served = ReadonlyMap<string, ReadonlyMap<string, ReadonlySet<string>>>;
+/** Maps each served metric to its labels, and each label to its served values. */
+export type ServedMetrics = ReadonlyMap<string, ReadonlyMap<string, ReadonlySet<string>>>;
 
-export function servedBy(text: string): Served {
+export function parseServedMetrics(text: string): ServedMetrics {
   const served = new Map<string, Map<string, Set<string>>>();
-  const named = (name: string) => {
+  const labelsOf = (name: string) => {
     const labels = served.get(name) ?? new Map<string, Set<string>>();
     served.set(name, labels);
     return labels;
@@ -38,27 +38,27 @@ export function servedBy(text: string): Served {
   for (const line of text.split('\n')) {
     // An empty histogram may not have any samples.
     const [, histogram] = /^# TYPE (\w+) histogram$/.exec(line) ?? [];
-    if (histogram !== undefined) for (const part of ['bucket', 'sum', 'count']) named(`${histogram}_${part}`);
-    // Some metrics only have a value in certain places, for example on a node with HTTPS.
-    const [, typed] = /^# TYPE (\w+) gauge$/.exec(line) ?? [];
-    if (typed !== undefined) named(typed);
+    if (histogram !== undefined) for (const part of ['bucket', 'sum', 'count']) labelsOf(`${histogram}_${part}`);
+    // Some gauges only have a value in certain configurations, such as on a node with HTTPS.
+    const [, gauge] = /^# TYPE (\w+) gauge$/.exec(line) ?? [];
+    if (gauge !== undefined) labelsOf(gauge);
     const [, name, labels = ''] = /^(\w+)(?:\{(.*)\})? \S+$/.exec(line) ?? [];
     if (name === undefined) continue;
     for (const [, label = '', value = ''] of labels.matchAll(/(\w+)="([^"]*)"/g)) {
-      named(name).set(label, (named(name).get(label) ?? new Set()).add(value));
+      labelsOf(name).set(label, (labelsOf(name).get(label) ?? new Set()).add(value));
     }
-    named(name);
+    labelsOf(name);
   }
   return served;
 }
 
-export function notServed(expression: string, served: Served): readonly string[] {
-  return metricsIn(expression).flatMap(({ name, labels }) => {
-    if (OF_PROMETHEUS.has(name)) return [];
+export function findUnservedMetrics(expression: string, served: ServedMetrics): readonly string[] {
+  return parseMetricUses(expression).flatMap(({ name, labels }) => {
+    if (BUILT_IN_METRICS.has(name)) return [];
     const known = served.get(name);
     if (known === undefined) return [`${name} is not served`];
     return [...labels]
-      .filter(([label]) => !LABELS_OF_THE_SCRAPE.has(label))
+      .filter(([label]) => !SCRAPE_LABELS.has(label))
       .flatMap(([label, values]) => {
         const found = known.get(label);
         if (found === undefined) return [`${name} has no label ${label}`];

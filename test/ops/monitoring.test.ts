@@ -6,7 +6,7 @@ import { readProjectFile } from '../house/project-files.ts';
 import { createTestServer } from '../http/serving.ts';
 import { createQueueStats } from '../node/due/queue-fixture.ts';
 import { dashboardExpressions } from './dashboard.ts';
-import { notServed, servedBy } from './metric-use.ts';
+import { findUnservedMetrics, parseServedMetrics } from './metric-use.ts';
 
 interface Rule {
   readonly alert: string;
@@ -21,18 +21,24 @@ const { inject, node } = createTestServer();
 for (const kind of QUEUE_KINDS)
   for (const blockedBy of [...WAIT_REASONS, null])
     node.queues.push(createQueueStats({ target: `xcron://${blockedBy}`, kind, blockedBy }));
-const served = servedBy((await inject('GET', '/metrics')).text);
-const none = (problems: readonly string[]) => assert.equal(problems.join('\n'), '');
+const served = parseServedMetrics((await inject('GET', '/metrics')).text);
+const assertNoProblems = (problems: readonly string[]) => assert.equal(problems.join('\n'), '');
 
-describe('what is watched is what /metrics serves', () => {
-  test('in the alerts', () => {
+describe('monitoring queries use only metrics that /metrics serves', () => {
+  test('the Prometheus alerts use only served metrics and labels', () => {
     assert.ok(alerts.length > 10);
-    none(alerts.flatMap(({ alert, expr }) => notServed(expr, served).map((problem) => `${alert}: ${problem}`)));
+    assertNoProblems(
+      alerts.flatMap(({ alert, expr }) => findUnservedMetrics(expr, served).map((problem) => `${alert}: ${problem}`)),
+    );
   });
-  test('on the dashboard', () => {
+  test('the Grafana dashboard uses only served metrics and labels', () => {
     const expressions = dashboardExpressions(dashboard);
     assert.ok(expressions.length > 20);
-    none(expressions.flatMap(({ title, expr }) => notServed(expr, served).map((problem) => `${title}: ${problem}`)));
+    assertNoProblems(
+      expressions.flatMap(({ title, expr }) =>
+        findUnservedMetrics(expr, served).map((problem) => `${title}: ${problem}`),
+      ),
+    );
   });
   for (const [expression, problem] of [
     ['rate(xcron_fire_total[5m])', 'xcron_fire_total is not served'],
@@ -41,24 +47,25 @@ describe('what is watched is what /metrics serves', () => {
     ['xcron_attempts_total{job="xcron",result=~"failed|timeout"}', 'xcron_attempts_total has no result="timeout"'],
     ['sum by (le) (rate(xcron_lateness_seconds{job="xcron"}[5m]))', 'xcron_lateness_seconds is not served'],
   ] as const) {
-    test(`refuse ${expression}`, () => assert.deepEqual(notServed(expression, served), [problem]));
+    test(`the metric check rejects ${expression}`, () =>
+      assert.deepEqual(findUnservedMetrics(expression, served), [problem]));
   }
 });
 
-describe('the alerts', () => {
-  test('say what is wrong and what it means, and how urgent it is', () => {
+describe('the Prometheus alerts', () => {
+  test('every alert has a severity, a summary and a description', () => {
     for (const { alert, labels, annotations } of alerts) {
       assert.match(labels.severity, /^(?:page|ticket)$/, alert);
       assert.ok(annotations.summary.length > 0 && annotations.description.length > 0, alert);
     }
   });
-  test('are each shown going off (promtool runs that in npm run verify)', () => {
-    const shown = readProjectFile('ops/prometheus/alerts.test.yaml');
-    none(alerts.map(({ alert }) => alert).filter((alert) => !shown.includes(`alertname="${alert}"`)));
+  test('every alert has a promtool test, which npm run verify runs', () => {
+    const alertTests = readProjectFile('ops/prometheus/alerts.test.yaml');
+    assertNoProblems(alerts.map(({ alert }) => alert).filter((alert) => !alertTests.includes(`alertname="${alert}"`)));
   });
 });
 
-test('every panel has a unit, a place of its own, and the node to choose', () => {
+test('the Grafana dashboard has a node selector, and panels with unique ids, units and no overlap', () => {
   const names = dashboard.templating.list.map(({ name }: { readonly name: string }) => name);
   assert.deepEqual(names, ['datasource', 'job', 'instance']);
   const taken = new Set<string>();
@@ -68,7 +75,7 @@ test('every panel has a unit, a place of its own, and the node to choose', () =>
     if (type !== 'row') assert.ok(fieldConfig.defaults.unit.length > 0, title);
     for (let x = gridPos.x; x < gridPos.x + gridPos.w; x += 1) {
       for (let y = gridPos.y; y < gridPos.y + gridPos.h; y += 1) {
-        assert.ok(!taken.has(`${x},${y}`) && x < 24, `${title} lies on another panel`);
+        assert.ok(!taken.has(`${x},${y}`) && x < 24, `${title} overlaps another panel`);
         taken.add(`${x},${y}`);
       }
     }

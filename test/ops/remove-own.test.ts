@@ -7,18 +7,18 @@ import { isOwn, removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { ROOT } from '../house/project-files.ts';
 
 /**
- * This test only asks whether a folder may be removed, and removes none. If the guard were broken, it would otherwise
- * destroy what it protects.
+ * The first test only queries the guard and removes nothing, because a broken guard would otherwise delete what it
+ * protects.
  */
-describe('which folders may be removed', () => {
-  test('none of the system, of the person, or of the project', () => {
+describe('the directory removal guard', () => {
+  test('the removal guard rejects system, home and project directories', () => {
     const others = ['/', '/usr', '/etc/ssl', homedir(), tmpdir(), join(tmpdir(), 'of-others'), dirname(ROOT), ROOT];
     const sources = ['src', '.git', 'dist', 'node_modules', 'data', 'dist/../src'].map((name) => join(ROOT, name));
     for (const path of [...others, ...sources, join(ROOT, '..', 'dist', 'a'), '', '.', '..'])
       assert.equal(isOwn(path), false, path);
   });
 
-  test('those that were made for it, and not what a link in them leads to', () => {
+  test('removeOwn removes xcron’s temporary directories, but not the targets of symlinks in them', () => {
     const own = mkdtempSync(join(tmpdir(), 'xcron-own-'));
     const foreign = mkdtempSync(join(tmpdir(), 'of-others-'));
     try {

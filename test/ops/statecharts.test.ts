@@ -2,22 +2,22 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { machines } from '../../machines/all.ts';
 import { chartOf, formatTransition } from '../../machines/chart.ts';
-import { drawAll } from '../../ops/statecharts/all.ts';
+import { drawAllCharts } from '../../ops/statecharts/all.ts';
 import { CHAR_WIDTH, LINE_HEIGHT } from '../../ops/statecharts/layout.ts';
 import type { ChartLayout } from '../../src/ui/debug/drawn-chart.ts';
 
-const drawn = await drawAll();
+const drawn = await drawAllCharts();
 const chart = (name: string): ChartLayout =>
   drawn.find((one) => one.name === name) ?? assert.fail(`${name} is not drawn`);
 
 for (const [name, machine] of Object.entries(machines)) {
-  test(`${name} is drawn whole: every state, every transition, every guard and action`, () => {
+  test(`the ${name} statechart shows every state, transition, guard and action`, () => {
     const { states, arrows } = chart(name);
     const texts = (from: string, to: string): readonly string[] =>
       from === to
         ? (states.find(({ id }) => id === from)?.lines ?? []).map(({ text }) => text)
         : (arrows.find((arrow) => arrow.from === from && arrow.to === to)?.lines ?? []).map(({ text }) => text);
-    let moves = 0;
+    let transitionCount = 0;
     for (const state of Object.values(machine.root.states)) {
       const box = states.find(({ id }) => id === state.key);
       assert.ok(box !== undefined && box.isFinal === (state.type === 'final'), state.key);
@@ -41,7 +41,7 @@ for (const [name, machine] of Object.entries(machines)) {
           );
           const lines = formatTransition({ event, guard: (guard as string | undefined) ?? null, actions: names });
           for (const line of lines) assert.ok(texts(state.key, to).includes(line), `${state.key} → ${to}: ${line}`);
-          moves += 1;
+          transitionCount += 1;
         }
       }
     }
@@ -53,11 +53,11 @@ for (const [name, machine] of Object.entries(machines)) {
         );
       }
     }
-    assert.ok(moves >= Object.keys(machine.root.states).length, `${moves} moves`);
+    assert.ok(transitionCount >= Object.keys(machine.root.states).length, `${transitionCount} transitions`);
     assert.equal(chartOf(name, machine).states.length, Object.keys(machine.root.states).length);
   });
 
-  test(`${name}: everything lies within the drawing, and no box or label on another`, () => {
+  test(`the ${name} statechart fits its bounds, and no boxes or labels overlap`, () => {
     const { width, height, states, arrows } = chart(name);
     const labels = arrows
       .filter(({ lines }) => lines.length > 0)
@@ -72,12 +72,12 @@ for (const [name, machine] of Object.entries(machines)) {
     for (const box of boxes) {
       assert.ok(box.x >= 0 && box.y >= 0 && box.x + box.width <= width && box.y + box.height <= height, box.id);
       for (const other of boxes) {
-        const apart =
+        const isDisjoint =
           box.x + box.width <= other.x ||
           other.x + other.width <= box.x ||
           box.y + box.height <= other.y ||
           other.y + other.height <= box.y;
-        assert.ok(other === box || apart, `${box.id} lies on ${other.id}`);
+        assert.ok(other === box || isDisjoint, `${box.id} overlaps ${other.id}`);
       }
     }
     for (const state of states) {

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { ensureSystemTools, SYSTEM_TOOLS, thisMachine } from '../../ops/scripts/system-tools.ts';
+import { ensureSystemTools, localMachine, SYSTEM_TOOLS } from '../../ops/scripts/system-tools.ts';
 
 /**
  * Installs strace if necessary, and throws if that is impossible. Without a real power failure, only system calls
@@ -10,7 +10,7 @@ import { ensureSystemTools, SYSTEM_TOOLS, thisMachine } from '../../ops/scripts/
 export async function requireStrace(): Promise<void> {
   const strace = SYSTEM_TOOLS.filter(({ command }) => command === 'strace');
   const output: string[] = [];
-  const machine = { ...thisMachine, say: (line: string) => output.push(line) };
+  const machine = { ...localMachine, print: (line: string) => output.push(line) };
   if (!(await ensureSystemTools(strace, machine))) throw new Error(output.join('\n'));
 }
 

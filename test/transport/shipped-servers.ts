@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url';
-import { freePort } from '../../ops/scripts/free-port.ts';
+import { findFreePort } from '../../ops/scripts/free-port.ts';
 import { type NatsServer, startNatsServer } from '../../ops/scripts/nats-server.ts';
 
 /** Starts a cluster of three NATS servers with the configuration in ops/nats. Only addresses and ports differ. */
@@ -7,7 +7,7 @@ const CONFIGURATION = fileURLToPath(new URL('../../ops/nats/nats-server.conf', i
 export const passwordOf = (user: string): string => `password-of-${user}`;
 
 export async function startShippedServers(): Promise<readonly NatsServer[]> {
-  const ports = [await freePort(), await freePort(), await freePort()];
+  const ports = [await findFreePort(), await findFreePort(), await findFreePort()];
   const [a, b, c] = ports.map((port) => `nats://route:${passwordOf('route')}@127.0.0.1:${port}`);
   const environment = {
     NATS_ROUTE_PASSWORD: passwordOf('route'),

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import type { Browser } from 'playwright-core';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
-import { createTask, YEARLY } from '../whole/client.ts';
-import { type Serving, serve, until } from '../whole/serving.ts';
+import { createTask, YEARLY_TASK } from '../whole/client.ts';
+import { type NodeProcess, startNodeProcess, until } from '../whole/serving.ts';
 import { openSink } from '../whole/sink.ts';
 import { assertAccessible } from './accessible.ts';
 import { openBrowser, openPage } from './browser.ts';
@@ -20,14 +20,17 @@ const TOKEN = 'correct-horse-battery-staple';
 describe('the dashboard in a browser', () => {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-ui-'));
   let browser: Browser;
-  let open: Serving;
-  let locked: Serving;
+  let open: NodeProcess;
+  let locked: NodeProcess;
 
   before(async () => {
     const environment = { XCRON_API_TOKEN: TOKEN, XCRON_HTTP_BASE_PATH: '/scheduler' };
     // The browser starts first, because it uses both CPU cores and would starve nodes that start at the same time.
     browser = await openBrowser();
-    [open, locked] = await Promise.all([serve(join(folder, 'open')), serve(join(folder, 'locked'), { environment })]);
+    [open, locked] = await Promise.all([
+      startNodeProcess(join(folder, 'open')),
+      startNodeProcess(join(folder, 'locked'), { environment }),
+    ]);
   });
   after(async () => {
     await browser?.close();
@@ -40,7 +43,7 @@ describe('the dashboard in a browser', () => {
     t.after(() => sink.close());
     const callback = { url: `${sink.url}/bad` };
     // Programs often create tasks with a key and no name.
-    const { taskId } = await createTask(open.url, { ...YEARLY, key: 'doomed', callback, retry: { attempts: 1 } });
+    const { taskId } = await createTask(open.url, { ...YEARLY_TASK, key: 'doomed', callback, retry: { attempts: 1 } });
     await fetch(`${open.url}/v1/tasks/${taskId}/run`, { method: 'POST' });
     const { page, pageErrors } = await openPage(t, browser, `${open.url}/`, { timezoneId: 'Asia/Kolkata' });
     await page.getByRole('heading', { name: '1 task is failing' }).waitFor();
@@ -108,12 +111,12 @@ describe('the dashboard in a browser', () => {
   });
 
   test('the task list updates live and makes no requests to other hosts', async (t) => {
-    await createTask(open.url, { ...YEARLY, name: 'yearly report' });
-    await createTask(open.url, { ...YEARLY, name: 'x'.repeat(200) });
+    await createTask(open.url, { ...YEARLY_TASK, name: 'yearly report' });
+    await createTask(open.url, { ...YEARLY_TASK, name: 'x'.repeat(200) });
     const { page, pageErrors } = await openPage(t, browser, `${open.url}/#/tasks`);
     await page.getByRole('link', { name: 'yearly report' }).waitFor();
     await page.getByText('live', { exact: true }).waitFor();
-    await createTask(open.url, { ...YEARLY, name: 'told live' });
+    await createTask(open.url, { ...YEARLY_TASK, name: 'told live' });
     // The live event must update the list long before the next poll would.
     await page.getByRole('link', { name: 'told live' }).waitFor({ timeout: 8_000 });
     await assertAccessible(page, 'tasks');
@@ -186,8 +189,8 @@ describe('the dashboard in a browser', () => {
   });
 
   test('back navigation from a task restores the list’s page and scroll position', async (t) => {
-    const many = Array.from({ length: 51 }, (_, at) => ({ ...YEARLY, name: `many ${at}`, tags: ['many'] }));
-    const [oldest = YEARLY, ...others] = many;
+    const many = Array.from({ length: 51 }, (_, at) => ({ ...YEARLY_TASK, name: `many ${at}`, tags: ['many'] }));
+    const [oldest = YEARLY_TASK, ...others] = many;
     await createTask(open.url, oldest);
     await Promise.all(others.map((task) => createTask(open.url, task)));
     const { page, pageErrors } = await openPage(t, browser, `${open.url}/#/tasks?tag=many`);
@@ -210,7 +213,9 @@ describe('the dashboard in a browser', () => {
 
   test('bulk pause, the UTC toggle and keyboard shortcuts work on the task list', async (t) => {
     await Promise.all(
-      Array.from({ length: 10 }, (_, at) => createTask(open.url, { ...YEARLY, name: `bulk ${at}`, tags: ['bulk'] })),
+      Array.from({ length: 10 }, (_, at) =>
+        createTask(open.url, { ...YEARLY_TASK, name: `bulk ${at}`, tags: ['bulk'] }),
+      ),
     );
     const { page, pageErrors } = await openPage(t, browser, `${open.url}/#/tasks`);
     await page.getByRole('link', { name: 'bulk', exact: true }).first().click();
@@ -245,7 +250,7 @@ describe('the dashboard in a browser', () => {
 
   test('the global search opens on every page and finds actions, and tasks by key, URL or ID', async (t) => {
     const callback = { url: 'http://127.0.0.1:9/paid-invoices' };
-    const { taskId } = await createTask(open.url, { ...YEARLY, name: 'searched', key: 'job-3', callback });
+    const { taskId } = await createTask(open.url, { ...YEARLY_TASK, name: 'searched', key: 'job-3', callback });
     const { page, pageErrors } = await openPage(t, browser, `${open.url}/#/cluster`);
     await page.getByRole('heading', { name: 'Members' }).waitFor();
     const field = page.getByRole('combobox', { name: 'Name, key, URL' });
@@ -308,7 +313,7 @@ describe('the dashboard in a browser', () => {
       const response = await fetch(`${locked.url}/v1/${path}`, { ...init, body: JSON.stringify(body) });
       return (await response.json()) as { readonly id: string; readonly token: string };
     };
-    const { id } = await post('tasks', { ...YEARLY, name: 'only to look at' });
+    const { id } = await post('tasks', { ...YEARLY_TASK, name: 'only to look at' });
     const offered = async (role: string, address: string, shown: string): Promise<readonly string[]> => {
       const { token } = await post('tokens', { name: `${role}-${address.length}`, role });
       const { page } = await openPage(t, browser, `${locked.url}/${address}`);

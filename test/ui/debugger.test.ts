@@ -7,7 +7,7 @@ import type { Browser, Page } from 'playwright-core';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { simulate } from '../sim/simulate.ts';
 import { createTask } from '../whole/client.ts';
-import { type Serving, serve } from '../whole/serving.ts';
+import { type NodeProcess, startNodeProcess } from '../whole/serving.ts';
 import { assertAccessible } from './accessible.ts';
 import { openBrowser, openPage } from './browser.ts';
 
@@ -46,12 +46,12 @@ const slideTo = (page: Page, share: number): Promise<void> =>
 describe('the debugger in a browser', () => {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-debugger-'));
   let browser: Browser;
-  let node: Serving;
+  let node: NodeProcess;
 
   before(async () => {
     // The browser starts first, because that builds the dashboard, whose files a node reads at startup.
     browser = await openBrowser();
-    node = await serve(folder);
+    node = await startNodeProcess(folder);
   });
   after(async () => {
     await browser?.close();

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { printDuration } from '../../src/duration.ts';
+import { serializeDuration } from '../../src/duration.ts';
 import { TASK_FIELD_ENTRIES } from '../../src/tasks/fields/task-fields.ts';
 import { DEFAULT_RETRY, DEFAULT_TIMEOUT_MS } from '../../src/tasks/limits.ts';
 import type { TaskWithBody } from '../../src/ui/api/answers.ts';
@@ -122,7 +122,7 @@ describe('the task form’s create request', () => {
 
   test('the task form’s retry and timeout defaults match the node’s defaults', () => {
     const { attempts, backoff, backoffMax, timeout } = DEFAULT_TASK_FORM;
-    const defaults = [DEFAULT_RETRY.backoffMs, DEFAULT_RETRY.backoffMaxMs, DEFAULT_TIMEOUT_MS].map(printDuration);
+    const defaults = [DEFAULT_RETRY.backoffMs, DEFAULT_RETRY.backoffMaxMs, DEFAULT_TIMEOUT_MS].map(serializeDuration);
     assert.deepEqual([Number(attempts), backoff, backoffMax, timeout], [DEFAULT_RETRY.attempts, ...defaults]);
   });
 

@@ -1,4 +1,4 @@
-/** Requests that the tests send to a node, as its users do. */
+/** HTTP requests that tests send to a node, as users do. */
 export interface CreatedTask {
   readonly status: number;
   readonly taskId: string;
@@ -19,5 +19,5 @@ export async function readJson<T>(url: string): Promise<{ readonly status: numbe
   return { status: response.status, value: (await response.json()) as T };
 }
 
-/** Too far ahead to fire during a test. */
-export const YEARLY = { schedule: '0 0 1 1 *', callback: { url: 'http://127.0.0.1:9/' } };
+/** A task that is due too far in the future to fire during a test. */
+export const YEARLY_TASK = { schedule: '0 0 1 1 *', callback: { url: 'http://127.0.0.1:9/' } };

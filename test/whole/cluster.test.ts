@@ -8,50 +8,50 @@ import { after, before, describe, test } from 'node:test';
 import { startNatsServer } from '../../ops/scripts/nats-server.ts';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { CONNECT_TIMEOUT_MS } from '../../src/transport/limits.ts';
-import { createTask, readJson, YEARLY } from './client.ts';
-import { clusterSeenBy, type NatsCluster, openNatsCluster } from './nats-cluster.ts';
-import { sameOperations } from './same-operations.ts';
-import { type Serving, serve, until } from './serving.ts';
+import { createTask, readJson, YEARLY_TASK } from './client.ts';
+import { fetchClusterStatus, type NatsCluster, openNatsCluster } from './nats-cluster.ts';
+import { adminParityTests } from './same-operations.ts';
+import { type NodeProcess, startNodeProcess, until } from './serving.ts';
 import { openSink, type Sink } from './sink.ts';
-import { SECRET, strangers } from './strangers.ts';
-import { toldEvents } from './told-events.ts';
+import { CLUSTER_SECRET, unauthorizedClientTests } from './strangers.ts';
+import { eventStreamTests } from './told-events.ts';
 
 /**
- * Three processes on a real nats-server, as the README starts them. All tests use the same three, one after the other.
+ * Three processes on a real nats-server, started as in the README. All tests share these processes and run in sequence.
  */
 describe('three nodes over NATS', () => {
   let cluster: NatsCluster;
   let sink: Sink;
   before(async () => {
     sink = await openSink();
-    cluster = await openNatsCluster(['n1', 'n2', 'n3'], { XCRON_CLUSTER_SECRET: SECRET }, ['--nats-events']);
+    cluster = await openNatsCluster(['n1', 'n2', 'n3'], { XCRON_CLUSTER_SECRET: CLUSTER_SECRET }, ['--nats-events']);
   });
   after(async () => {
     await cluster?.close();
     await sink?.close();
   });
 
-  describe('the same operations through three doors', () => sameOperations(() => cluster));
-  describe('events, by command and over NATS', () => toldEvents(() => cluster));
-  describe('strangers on the NATS server', () => strangers(() => cluster));
+  describe('the same operations through HTTP, the CLI and NATS', () => adminParityTests(() => cluster));
+  describe('events through the CLI and over NATS', () => eventStreamTests(() => cluster));
+  describe('unauthorized clients on the NATS server', () => unauthorizedClientTests(() => cluster));
 
-  test('a task created on any node is read on every other at once', async () => {
+  test('a task created on any node is immediately readable on every other node', async () => {
     const nodes = [...cluster.nodes.values()];
     for (const node of nodes) {
-      const { status, taskId } = await createTask(node.url, YEARLY);
+      const { status, taskId } = await createTask(node.url, YEARLY_TASK);
       assert.equal(status, 201);
       for (const other of nodes) assert.equal((await readJson(`${other.url}/v1/tasks/${taskId}`)).status, 200);
     }
-    const seen = await Promise.all(nodes.map(clusterSeenBy));
-    assert.equal(new Set(seen.map(({ cluster_id }) => cluster_id)).size, 1);
+    const views = await Promise.all(nodes.map(fetchClusterStatus));
+    assert.equal(new Set(views.map(({ cluster_id }) => cluster_id)).size, 1);
   });
 
-  test('every node says of every member where it is, how far, and that it lives', async () => {
+  test('every node reports the URL, replication progress and liveness of every member', async () => {
     const urls = Object.fromEntries([...cluster.nodes].map(([nodeId, { url }]) => [nodeId, url]));
     for (const node of cluster.nodes.values()) {
       await until(
         async () => {
-          const { members, leader_id } = await clusterSeenBy(node);
+          const { members, leader_id } = await fetchClusterStatus(node);
           return members.every(
             ({ node_id, kind, role, http_url, match_index, lag_ms, alive }) =>
               kind === 'voter' &&
@@ -62,13 +62,14 @@ describe('three nodes over NATS', () => {
               (role === 'leader') === (node_id === leader_id),
           );
         },
-        async () => JSON.stringify(await clusterSeenBy(node)),
+        async () => JSON.stringify(await fetchClusterStatus(node)),
       );
     }
   });
 
-  test('a node has threads for as many lookups of names as its sender begins at once', async () => {
-    // libuv starts all its threads when the first one is needed, as for the lookup of a name. Half of them may do that.
+  test('a node has enough libuv threads for its sender’s concurrent DNS lookups', async () => {
+    // libuv starts all its threads when the first is needed, such as for a DNS lookup. Only half of them may run
+    // lookups.
     const nodes = [...cluster.nodes.values()];
     const threads = () => nodes.map(({ pid }) => readdirSync(`/proc/${pid}/task`).length);
     const named = await openSink();
@@ -88,10 +89,10 @@ describe('three nodes over NATS', () => {
     await named.close();
   });
 
-  test('no task may call a node, neither the one that is asked nor another', async () => {
+  test('a task whose callback targets any node of the cluster is rejected', async () => {
     for (const node of cluster.nodes.values()) {
       for (const { url } of cluster.nodes.values()) {
-        const task = { ...YEARLY, callback: { url: `${url}/xcron/createTask` } };
+        const task = { ...YEARLY_TASK, callback: { url: `${url}/xcron/createTask` } };
         await until(
           async () => (await createTask(node.url, task)).status === 422,
           async () => `${node.url} takes a task that calls ${url}`,
@@ -100,24 +101,24 @@ describe('three nodes over NATS', () => {
     }
   });
 
-  test('a revoked token works at no node once that is answered, also at one that slept meanwhile', async () => {
-    const [first, asleep] = [...cluster.nodes.values()];
-    assert.ok(first !== undefined && asleep !== undefined);
+  test('a revoked token is rejected by every node, including one that was suspended during the revocation', async () => {
+    const [first, suspended] = [...cluster.nodes.values()];
+    assert.ok(first !== undefined && suspended !== undefined);
     const json = { 'content-type': 'application/json' };
     const body = '{"name":"ci","role":"viewer"}';
     const created = await fetch(`${first.url}/v1/tokens`, { method: 'POST', headers: json, body });
     const { token } = (await created.json()) as { readonly token: string };
     const headers = { authorization: `Bearer ${token}` };
-    const use = async ({ url }: Serving) => (await fetch(`${url}/v1/tasks`, { headers })).status;
+    const use = async ({ url }: NodeProcess) => (await fetch(`${url}/v1/tasks`, { headers })).status;
     const useAll = () => Promise.all([...cluster.nodes.values()].map(use));
     // On a busy machine, a node may have to find its leader first.
-    const allSay = (status: number) =>
+    const waitForStatus = (status: number) =>
       until(
         async () => (await useAll()).every((one) => one === status),
         async () => `${await useAll()}`,
       );
-    await allSay(200);
-    process.kill(asleep.pid, 'SIGSTOP');
+    await waitForStatus(200);
+    process.kill(suspended.pid, 'SIGSTOP');
     try {
       const revoke = async () => (await fetch(`${first.url}/v1/tokens/ci`, { method: 'DELETE' })).status;
       await until(
@@ -125,15 +126,15 @@ describe('three nodes over NATS', () => {
         () => 'it is not revoked',
       );
       const used = useAll();
-      process.kill(asleep.pid, 'SIGCONT');
+      process.kill(suspended.pid, 'SIGCONT');
       assert.ok(!(await used).includes(200));
-      await allSay(401);
+      await waitForStatus(401);
     } finally {
-      process.kill(asleep.pid, 'SIGCONT');
+      process.kill(suspended.pid, 'SIGCONT');
     }
   });
 
-  test('the leader is killed before a task is due: the callback comes, once, and the leader comes back', async () => {
+  test('a callback is sent once when the leader is killed before its due time, and the node rejoins', async () => {
     const leader = await cluster.leader();
     const dueAtMs = Math.ceil(Date.now() / 1_000) * 1_000 + 1_000;
     const schedule = new Date(dueAtMs).toISOString();
@@ -152,19 +153,20 @@ describe('three nodes over NATS', () => {
       [{ body: '{"hello":"cluster"}', scheduledAtMs: dueAtMs }],
     );
     for (const node of cluster.nodes.values()) {
-      const aliveOf = async () => (await clusterSeenBy(node)).members.map(({ node_id, alive }) => [node_id, alive]);
+      const aliveOf = async () =>
+        (await fetchClusterStatus(node)).members.map(({ node_id, alive }) => [node_id, alive]);
       await until(
         async () => (await aliveOf()).every(([nodeId, alive]) => alive === (nodeId !== leader)),
         async () => JSON.stringify(await aliveOf()),
       );
     }
-    const back = await cluster.start(leader);
-    assert.equal((await readJson(`${back.url}/v1/tasks/${taskId}`)).status, 200);
+    const restarted = await cluster.start(leader);
+    assert.equal((await readJson(`${restarted.url}/v1/tasks/${taskId}`)).status, 200);
   });
 
-  test('two of three are dead: writes are refused in time, stale reads go on, and all recovers with one of them', async () => {
+  test('with two of three nodes down, writes fail promptly and stale reads work until a quorum returns', async () => {
     const leader = await cluster.leader();
-    const { taskId } = await createTask(cluster.node(leader).url, YEARLY);
+    const { taskId } = await createTask(cluster.node(leader).url, YEARLY_TASK);
     const [survivor = '', other = ''] = [...cluster.nodes.keys()].filter((nodeId) => nodeId !== leader);
     const { url } = cluster.node(survivor);
     assert.equal((await readJson(`${url}/v1/tasks/${taskId}`)).status, 200);
@@ -177,43 +179,43 @@ describe('three nodes over NATS', () => {
       () => 'the survivor still believes in its leader',
     );
 
-    const askedAtMs = performance.now();
+    const requestedAtMs = performance.now();
     const refused = await fetch(`${url}/v1/tasks`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
-      body: JSON.stringify(YEARLY),
+      body: JSON.stringify(YEARLY_TASK),
     });
     assert.equal(refused.status, 503);
     assert.ok(Number(refused.headers.get('retry-after')) > 0);
-    assert.ok(performance.now() - askedAtMs < 5_000);
+    assert.ok(performance.now() - requestedAtMs < 5_000);
     assert.equal((await readJson(`${url}/v1/tasks/${taskId}`)).status, 503);
     const stale = await readJson<{ id: string }>(`${url}/v1/tasks/${taskId}?consistency=stale`);
     assert.deepEqual([stale.status, stale.value.id], [200, taskId]);
 
     await cluster.start(other);
     await cluster.leader();
-    assert.equal((await createTask(url, YEARLY)).status, 201);
+    assert.equal((await createTask(url, YEARLY_TASK)).status, 201);
     assert.equal((await readJson(`${url}/v1/tasks/${taskId}`)).status, 200);
     await cluster.start(leader);
   });
 });
 
-test('a node that is told to stop ends, also when an attempt to reach NATS had taken too long', async () => {
+test('a node exits on SIGTERM even after a NATS connection attempt has timed out', async () => {
   const nats = await startNatsServer();
   const directory = mkdtempSync(join(tmpdir(), 'xcron-slow-nats-'));
-  // The first connections are delayed for longer than a client waits.
-  const held: NodeJS.Timeout[] = [];
+  // The proxy delays the first connections for longer than the client's connect timeout.
+  const delayTimers: NodeJS.Timeout[] = [];
   const proxy = createServer((socket) => {
     const upstream = connect(nats.port, '127.0.0.1');
     for (const end of [socket, upstream]) end.on('error', () => {});
     socket.pipe(upstream);
-    if (held.length >= 2) upstream.pipe(socket);
-    else held.push(setTimeout(() => upstream.pipe(socket), CONNECT_TIMEOUT_MS + 200));
+    if (delayTimers.length >= 2) upstream.pipe(socket);
+    else delayTimers.push(setTimeout(() => upstream.pipe(socket), CONNECT_TIMEOUT_MS + 200));
   }).listen(0, '127.0.0.1');
   await once(proxy, 'listening');
   const { port } = proxy.address() as AddressInfo;
   try {
-    const node = await serve(directory, { flags: ['--nats-url', `nats://127.0.0.1:${port}`] });
+    const node = await startNodeProcess(directory, { flags: ['--nats-url', `nats://127.0.0.1:${port}`] });
     await until(
       () => node.output().includes('connected to NATS'),
       () => node.output(),

@@ -6,43 +6,43 @@ import { after, before, describe, test } from 'node:test';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { readIdentity } from '../../src/store/data-directory.ts';
 import { readJson } from './client.ts';
-import { clusterSeenBy, type NatsCluster, openClusterHere } from './nats-cluster.ts';
+import { fetchClusterStatus, type NatsCluster, openInProcessCluster } from './nats-cluster.ts';
 import { until } from './serving.ts';
-import { type Running, serveHere } from './serving-here.ts';
+import { serveInProcess, type TestNode } from './serving-here.ts';
 
-/** A member of which there are two: its machine was cloned, or its data directory was put back from an older copy. */
+/** Tests of a duplicated member: its machine was cloned, or its data directory was restored from an older copy. */
 describe('a copy of the data directory of a member', () => {
-  let cluster: NatsCluster<Running>;
+  let cluster: NatsCluster<TestNode>;
   let folder: string;
   before(async () => {
     folder = mkdtempSync(join(tmpdir(), 'xcron-copied-'));
-    cluster = await openClusterHere(['n1', 'n2', 'n3']);
+    cluster = await openInProcessCluster(['n1', 'n2', 'n3']);
   });
   after(async () => {
     await cluster.close();
     removeOwn(folder);
   });
 
-  /** Resolves when n2 is ready and n1 hears it. */
-  const goesOn = (n2: Running): Promise<void> =>
+  /** Resolves when n2 is ready and n1 considers it alive. */
+  const waitUntilHealthy = (n2: TestNode): Promise<void> =>
     until(async () => {
-      const { members } = await clusterSeenBy(cluster.node('n1'));
-      const isHeard = members.some((member) => member.node_id === 'n2' && member.alive);
-      // While it starts anew, its port is closed.
+      const { members } = await fetchClusterStatus(cluster.node('n1'));
+      const isAlive = members.some((member) => member.node_id === 'n2' && member.alive);
+      // The port of n2 is closed while it restarts.
       const { status } = await readJson(`${n2.url}/readyz`).catch(() => ({ status: 0 }));
-      return isHeard && status === 200;
+      return isAlive && status === 200;
     }, n2.output);
 
-  test('is refused while the member runs, and the member goes on', async () => {
+  test('a clone of a running member is rejected, and the original keeps running', async () => {
     const copy = join(folder, 'clone');
     cpSync(cluster.directoryOf('n2'), copy, { recursive: true });
     const settings = { node_id: 'n2', cluster: 'demo', nats_url: cluster.nats.url };
-    await assert.rejects(serveHere(copy, settings), /another process runs as node n2.*--node-id.*of its own/s);
+    await assert.rejects(serveInProcess(copy, settings), /another process runs as node n2.*--node-id.*of its own/s);
     assert.match(cluster.node('n2').output(), /another process was started as this node/);
-    await goesOn(cluster.node('n2'));
+    await waitUntilHealthy(cluster.node('n2'));
   });
 
-  test('an older one that is put back takes a later number than any other, and catches up before it votes', async () => {
+  test('a member restored from an older copy takes a higher incarnation and becomes ready again', async () => {
     const directory = cluster.directoryOf('n2');
     const older = join(folder, 'older');
     await cluster.kill('n2', 'SIGTERM');
@@ -54,9 +54,9 @@ describe('a copy of the data directory of a member', () => {
     const latest = readIdentity(directory)?.incarnation ?? 0;
     cluster.wipe('n2');
     cpSync(older, directory, { recursive: true });
-    await cluster.begin('n2', {});
+    await cluster.startUntilListening('n2', {});
     const n2 = cluster.node('n2');
-    await goesOn(n2);
+    await waitUntilHealthy(n2);
     assert.match(n2.output(), /another process has run as this node/);
     assert.ok((readIdentity(directory)?.incarnation ?? 0) > latest);
   });

@@ -2,10 +2,10 @@ import { TASK_FIELD_ENTRIES } from '../../src/tasks/fields/task-fields.ts';
 import { SECRET_NAME } from './serving-here.ts';
 
 /**
- * A value for each field that `POST /v1/tasks` takes, and none is its default. If a field is not named here, it has the
- * example of its table.
+ * A non-default value for each field of `POST /v1/tasks`. Fields that are not listed here use the example from the
+ * field table.
  */
-export const EVERY_FIELD = {
+export const TASK_WITH_ALL_FIELDS = {
   ...Object.fromEntries(
     TASK_FIELD_ENTRIES.map(([name, { example, parseInput }]) => [name, example && parseInput(example)]),
   ),

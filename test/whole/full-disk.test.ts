@@ -8,37 +8,37 @@ import { fileURLToPath } from 'node:url';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { startNode } from '../../src/embedded/embedded.ts';
 import { requireStrace } from '../store/strace.ts';
-import { createTask, YEARLY } from './client.ts';
-import { childWithOutput, compiled, until } from './serving.ts';
+import { createTask, YEARLY_TASK } from './client.ts';
+import { COMPILE_CACHE_DIR, captureChildOutput, until } from './serving.ts';
 
 const NODE = fileURLToPath(new URL('full-disk-process.ts', import.meta.url));
 
-for (const where of ['alone', 'inside']) {
-  test(`a node whose disk was full starts again by itself, at the same address, with all that it acknowledged: ${where}`, async () => {
+for (const mode of ['alone', 'inside']) {
+  test(`a node restarts itself after a full disk, at the same address and with all acknowledged tasks: ${mode}`, async () => {
     await requireStrace();
     const directory = mkdtempSync(join(tmpdir(), 'xcron-full-'));
     await (await startNode({ dataDir: directory })).stop();
-    // One write finds no room, and the next ones do.
+    // One write fails with ENOSPC, and later writes succeed.
     const log = join(directory, 'group-0', 'log.db-wal');
     const fault = ['-P', log, '-e', 'trace=pwrite64', '-e', 'inject=pwrite64:error=ENOSPC:when=60'];
-    const traced = ['-f', '--seccomp-bpf', '-o', '/dev/null', ...fault, process.execPath, NODE, directory, where];
-    const child = spawn('strace', traced, { env: { PATH: process.env.PATH, NODE_COMPILE_CACHE: compiled } });
-    const { output, ended } = childWithOutput(child);
+    const traced = ['-f', '--seccomp-bpf', '-o', '/dev/null', ...fault, process.execPath, NODE, directory, mode];
+    const child = spawn('strace', traced, { env: { PATH: process.env.PATH, NODE_COMPILE_CACHE: COMPILE_CACHE_DIR } });
+    const { output, ended } = captureChildOutput(child);
     try {
-      const readies = () => output().split(/"(?:msg|message)":"ready"/).length - 1;
-      await until(() => readies() === 1 && output().includes('listens on'), output);
+      const readyCount = () => output().split(/"(?:msg|message)":"ready"/).length - 1;
+      await until(() => readyCount() === 1 && output().includes('listens on'), output);
       const url = /listens on (http:\S+)/.exec(output())?.[1] ?? '';
       const acknowledged: string[] = [];
       await until(async () => {
-        const { status, taskId } = await createTask(url, YEARLY).catch(() => ({ status: 0, taskId: '' }));
+        const { status, taskId } = await createTask(url, YEARLY_TASK).catch(() => ({ status: 0, taskId: '' }));
         if (status === 201) acknowledged.push(taskId);
         return status !== 201;
       }, output);
-      await until(() => readies() === 2, output);
+      await until(() => readyCount() === 2, output);
       assert.match(output(), /the disk has room again/);
       assert.ok(acknowledged.length > 0);
       for (const id of acknowledged) assert.equal((await fetch(`${url}/v1/tasks/${id}`)).status, 200);
-      assert.equal((await createTask(url, YEARLY)).status, 201);
+      assert.equal((await createTask(url, YEARLY_TASK)).status, 201);
     } finally {
       const [node] = readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, 'utf8').split(' ');
       process.kill(Number(node), 'SIGTERM');

@@ -7,7 +7,7 @@ import { schedulePlanner } from '../../src/node/due/schedule-planner.ts';
 import { runCliInProcess } from '../cli/running.ts';
 import { readJson } from './client.ts';
 
-/** Imports a crontab of the kind that people have into a real node, with the command line. */
+/** Imports a realistic crontab into a real node through the CLI. */
 const crontab = fileURLToPath(new URL('../fixtures/crontab-real.txt', import.meta.url));
 const expected = JSON.parse(
   readFileSync(new URL('../fixtures/crontab-real.expected.json', import.meta.url), 'utf8'),
@@ -22,7 +22,7 @@ interface ListedTask {
 }
 
 for (const { timezone, from, next } of expected.tables) {
-  test(`xcron task import: every line but @reboot is taken, in ${timezone}, and fires when the table says`, async () => {
+  test(`xcron task import accepts every line except @reboot and schedules it as expected in ${timezone}`, async () => {
     const node = await startNode();
     try {
       const flags = ['--url', 'http://127.0.0.1:9/', '--timezone', timezone, '--server', node.url];
@@ -40,15 +40,15 @@ for (const { timezone, from, next } of expected.tables) {
       for (const task of value.items) {
         assert.equal(task.timezone, timezone);
         assert.equal(task.callback.body.command, task.name);
-        const asked = `format=${encodeURIComponent(task.schedule)}&timezone=${timezone}&from=${encodeURIComponent(from)}&count=3`;
-        const preview = await readJson<{ next: { at: string }[] }>(`${node.url}/v1/schedule/preview?${asked}`);
+        const query = `format=${encodeURIComponent(task.schedule)}&timezone=${timezone}&from=${encodeURIComponent(from)}&count=3`;
+        const preview = await readJson<{ next: { at: string }[] }>(`${node.url}/v1/schedule/preview?${query}`);
         const times = preview.value.next.map(({ at }) => new Date(at).getTime());
         assert.deepEqual(
           times,
           next[task.schedule]?.map((at) => Date.parse(at)),
           task.schedule,
         );
-        // The node's next due time must be what the table says.
+        // The node's next due time must match the expected table.
         const parsed = schedulePlanner.parse(task.schedule, { timezone, dst: 'once', nowMs: Date.now(), seed: '' });
         assert.ok(parsed.ok);
         assert.ok(Date.parse(task.next_at) >= (schedulePlanner.nextFireMs(parsed.value, Date.now() - 60_000) ?? 0));

@@ -4,22 +4,22 @@ import { join } from 'node:path';
 import { type NatsServer, startNatsServer } from '../../ops/scripts/nats-server.ts';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { readJson } from './client.ts';
-import { READY_MS_MAX, type Serving, serve, until } from './serving.ts';
-import { type Running, serveHere } from './serving-here.ts';
+import { type NodeProcess, READY_MS_MAX, startNodeProcess, until } from './serving.ts';
+import { serveInProcess, type TestNode } from './serving-here.ts';
 
 /**
- * Nodes on a nats-server that only this test uses. They are processes of their own, or run in that of the test
- * (`openClusterHere`).
+ * A cluster on a dedicated nats-server. Its nodes are separate processes, or run in the test process
+ * (`openInProcessCluster`).
  */
-export interface NatsCluster<Node extends Running = Serving, Options = readonly string[]> {
+export interface NatsCluster<Node extends TestNode = NodeProcess, Options = readonly string[]> {
   readonly nats: NatsServer;
   /** The running nodes by their id. */
   readonly nodes: ReadonlyMap<string, Node>;
   node(nodeId: string): Node;
-  /** Starts a node on its old directory, or on a new one if it has none. Resolves when it is ready. */
+  /** Starts a node on its existing directory, or on a new one if it has none. Resolves when the node is ready. */
   start(nodeId: string, options?: Options): Promise<Node>;
-  /** The same, but resolves as soon as the node listens. */
-  begin(nodeId: string, options: Options): Promise<Node>;
+  /** Like `start`, but resolves as soon as the node listens. */
+  startUntilListening(nodeId: string, options: Options): Promise<Node>;
   kill(nodeId: string, signal: 'SIGKILL' | 'SIGTERM'): Promise<void>;
   directoryOf(nodeId: string): string;
   /** Empties the directory of a stopped node. */
@@ -29,7 +29,7 @@ export interface NatsCluster<Node extends Running = Serving, Options = readonly 
   close(): Promise<void>;
 }
 
-export interface ClusterSeen {
+export interface ClusterStatusResponse {
   readonly cluster_id: string;
   readonly leader_id: string | null;
   readonly role: string;
@@ -47,46 +47,48 @@ export interface ClusterSeen {
   }[];
 }
 
-export const clusterSeenBy = async ({ url }: Running): Promise<ClusterSeen> =>
-  (await readJson<ClusterSeen>(`${url}/v1/cluster`)).value;
+export const fetchClusterStatus = async ({ url }: TestNode): Promise<ClusterStatusResponse> =>
+  (await readJson<ClusterStatusResponse>(`${url}/v1/cluster`)).value;
 
-/** Nodes as processes of their own. `founders` are started first, with more flags if there are any. */
+/**
+ * Opens a cluster whose nodes are separate processes. The `initialNodes` start first, with `initialFlags` in addition.
+ */
 export const openNatsCluster = (
-  founders: readonly string[],
+  initialNodes: readonly string[],
   environment: Readonly<Record<string, string>> = {},
-  foundersFlags: readonly string[] = [],
+  initialFlags: readonly string[] = [],
 ): Promise<NatsCluster> =>
-  openCluster(founders, ['--peers', founders.join(','), ...foundersFlags], (at, flags = [], until) => {
-    const server = flags.includes('--nats-url') ? [] : ['--nats-url', at.natsUrl];
-    return serve(at.directory, {
-      flags: ['--node-id', at.nodeId, '--cluster', 'demo', ...server, ...flags],
+  openCluster(initialNodes, ['--peers', initialNodes.join(','), ...initialFlags], (location, flags = [], until) => {
+    const server = flags.includes('--nats-url') ? [] : ['--nats-url', location.natsUrl];
+    return startNodeProcess(location.directory, {
+      flags: ['--node-id', location.nodeId, '--cluster', 'demo', ...server, ...flags],
       environment,
       ...(until === undefined ? {} : { until }),
     });
   });
 
-type Settings = Parameters<typeof serveHere>[1];
+type Settings = Parameters<typeof serveInProcess>[1];
 
 /**
- * Nodes in the process of the test. Prefer it where no node has to be killed suddenly: see `serveHere`. A node whose
- * `nats_url` is null is alone.
+ * Opens a cluster whose nodes run in the test process. Prefer this when no node has to be killed abruptly (see
+ * `serveInProcess`). A node whose `nats_url` is null runs as a single node.
  */
-export const openClusterHere = (
-  founders: readonly string[],
-  foundersSettings: Settings = {},
-): Promise<NatsCluster<Running, Settings>> =>
-  openCluster(founders, { peers: founders, ...foundersSettings }, async (at, settings = {}, until) => {
-    const node = await serveHere(at.directory, {
-      node_id: at.nodeId,
+export const openInProcessCluster = (
+  initialNodes: readonly string[],
+  initialSettings: Settings = {},
+): Promise<NatsCluster<TestNode, Settings>> =>
+  openCluster(initialNodes, { peers: initialNodes, ...initialSettings }, async (location, settings = {}, until) => {
+    const node = await serveInProcess(location.directory, {
+      node_id: location.nodeId,
       cluster: 'demo',
-      nats_url: at.natsUrl,
+      nats_url: location.natsUrl,
       ...settings,
     });
-    if (until !== 'listening') await becomesReady(node);
+    if (until !== 'listening') await waitUntilReady(node);
     return node;
   });
 
-async function becomesReady(node: Running): Promise<void> {
+async function waitUntilReady(node: TestNode): Promise<void> {
   try {
     await until(
       async () => (await readJson(`${node.url}/readyz`)).status === 200,
@@ -99,16 +101,16 @@ async function becomesReady(node: Running): Promise<void> {
   }
 }
 
-interface Place {
+interface NodeLocation {
   readonly nodeId: string;
   readonly directory: string;
   readonly natsUrl: string;
 }
 
-async function openCluster<Node extends Running, Options>(
-  founders: readonly string[],
-  foundersOptions: Options,
-  run: (at: Place, options?: Options, until?: 'listening') => Promise<Node>,
+async function openCluster<Node extends TestNode, Options>(
+  initialNodes: readonly string[],
+  initialOptions: Options,
+  run: (location: NodeLocation, options?: Options, until?: 'listening') => Promise<Node>,
 ): Promise<NatsCluster<Node, Options>> {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-cluster-'));
   const nats = await startNatsServer();
@@ -125,7 +127,7 @@ async function openCluster<Node extends Running, Options>(
     removeOwn(directory);
   }
   try {
-    await Promise.all(founders.map((nodeId) => start(nodeId, foundersOptions)));
+    await Promise.all(initialNodes.map((nodeId) => start(nodeId, initialOptions)));
   } catch (error) {
     await close();
     throw error;
@@ -139,7 +141,7 @@ async function openCluster<Node extends Running, Options>(
       return node;
     },
     start: (nodeId, options) => start(nodeId, options),
-    begin: (nodeId, options) => start(nodeId, options, 'listening'),
+    startUntilListening: (nodeId, options) => start(nodeId, options, 'listening'),
     async kill(nodeId, signal) {
       await nodes.get(nodeId)?.kill(signal);
       nodes.delete(nodeId);
@@ -150,7 +152,7 @@ async function openCluster<Node extends Running, Options>(
       let leaders: readonly (string | null)[] = [];
       await until(
         async () => {
-          leaders = (await Promise.all([...nodes.values()].map(clusterSeenBy))).map(({ leader_id }) => leader_id);
+          leaders = (await Promise.all([...nodes.values()].map(fetchClusterStatus))).map(({ leader_id }) => leader_id);
           return leaders[0] !== null && nodes.has(leaders[0] ?? '') && leaders.every((one) => one === leaders[0]);
         },
         () => `the nodes say that ${leaders.join(', ')} lead`,

@@ -1,30 +1,31 @@
 /**
- * The commands of a page of the manual. Each block of `sh` is run, unless a comment before it says otherwise:
+ * The expected outcome of a `sh` block in a docs page. Each block is run and must succeed, unless a comment before it
+ * says otherwise:
  *
- *   <!-- exit 1 -->            it ends with this code
- *   <!-- until TEXT -->        it goes on for ever, and is stopped once it has printed TEXT
- *   <!-- run by FILE -->       another test runs it
+ *   <!-- exit 1 -->            the block exits with this code
+ *   <!-- until TEXT -->        the block runs forever, and is stopped once it has printed TEXT
+ *   <!-- run by FILE -->       another test runs the block
  */
-export type Expected =
+export type ExpectedOutcome =
   | { readonly kind: 'exits'; readonly code: number }
   | { readonly kind: 'prints'; readonly text: string }
   | { readonly kind: 'elsewhere'; readonly file: string };
 
-export interface PageCommands {
+export interface ShellBlock {
   readonly commands: string;
-  readonly expected: Expected;
+  readonly expected: ExpectedOutcome;
 }
 
 const BLOCK = /(?:<!-- (.*?) -->\n)?```sh\n([\s\S]*?)```/g;
 
-export const commandsOf = (page: string): readonly PageCommands[] =>
-  [...page.matchAll(BLOCK)].map(([, mark, commands = '']) => ({ commands, expected: read(mark) }));
+export const extractShellBlocks = (page: string): readonly ShellBlock[] =>
+  [...page.matchAll(BLOCK)].map(([, directive, commands = '']) => ({ commands, expected: parseDirective(directive) }));
 
-function read(mark: string | undefined): Expected {
-  if (mark === undefined) return { kind: 'exits', code: 0 };
-  const [, word, rest = ''] = /^(exit|until|run by) (.+)$/.exec(mark) ?? [];
-  if (word === 'exit') return { kind: 'exits', code: Number(rest) };
-  if (word === 'until') return { kind: 'prints', text: rest };
-  if (word === 'run by') return { kind: 'elsewhere', file: rest };
-  throw new Error(`"${mark}" before commands says nothing; known are exit, until and run by`);
+function parseDirective(directive: string | undefined): ExpectedOutcome {
+  if (directive === undefined) return { kind: 'exits', code: 0 };
+  const [, keyword, rest = ''] = /^(exit|until|run by) (.+)$/.exec(directive) ?? [];
+  if (keyword === 'exit') return { kind: 'exits', code: Number(rest) };
+  if (keyword === 'until') return { kind: 'prints', text: rest };
+  if (keyword === 'run by') return { kind: 'elsewhere', file: rest };
+  throw new Error(`"${directive}" before commands says nothing; known are exit, until and run by`);
 }

@@ -7,20 +7,20 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { commandLine } from '../../src/cli/launch/build.mjs';
-import { childWithOutput, serve, until } from './serving.ts';
+import { captureChildOutput, startNodeProcess, until } from './serving.ts';
 
-/** Runs the README's first task as it is printed, in both ways. Only the ports are different. */
+/** Runs both variants of the README's first task exactly as printed, except for the ports. */
 const readme = readFileSync(new URL('../../README.md', import.meta.url), 'utf8');
 const main = commandLine(fileURLToPath(new URL('../..', import.meta.url)));
 
-function block(name: string): string {
+function readmeBlock(name: string): string {
   const found = new RegExp(`<!-- readme:${name} -->\\n\`\`\`\\w*\\n([\\s\\S]*?)\`\`\``).exec(readme)?.[1];
   assert.ok(found, `the README has no block ${name}`);
   return found.trim();
 }
 
-/** Replaces what changes with every run: ids, times and delays. */
-const shapeOf = (text: string): string =>
+/** Replaces the parts that change on every run: ids, times and delays. */
+const normalize = (text: string): string =>
   text
     .replace(/[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}/g, 'UUID')
     .replace(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, 'TIME')
@@ -28,20 +28,22 @@ const shapeOf = (text: string): string =>
     .replace(/ID-\d{13}/g, 'ID-MS')
     .replace(/[+-]\d+ ms/g, 'LATE');
 
-test('the first task of the README, as printed in both ways: its answer and its callback', async () => {
+test('both README quickstart commands produce the documented response and callback', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-readme-'));
-  const listener = childWithOutput(spawn(process.execPath, [main, 'listen', '--port', '0']));
-  const node = await serve(directory);
+  const listener = captureChildOutput(spawn(process.execPath, [main, 'listen', '--port', '0']));
+  const node = await startNodeProcess(directory);
   try {
     await until(() => /listening on http:\S+/.test(listener.output()), listener.output);
     const target = /listening on (http:\/\/\S+)/.exec(listener.output())?.[1] ?? '';
     const run = async (name: string): Promise<string> => {
-      const command = block(name).replace('http://127.0.0.1:8000', node.url).replace('http://127.0.0.1:9000', target);
-      const shell = childWithOutput(spawn('bash', ['-c', `${command} --silent`]));
+      const command = readmeBlock(name)
+        .replace('http://127.0.0.1:8000', node.url)
+        .replace('http://127.0.0.1:9000', target);
+      const shell = captureChildOutput(spawn('bash', ['-c', `${command} --silent`]));
       assert.equal(await shell.ended, 0, shell.output());
       return shell.output().trim();
     };
-    assert.equal(shapeOf(await run('create')), shapeOf(block('answer')));
+    assert.equal(normalize(await run('create')), normalize(readmeBlock('answer')));
     assert.match(await run('words'), /^\{"id":"\d+"/);
     const callbacks = (): readonly string[] =>
       listener
@@ -49,7 +51,7 @@ test('the first task of the README, as printed in both ways: its answer and its 
         .split('\n')
         .filter((line) => line.includes('/hello'));
     await until(() => callbacks().length === 2, listener.output, 20_000);
-    for (const callback of callbacks()) assert.equal(shapeOf(callback), shapeOf(block('callback')));
+    for (const callback of callbacks()) assert.equal(normalize(callback), normalize(readmeBlock('callback')));
   } finally {
     await node.kill('SIGTERM');
     listener.process.kill('SIGTERM');

@@ -6,7 +6,7 @@ import { until } from './serving.ts';
 
 const RUNS = 30;
 
-test('a program at one follower is replaced again and again, and the leader is killed: each run once', async () => {
+test('each run is delivered once while a receiver on a follower is replaced repeatedly and the leader dies', async () => {
   const cluster = await openNatsCluster(['n1', 'n2', 'n3']);
   try {
     const leader = await cluster.leader();
@@ -15,8 +15,8 @@ test('a program at one follower is replaced again and again, and the leader is k
     const client = connect({ url });
     const received = new Map<string, number>();
     const work = ({ taskId }: ReceivedRun) => void received.set(taskId, (received.get(taskId) ?? 0) + 1);
-    const begin = () => receive({ url, name: 'shop', atOnce: 3 }, work);
-    let program = begin();
+    const startReceiver = () => receive({ url, name: 'shop', atOnce: 3 }, work);
+    let receiver = startReceiver();
     const schedule = new Date(Date.now() + 1_000);
     const task = { schedule, delivery: 'at_most_once', callback: { url: 'xcron://shop/order' } } as const;
     const ids = (await Promise.all(Array.from({ length: RUNS }, () => client.create(task)))).map(({ id }) => id);
@@ -25,17 +25,17 @@ test('a program at one follower is replaced again and again, and the leader is k
         () => received.size >= done,
         () => `${received.size} of ${RUNS}`,
       );
-      const next = begin();
+      const next = startReceiver();
       if (done === 9) await cluster.kill(leader, 'SIGKILL');
-      await program.stop();
-      program = next;
+      await receiver.stop();
+      receiver = next;
     }
     const states = async () => Promise.all(ids.map(async (id) => (await client.get(id))?.last_run?.state));
     await until(
       async () => (await states()).every((state) => state === 'succeeded'),
       async () => `${await states()}`,
     );
-    await program.stop();
+    await receiver.stop();
     assert.deepEqual([...received.values()], Array(RUNS).fill(1));
   } finally {
     await cluster.close();

@@ -8,14 +8,14 @@ import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { connect, type ReceivedRun, receive } from '../../src/client/client.ts';
 import { readJson } from './client.ts';
 import { until } from './serving.ts';
-import { type Running, serveHere } from './serving-here.ts';
+import { serveInProcess, type TestNode } from './serving-here.ts';
 
-/** Programs that have opened a connection to a node, because they have no address. */
-describe('callbacks over a connection that the program has opened', () => {
+/** Tests of receivers: workers without a public URL that open a connection to a node. */
+describe('callbacks over a connection opened by a receiver', () => {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-receivers-'));
-  let node: Running;
+  let node: TestNode;
   before(async () => {
-    node = await serveHere(directory, {});
+    node = await serveInProcess(directory, {});
   });
   after(async () => {
     await node?.kill('SIGTERM');
@@ -23,7 +23,7 @@ describe('callbacks over a connection that the program has opened', () => {
   });
   const soon = () => new Date(Date.now() + 50);
 
-  test('runs wait for a program that is not there, and leave when it comes, whatever their retries are', async () => {
+  test('runs wait for a disconnected receiver without using attempts, and are sent when it connects', async () => {
     const client = connect({ url: node.url });
     const kinds = [{}, { delivery: 'at_most_once' }, { retry: { attempts: 1 } }] as const;
     for (const [at, more] of kinds.entries())
@@ -36,7 +36,7 @@ describe('callbacks over a connection that the program has opened', () => {
       async () => JSON.stringify(await targets()),
     );
     const received: ReceivedRun[] = [];
-    const program = receive({ url: node.url, name: 'late', atOnce: 2 }, (run) => void received.push(run));
+    const receiver = receive({ url: node.url, name: 'late', atOnce: 2 }, (run) => void received.push(run));
     await until(
       () => received.length === 3,
       () => JSON.stringify(received),
@@ -46,50 +46,50 @@ describe('callbacks over a connection that the program has opened', () => {
       ['/1', { at: 1 }, 1],
       ['/2', { at: 2 }, 1],
     ]);
-    await program.stop();
+    await receiver.stop();
   });
 
-  test('a program that leaves finishes what it has begun, and others get the rest, each run once', async () => {
+  test('a stopping receiver finishes its in-flight runs, and others get the rest exactly once', async () => {
     const client = connect({ url: node.url });
     const received = new Map<string, number>();
     const work = async ({ taskId }: ReceivedRun) => {
       received.set(taskId, (received.get(taskId) ?? 0) + 1);
       await new Promise((done) => setTimeout(done, 5));
     };
-    const begin = () => receive({ url: node.url, name: 'shop', atOnce: 3 }, work);
-    let program = begin();
-    await program.ready;
+    const startReceiver = () => receive({ url: node.url, name: 'shop', atOnce: 3 }, work);
+    let receiver = startReceiver();
+    await receiver.ready;
     const due = new Date(Date.now() + 100);
     const tasks = Array.from({ length: 60 }, () =>
       client.create({ schedule: due, delivery: 'at_most_once', callback: { url: 'xcron://shop/order' } }),
     );
     const ids = (await Promise.all(tasks)).map(({ id }) => id);
-    // It is replaced in the middle of its work, again and again.
+    // The receiver is replaced repeatedly in the middle of its work.
     for (let done = 5; done <= ids.length; done += 5) {
       await until(
         () => received.size >= done,
         () => `${received.size} of ${ids.length}`,
       );
-      const next = begin();
-      await program.stop();
-      program = next;
+      const next = startReceiver();
+      await receiver.stop();
+      receiver = next;
     }
-    await program.stop();
+    await receiver.stop();
     for (const id of ids) assert.equal(received.get(id), 1, id);
     const ended = await Promise.all(ids.map((id) => client.get(id)));
     assert.ok(ended.every((task) => task?.last_run?.state === 'succeeded'));
   });
 
-  test('a run that shares a limit with others waits for a free program as well, without an attempt', async () => {
+  test('a run under a named limit also waits for a free receiver slot without using an attempt', async () => {
     const client = connect({ url: node.url });
     const headers = { 'content-type': 'application/json' };
     const body = '{"name":"wide","concurrency":5}';
     assert.equal((await fetch(`${node.url}/v1/cluster/set-limit`, { method: 'POST', headers, body })).status, 200);
-    const program = receive({ url: node.url, name: 'slow' }, async () => {
-      // A node keeps what it cannot send for a second.
+    const receiver = receive({ url: node.url, name: 'slow' }, async () => {
+      // A node holds a run that it cannot send for one second.
       await new Promise((done) => setTimeout(done, 1_200));
     });
-    await program.ready;
+    await receiver.ready;
     const task = { schedule: soon(), limit: 'wide', callback: { url: 'xcron://slow/x' } };
     const created = await Promise.all([client.create(task), client.create(task)]);
     const runs = async () =>
@@ -102,16 +102,16 @@ describe('callbacks over a connection that the program has opened', () => {
       (await runs()).map((run) => run?.attempts.length),
       [1, 1],
     );
-    await program.stop();
+    await receiver.stop();
   });
 
-  test('a listener of node:http and a fetch handler answer as they would by URL', async () => {
+  test('a node:http listener and a fetch handler work as receivers just as they do behind a URL', async () => {
     const client = connect({ url: node.url });
     const app = createServer((request, response) => {
       response.writeHead(request.url === '/refused' ? 422 : 200).end(`${request.method} ${request.headers.host}`);
     });
     const [listener] = app.listeners('request') as [Parameters<typeof receive>[1]];
-    const programs = [
+    const receivers = [
       receive({ url: node.url, name: 'app' }, listener),
       receive({ url: node.url, name: 'worker' }, { fetch: async (request) => new Response(await request.text()) }),
     ];
@@ -135,12 +135,12 @@ describe('callbacks over a connection that the program has opened', () => {
       ['failed', 422, 'POST app'],
       ['succeeded', 200, 'text'],
     ]);
-    await Promise.all(programs.map((program) => program.stop()));
+    await Promise.all(receivers.map((receiver) => receiver.stop()));
   });
 
-  test('a name belongs to its namespace, and no URL reaches into another one', async () => {
+  test('a receiver name is scoped to its namespace, and no URL can address another namespace', async () => {
     const received: string[] = [];
-    const programs = [undefined, 'mail', 'billing'].map((namespace) =>
+    const receivers = [undefined, 'mail', 'billing'].map((namespace) =>
       receive({ url: node.url, name: 'job', namespace }, (run) => void received.push(`${namespace} ${run.path}`)),
     );
     const create = (path: string, url: string) =>
@@ -157,43 +157,43 @@ describe('callbacks over a connection that the program has opened', () => {
       () => JSON.stringify(received),
     );
     assert.deepEqual(received.sort(), ['mail /mail', 'undefined /none']);
-    await Promise.all(programs.map((program) => program.stop()));
+    await Promise.all(receivers.map((receiver) => receiver.stop()));
   });
 
-  test('a token receives only under its names, and a program loses its connection with it, after what it has begun', async () => {
+  test('a receiver token allows only its names, and its revocation or expiry disconnects the receiver gracefully', async () => {
     const client = connect({ url: node.url });
     const send = async (method: string, path: string, json: object = {}) => {
       const headers = { 'content-type': 'application/json' };
-      const answer = await fetch(`${node.url}/v1/tokens${path}`, { method, headers, body: JSON.stringify(json) });
-      return (await answer.json()) as { readonly token: string };
+      const response = await fetch(`${node.url}/v1/tokens${path}`, { method, headers, body: JSON.stringify(json) });
+      return (await response.json()) as { readonly token: string };
     };
     const grant = { name: 'payroll', role: 'receiver', receivers: ['payroll'] };
     const { token } = await send('POST', '', grant);
-    const begun = Promise.withResolvers<void>();
-    const mayEnd = Promise.withResolvers<void>();
+    const started = Promise.withResolvers<void>();
+    const mayFinish = Promise.withResolvers<void>();
     const problems: string[] = [];
-    const begin = (name: string, namespace?: string) =>
+    const startReceiver = (name: string, namespace?: string) =>
       receive({ url: node.url, name, namespace, token, onProblem: (problem) => problems.push(problem) }, () => {
-        begun.resolve();
-        return mayEnd.promise;
+        started.resolve();
+        return mayFinish.promise;
       });
-    const refused = [begin('other'), begin('payroll', 'mail')];
+    const refused = [startReceiver('other'), startReceiver('payroll', 'mail')];
     await until(
       () => problems.filter((problem) => problem.includes('403')).length === 2,
       () => JSON.stringify(problems),
     );
-    await Promise.all(refused.map((program) => program.stop()));
+    await Promise.all(refused.map((receiver) => receiver.stop()));
 
-    const program = begin('payroll');
+    const receiver = startReceiver('payroll');
     const { id } = await client.create({ schedule: soon(), callback: { url: 'xcron://payroll/run' } });
-    await begun.promise;
+    await started.promise;
     await send('DELETE', '/payroll');
-    mayEnd.resolve();
+    mayFinish.resolve();
     await until(
       () => problems.some((problem) => problem.includes('401')),
       () => JSON.stringify(problems),
     );
-    await program.stop();
+    await receiver.stop();
     assert.equal((await client.get(id))?.last_run?.state, 'succeeded');
 
     const { token: short } = await send('POST', '', {
@@ -209,14 +209,14 @@ describe('callbacks over a connection that the program has opened', () => {
     await late.stop();
   });
 
-  test('a request without the upgrade is told what a proxy needs, and one that offers HTTP/2 is answered', async () => {
+  test('a receiver request without Upgrade gets proxy advice, and an h2c upgrade offer is served normally', async () => {
     const plain = await fetch(`${node.url}/v1/receivers/billing`, { method: 'POST' });
     assert.equal(plain.status, 426);
     assert.match(await plain.text(), /proxy_set_header Upgrade/);
     const { request } = await import('node:http');
     const status = await new Promise((resolve, reject) => {
       const headers = { connection: 'Upgrade, HTTP2-Settings', upgrade: 'h2c', 'http2-settings': 'AAMAAABk' };
-      request(`${node.url}/v1/tasks`, { headers, agent: false }, (answer) => resolve(answer.statusCode))
+      request(`${node.url}/v1/tasks`, { headers, agent: false }, (response) => resolve(response.statusCode))
         .once('error', reject)
         .end();
     });

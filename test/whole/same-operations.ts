@@ -6,8 +6,8 @@ import type { NatsCluster } from './nats-cluster.ts';
 import { until } from './serving.ts';
 
 /**
- * Sends the same operations over HTTP, over NATS and with the command line to a cluster of real processes. All three
- * must have the same result.
+ * Sends the same admin operations over HTTP, over NATS and through the CLI to a cluster of real processes. All three
+ * interfaces must give the same results.
  */
 
 let cluster: NatsCluster;
@@ -19,40 +19,40 @@ interface ServedNode {
   readonly role: string;
   readonly term: number;
 }
-/** Returns `done`, or the code of the refusal. */
-type Door = (verb: string, input: Input) => Promise<string>;
+/** Runs an operation through one interface. Resolves to `done`, or to the error code. */
+type AdminInterface = (operationName: string, input: Input) => Promise<string>;
 
-const overNats: Door = async (verb, input) => {
+const overNats: AdminInterface = async (operationName, input) => {
   const node = typeof input.node === 'string' ? `node.${input.node}.` : '';
   const { node: _, ...body } = input;
-  const { ok, error } = await operator.request(`xcron.demo.ops.admin.${node}${verb}`, body);
+  const { ok, error } = await operator.request(`xcron.demo.ops.admin.${node}${operationName}`, body);
   return ok ? 'done' : (error?.code ?? 'no code');
 };
 
-const overHttp: Door = async (verb, { node = 'n1', ...body }) => {
+const overHttp: AdminInterface = async (operationName, { node = 'n1', ...body }) => {
   const { url } = cluster.node(String(node));
-  const answer = await fetch(`${url}/v1/cluster/${verb}`, {
+  const response = await fetch(`${url}/v1/cluster/${operationName}`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify(body),
   });
-  const json = (await answer.json()) as { readonly code?: string };
-  return answer.ok ? 'done' : (json.code ?? 'no code');
+  const json = (await response.json()) as { readonly code?: string };
+  return response.ok ? 'done' : (json.code ?? 'no code');
 };
 
-/** The command line explains a refusal in words, without its code. So every refusal is `refused` here. */
-const byCommand: Door = async (verb, { node = 'n1', level, on, node_id, task_id, ...flags }) => {
+/** The CLI prints an error message without its code, so every rejection maps to `refused` here. */
+const overCli: AdminInterface = async (operationName, { node = 'n1', level, on, node_id, task_id, ...flags }) => {
   const argument = level ?? (on === undefined ? undefined : on === true ? 'on' : 'off') ?? node_id ?? task_id;
   const given = Object.entries(flags).flatMap(([name, value]) => [`--${name}`, String(value)]);
   const server = ['--server', cluster.node(String(node)).url];
-  const words = ['cluster', verb, ...(argument === undefined ? [] : [String(argument)]), ...given, ...server];
-  const { code } = await runCliInProcess(words);
+  const args = ['cluster', operationName, ...(argument === undefined ? [] : [String(argument)]), ...given, ...server];
+  const { code } = await runCliInProcess(args);
   return code === 0 ? 'done' : code === 1 ? 'refused' : `exit ${code}`;
 };
 
-async function everything(door: Door, taskId: string): Promise<readonly string[]> {
+async function runAllOperations(send: AdminInterface, taskId: string): Promise<readonly string[]> {
   const outcomes: string[] = [];
-  for (const [verb, input] of [
+  for (const [operationName, input] of [
     ['pause', {}],
     ['resume', {}],
     ['drain', { node_id: 'n2' }],
@@ -62,7 +62,7 @@ async function everything(door: Door, taskId: string): Promise<readonly string[]
     ['promote', { node_id: 'n9' }],
     ['remove', { node_id: 'n9' }],
     ['add', { node_id: 'n2', instance: 'another', kind: 'worker' }],
-    ['transfer', { node_id: await otherThanLeader() }],
+    ['transfer', { node_id: await findFollower() }],
     ['transfer', { node_id: 'n9' }],
     ['transfer', {}],
     ['run-task', { task_id: taskId }],
@@ -75,21 +75,21 @@ async function everything(door: Door, taskId: string): Promise<readonly string[]
     ['restore', {}],
   ] as const) {
     await cluster.leader();
-    outcomes.push(`${verb} ${await door(verb, input)}`);
+    outcomes.push(`${operationName} ${await send(operationName, input)}`);
   }
   return outcomes;
 }
 
-async function otherThanLeader(): Promise<string> {
+async function findFollower(): Promise<string> {
   const leader = await cluster.leader();
   return ['n1', 'n2', 'n3'].find((nodeId) => nodeId !== leader) ?? '';
 }
 
-export function sameOperations(given: () => NatsCluster): void {
+export function adminParityTests(getCluster: () => NatsCluster): void {
   before(async () => {
-    cluster = given();
+    cluster = getCluster();
     operator = await connectOperator(cluster.nats);
-    // A node opens another connection for its operations, a moment after it is ready.
+    // A node opens a second connection for admin operations shortly after it becomes ready.
     await until(
       () => [...cluster.nodes.values()].every(({ output }) => output().includes('operations are offered over NATS')),
       () => 'a node does not offer its operations',
@@ -97,7 +97,7 @@ export function sameOperations(given: () => NatsCluster): void {
   });
   after(() => operator.connection.close());
 
-  test('every operation comes to the same over NATS, over HTTP and by command', async () => {
+  test('every admin operation has the same result over NATS, over HTTP and through the CLI', async () => {
     const created = await fetch(`${cluster.node('n2').url}/v1/tasks`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
@@ -105,7 +105,7 @@ export function sameOperations(given: () => NatsCluster): void {
     });
     assert.equal(created.status, 201);
     const { id } = (await created.json()) as { readonly id: string };
-    const nats = await everything(overNats, id);
+    const nats = await runAllOperations(overNats, id);
     assert.deepEqual(nats, [
       'pause done',
       'resume done',
@@ -128,39 +128,39 @@ export function sameOperations(given: () => NatsCluster): void {
       'trace done',
       'restore live_restore_refused',
     ]);
-    assert.deepEqual(await everything(overHttp, id), nats);
+    assert.deepEqual(await runAllOperations(overHttp, id), nats);
     assert.deepEqual(
-      await everything(byCommand, id),
+      await runAllOperations(overCli, id),
       nats.map((outcome) => (outcome.endsWith(' done') ? outcome : outcome.replace(/ \w+$/, ' refused'))),
     );
   });
 
-  test('the service protocol lists three nodes, one of which leads', async () => {
-    let seen: readonly (ServedNode | undefined)[] = [];
+  test('the NATS service protocol lists three nodes, one of which is the leader', async () => {
+    let reported: readonly (ServedNode | undefined)[] = [];
     await until(
       async () => {
         const stats = await operator.requestAll('$SRV.STATS.xcron', 3);
-        seen = stats.map(({ endpoints }) => (endpoints as { readonly data: ServedNode }[])[0]?.data);
-        const leaders = seen.filter((data) => data?.role === 'leader').map((data) => data?.node_id);
-        const terms = new Set(seen.map((data) => data?.term));
+        reported = stats.map(({ endpoints }) => (endpoints as { readonly data: ServedNode }[])[0]?.data);
+        const leaders = reported.filter((data) => data?.role === 'leader').map((data) => data?.node_id);
+        const terms = new Set(reported.map((data) => data?.term));
         return leaders.length === 1 && leaders[0] === (await cluster.leader()) && terms.size === 1;
       },
-      () => JSON.stringify(seen),
+      () => JSON.stringify(reported),
     );
-    assert.deepEqual(seen.map((data) => data?.node_id).toSorted(), ['n1', 'n2', 'n3']);
+    assert.deepEqual(reported.map((data) => data?.node_id).toSorted(), ['n1', 'n2', 'n3']);
   });
 
-  test('what was asked for, and what came of it, is told by every node', async () => {
+  test('every node’s audit log shows the requested operations and their outcomes', async () => {
     type Audit = readonly Readonly<Record<string, string | null>>[];
     const read = async (): Promise<readonly Audit[]> =>
       (await operator.requestAll('xcron.demo.ops.read.all.audit', 3)).map(
         ({ result }) => (result as { readonly items: Audit }).items,
       );
     for (const items of await read()) {
-      const doors = new Set(items.filter(({ operation }) => operation === 'pause-scheduling').map(({ by }) => by));
-      assert.deepEqual([...doors].toSorted(), ['anonymous', 'nats']);
+      const callers = new Set(items.filter(({ operation }) => operation === 'pause-scheduling').map(({ by }) => by));
+      assert.deepEqual([...callers].toSorted(), ['anonymous', 'nats']);
     }
-    // The leader writes down how an operation ended after it has answered.
+    // The leader records the outcome of an operation after it has responded.
     await until(
       async () => (await read()).flat().every(({ outcome }) => outcome === 'done'),
       async () => JSON.stringify(await read()),

@@ -1,27 +1,28 @@
 import { type NodeOptions, startNode } from '../../src/embedded/embedded.ts';
 
-/** What a test can do with a node, whether that is a process of its own or not. */
-export interface Running {
+/** A running node, either in its own process or in the test process. */
+export interface TestNode {
   readonly url: string;
-  /** Everything that the node has logged, for the message of a failing test. */
+  /** Everything that the node has logged, for test failure messages. */
   readonly output: () => string;
-  /** Resolves when the node has ended, with its exit code or signal. */
+  /** Stops the node and resolves to its exit code or signal. */
   kill(signal: 'SIGKILL' | 'SIGTERM'): Promise<number | string>;
 }
 
-/** A secret that every node of these tests has, for tasks whose callbacks are signed. */
+/** The name of a secret that every node in these tests has, for tasks with signed callbacks. */
 export const SECRET_NAME = 'test';
 
 /**
- * A node in the process of the test. It costs a third of a node with a process of its own, because nothing has to be
- * loaded and compiled again. Both signals stop it in order: a test that needs a sudden end needs a process.
+ * Starts a node in the test process. This costs a third as much as a separate process, because nothing is loaded and
+ * compiled again. Both signals cause a graceful shutdown, so a test that needs an abrupt exit must use a process.
  *
- * `settings` have their names in xcron.toml. Like `startNode`, this does not wait until a member of a cluster is ready.
+ * `settings` use their names from xcron.toml. Like `startNode`, this function does not wait until a cluster member is
+ * ready.
  */
-export async function serveHere(
+export async function serveInProcess(
   dataDir: string,
   settings: Readonly<Record<string, string | number | boolean | readonly string[] | null>>,
-): Promise<Running> {
+): Promise<TestNode> {
   const given = Object.fromEntries(
     Object.entries(settings).filter(([, value]) => value !== null),
   ) as NodeOptions['settings'];

@@ -2,33 +2,36 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { until } from './serving.ts';
 
-const LOOK_MS = 100;
-/** Timers and the clock each round by less than this. */
+const POLL_DURATION_MS = 100;
+/** An upper bound on the rounding error of timers and the clock. */
 const ROUNDING_MS = 2;
 
-test('whoever waits leaves the loop to what it waits for, at least as long as each look took', async () => {
-  const looks: { readonly beganMs: number; readonly endedMs: number }[] = [];
+test('until() pauses between polls for at least as long as each poll took', async () => {
+  const polls: { readonly startedMs: number; readonly endedMs: number }[] = [];
   await until(
     () => {
-      const beganMs = performance.now();
-      let endedMs = beganMs;
-      while (endedMs - beganMs < LOOK_MS) endedMs = performance.now();
-      looks.push({ beganMs, endedMs });
-      return looks.length === 3;
+      const startedMs = performance.now();
+      let endedMs = startedMs;
+      while (endedMs - startedMs < POLL_DURATION_MS) endedMs = performance.now();
+      polls.push({ startedMs, endedMs });
+      return polls.length === 3;
     },
-    () => `${looks.length} looks`,
+    () => `${polls.length} polls`,
   );
-  for (const [at, { beganMs }] of looks.slice(1).entries()) {
-    const leftMs = beganMs - (looks[at]?.endedMs ?? 0);
-    assert.ok(leftMs > LOOK_MS - ROUNDING_MS, `a look of ${LOOK_MS} ms left the loop for ${leftMs} ms`);
+  for (const [at, { startedMs }] of polls.slice(1).entries()) {
+    const pauseMs = startedMs - (polls[at]?.endedMs ?? 0);
+    assert.ok(
+      pauseMs > POLL_DURATION_MS - ROUNDING_MS,
+      `a poll of ${POLL_DURATION_MS} ms left the loop for ${pauseMs} ms`,
+    );
   }
 });
 
-test('waiting in vain says for what', async () => {
-  const inVain = until(
+test('until() includes the failure description when it times out', async () => {
+  const timedOut = until(
     () => false,
     async () => 'nothing came',
     1,
   );
-  await assert.rejects(inVain, /^Error: waited 1 ms in vain: nothing came$/);
+  await assert.rejects(timedOut, /^Error: waited 1 ms in vain: nothing came$/);
 });

@@ -1,8 +1,8 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 
-/** A target that records every callback in order. */
-export interface Received {
+/** A callback as the sink recorded it. */
+export interface ReceivedCallback {
   readonly path: string;
   readonly executionId: string;
   readonly taskId: string;
@@ -12,39 +12,39 @@ export interface Received {
   readonly body: string;
 }
 
-/** The task and due time that a callback is for. */
-export const identityOf = ({ taskId, scheduledAtMs }: Pick<Received, 'taskId' | 'scheduledAtMs'>): string =>
+/** Returns a key for the task and due time of a callback. */
+export const runIdentityOf = ({ taskId, scheduledAtMs }: Pick<ReceivedCallback, 'taskId' | 'scheduledAtMs'>): string =>
   `${taskId}@${scheduledAtMs}`;
 
 /**
- * It answers in the process of the test. So callbacks are sorted as they arrive. Searching all of them for each task
- * took 10 s with 13,000 tasks, and no callback was answered in that time.
+ * A test target that records every callback in order. It runs in the test process, so it indexes callbacks on arrival:
+ * scanning all of them for each task took 10 s with 13,000 tasks, during which no callback got a response.
  */
 export interface Sink {
   readonly url: string;
-  readonly received: readonly Received[];
+  readonly received: readonly ReceivedCallback[];
   readonly taskIds: ReadonlySet<string>;
-  /** The callbacks of each run, in the order in which they arrived. */
-  readonly byIdentity: ReadonlyMap<string, readonly Received[]>;
+  /** The callbacks of each run, in order of arrival. */
+  readonly byIdentity: ReadonlyMap<string, readonly ReceivedCallback[]>;
   close(): Promise<void>;
 }
 
-/** `answer` returns the status and delay for each callback. */
+/** Starts a sink. `respond` returns the status and delay for each callback. */
 export async function openSink(
-  answer: (received: Received) => { readonly status: number; readonly delayMs: number } = () => ({
+  respond: (received: ReceivedCallback) => { readonly status: number; readonly delayMs: number } = () => ({
     status: 200,
     delayMs: 0,
   }),
 ): Promise<Sink> {
-  const all: Received[] = [];
+  const all: ReceivedCallback[] = [];
   const taskIds = new Set<string>();
-  const byIdentity = new Map<string, Received[]>();
+  const byIdentity = new Map<string, ReceivedCallback[]>();
   const server = createServer((request, response) => {
     const chunks: Buffer[] = [];
     request.on('data', (chunk: Buffer) => chunks.push(chunk));
     request.on('end', () => {
       const header = (name: string): string => String(request.headers[name] ?? '');
-      const received: Received = {
+      const received: ReceivedCallback = {
         path: request.url ?? '',
         executionId: header('webhook-id'),
         taskId: header('xcron-task-id'),
@@ -55,10 +55,10 @@ export async function openSink(
       };
       all.push(received);
       taskIds.add(received.taskId);
-      const sendings = byIdentity.get(identityOf(received));
-      if (sendings === undefined) byIdentity.set(identityOf(received), [received]);
-      else sendings.push(received);
-      const { status, delayMs } = answer(received);
+      const deliveries = byIdentity.get(runIdentityOf(received));
+      if (deliveries === undefined) byIdentity.set(runIdentityOf(received), [received]);
+      else deliveries.push(received);
+      const { status, delayMs } = respond(received);
       const end = (): void => {
         response.writeHead(status);
         response.end();

@@ -2,43 +2,43 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { runCliInProcess, spawnCli } from '../cli/running.ts';
 import { connectOperator, type OperatorClient } from '../control/offering.ts';
-import { createTask, readJson, YEARLY } from './client.ts';
+import { createTask, readJson, YEARLY_TASK } from './client.ts';
 import type { NatsCluster } from './nats-cluster.ts';
 import { until } from './serving.ts';
 
-/** The events of a cluster of real processes, read from any node with the command line, and over NATS. */
+/** Tests of the event stream of a cluster of real processes, read from any node through the CLI and over NATS. */
 
 let cluster: NatsCluster;
 let operator: OperatorClient;
-interface Told {
+interface StreamedEvent {
   readonly id: string;
   readonly kind: string;
   readonly task_id?: string;
 }
 
-const toldIn = (text: string): readonly Told[] =>
+const parseEvents = (text: string): readonly StreamedEvent[] =>
   text
     .split('\n')
     .filter((line) => line.startsWith('{') && line.endsWith('}'))
-    .map((line) => JSON.parse(line) as Told);
+    .map((line) => JSON.parse(line) as StreamedEvent);
 
-async function urlsSeenBy(nodeId: string): Promise<readonly (string | null)[]> {
+async function fetchMemberUrls(nodeId: string): Promise<readonly (string | null)[]> {
   const { value } = await readJson<{ readonly members: readonly { readonly http_url: string | null }[] }>(
     `${cluster.node(nodeId).url}/v1/cluster`,
   );
   return value.members.map(({ http_url }) => http_url);
 }
 
-/** The number of created tasks, once all nodes agree on it. */
-async function createdSeenBy(nodeIds: readonly string[]): Promise<number> {
+/** Returns the number of created tasks, once all the nodes agree on it. */
+async function agreedCreatedCount(nodeIds: readonly string[]): Promise<number> {
   let counts: readonly number[] = [];
   await until(
     async () => {
       const urls = nodeIds.map((nodeId) => `${cluster.node(nodeId).url}/v1/stats`);
-      const told = await Promise.all(
+      const responses = await Promise.all(
         urls.map((url) => readJson<{ readonly total: { readonly created: number } }>(url)),
       );
-      counts = told.map(({ value }) => value.total.created);
+      counts = responses.map(({ value }) => value.total.created);
       return counts.every((count) => count === counts[0]);
     },
     () => `they count ${counts.join(', ')}`,
@@ -46,70 +46,70 @@ async function createdSeenBy(nodeIds: readonly string[]): Promise<number> {
   return counts[0] ?? 0;
 }
 
-export function toldEvents(given: () => NatsCluster): void {
+export function eventStreamTests(getCluster: () => NatsCluster): void {
   before(async () => {
-    cluster = given();
+    cluster = getCluster();
     operator = await connectOperator(cluster.nats);
   });
   after(() => operator.connection.close());
 
-  test('a follower tells what the leader does, and when it ends another goes on: each event once; NATS has each once', async (t) => {
-    const published: Told[] = [];
+  test('xcron events fails over between followers without loss or duplicates, and NATS has no duplicates', async (t) => {
+    const published: StreamedEvent[] = [];
     const subscription = operator.connection.subscribe('xcron.demo.events.>', {
-      callback: (_error, message) => void published.push(message.json<Told>()),
+      callback: (_error, message) => void published.push(message.json<StreamedEvent>()),
     });
     await operator.connection.flush();
     const leader = await cluster.leader();
-    const createdBefore = await createdSeenBy(['n1', 'n2', 'n3']);
-    const [followed = '', other = ''] = ['n1', 'n2', 'n3'].filter((nodeId) => nodeId !== leader);
-    // So that the client knows the other nodes when this one stops.
+    const createdBefore = await agreedCreatedCount(['n1', 'n2', 'n3']);
+    const [subscribedNode = '', other = ''] = ['n1', 'n2', 'n3'].filter((nodeId) => nodeId !== leader);
+    // Waits until the client can learn the URLs of the other nodes, which it needs when this one stops.
     await until(
-      async () => (await urlsSeenBy(followed)).every((url) => url !== null),
-      async () => JSON.stringify(await urlsSeenBy(followed)),
+      async () => (await fetchMemberUrls(subscribedNode)).every((url) => url !== null),
+      async () => JSON.stringify(await fetchMemberUrls(subscribedNode)),
     );
-    const following = spawnCli(t, [
+    const subscriber = spawnCli(t, [
       'events',
       '--kind',
       'TaskCreated',
       '--json',
       '--server',
-      cluster.node(followed).url,
+      cluster.node(subscribedNode).url,
     ]);
-    const mine = (): readonly Told[] => toldIn(following.out());
+    const receivedEvents = (): readonly StreamedEvent[] => parseEvents(subscriber.out());
     const created: string[] = [];
     const create = async (nodeId: string): Promise<void> => {
-      const { taskId } = await createTask(cluster.node(nodeId).url, YEARLY);
+      const { taskId } = await createTask(cluster.node(nodeId).url, YEARLY_TASK);
       created.push(taskId);
     };
-    // Events that happen before the client follows are not shown to it, because it asked for new ones only.
+    // The client subscribes to new events only, so it does not see events from before it connected.
     await until(
       async () => {
         await create(leader);
-        return mine().length > 0;
+        return receivedEvents().length > 0;
       },
-      () => following.err(),
+      () => subscriber.err(),
     );
-    const first = created.indexOf(mine()[0]?.task_id ?? '');
-    for (const nodeId of [leader, followed, other]) await create(nodeId);
+    const first = created.indexOf(receivedEvents()[0]?.task_id ?? '');
+    for (const nodeId of [leader, subscribedNode, other]) await create(nodeId);
     await until(
-      () => mine().length === created.length - first,
-      () => following.out(),
+      () => receivedEvents().length === created.length - first,
+      () => subscriber.out(),
     );
-    await cluster.kill(followed, 'SIGTERM');
+    await cluster.kill(subscribedNode, 'SIGTERM');
     // Later tests need all three nodes, even if this one fails.
-    t.after(() => cluster.start(followed, ['--nats-events']));
+    t.after(() => cluster.start(subscribedNode, ['--nats-events']));
     for (const nodeId of [other, leader, other]) await create(nodeId);
     await until(
-      () => mine().length >= created.length - first,
-      () => following.out() + following.err(),
+      () => receivedEvents().length >= created.length - first,
+      () => subscriber.out() + subscriber.err(),
     );
     assert.deepEqual(
-      mine().map(({ task_id }) => task_id),
+      receivedEvents().map(({ task_id }) => task_id),
       created.slice(first),
     );
-    assert.match(following.err(), /continuing at http/);
+    assert.match(subscriber.err(), /continuing at http/);
 
-    // Only the leader publishes, so each event comes at most once. One may be missing after a change of leaders. The
+    // Only the leader publishes, so each event arrives at most once. An event may be missing after a leader change. The
     // ids are the same as in the feed.
     await until(
       async () => {
@@ -119,36 +119,36 @@ export function toldEvents(given: () => NatsCluster): void {
       () => JSON.stringify(published.map(({ kind }) => kind)),
     );
     await until(
-      () => mine().length === created.length - first,
-      () => following.out(),
+      () => receivedEvents().length === created.length - first,
+      () => subscriber.out(),
     );
     const ids = published.filter(
       ({ kind, task_id }) => kind === 'TaskCreated' && created.indexOf(task_id ?? '') >= first,
     );
     assert.deepEqual(
       ids.map(({ id }) => id),
-      mine()
+      receivedEvents()
         .map(({ id }) => id)
         .filter((id) => ids.some((one) => one.id === id)),
     );
     subscription.unsubscribe();
 
-    assert.equal((await createdSeenBy([leader, other])) - createdBefore, created.length);
-    following.kill('SIGINT');
-    assert.equal((await following.exited).code, 0);
+    assert.equal((await agreedCreatedCount([leader, other])) - createdBefore, created.length);
+    subscriber.kill('SIGINT');
+    assert.equal((await subscriber.exited).code, 0);
   });
 
-  test('what cannot be followed is said, with the exit code of its kind', async (t) => {
+  test('xcron events reports invalid options and unreachable servers with the matching exit code', async (t) => {
     const server = cluster.node(await cluster.leader()).url;
-    for (const [args, code, said] of [
+    for (const [args, code, expectedError] of [
       [['--kind', 'Nothing', '--server', server], 1, /There are TaskCreated/],
       [['--after', 'nonsense', '--server', server], 1, /does not come from this API/],
       [['--server', 'http://127.0.0.1:9'], 3, /no node answers/],
       [['--after', 'x', '--oldest'], 2, /give only one of them/],
     ] as const) {
-      const ran = await runCliInProcess(['events', ...args]);
-      assert.equal(ran.code, code, ran.err);
-      assert.match(ran.err, said);
+      const result = await runCliInProcess(['events', ...args]);
+      assert.equal(result.code, code, result.err);
+      assert.match(result.err, expectedError);
     }
     const oldest = spawnCli(t, ['events', '--oldest', '--server', server]);
     await oldest.waitForOutput('out', /^\S+Z {2}TaskCreated {9}\d+ {2}next_at=\S+$/m);

@@ -18,14 +18,14 @@ import { runCliInProcess } from '../cli/running.ts';
 import { createTestServer } from '../http/serving.ts';
 import { collectFailures } from '../node/ignored-events.ts';
 import { createShiftableClock, startReadyNode } from '../node/running-node.ts';
-import { createTask, readJson, YEARLY } from './client.ts';
-import { openClusterHere } from './nats-cluster.ts';
+import { createTask, readJson, YEARLY_TASK } from './client.ts';
+import { openInProcessCluster } from './nats-cluster.ts';
 import { until } from './serving.ts';
 import { openSink, type Sink } from './sink.ts';
 
 const FIXTURES = fileURLToPath(new URL('../fixtures/data-directories', import.meta.url));
 
-interface SeenTask {
+interface TaskResponse {
   readonly id: string;
   readonly name: string;
   readonly state: string;
@@ -33,18 +33,18 @@ interface SeenTask {
   readonly callback: { readonly body?: unknown };
 }
 
-describe('data of an earlier version', () => {
+describe('upgrading the data of an earlier version', () => {
   let directory: string;
   before(() => {
     directory = mkdtempSync(join(tmpdir(), 'xcron-upgrade-'));
   });
   after(() => removeOwn(directory));
 
-  const kept = readdirSync(FIXTURES).filter((name) => /\.t?gz$/.test(name));
+  const fixtures = readdirSync(FIXTURES).filter((name) => /\.t?gz$/.test(name));
 
-  test('there is a directory of each version before this one', () => {
+  test('there is a data directory fixture for every earlier entry version', () => {
     const earlier = Array.from({ length: ENTRY_VERSION - 1 }, (_, at) => `entries-${at + 1}.tgz`);
-    assert.deepEqual(kept.filter((name) => name.endsWith('.tgz')).toSorted(), earlier.toSorted());
+    assert.deepEqual(fixtures.filter((name) => name.endsWith('.tgz')).toSorted(), earlier.toSorted());
   });
 
   async function unpack(name: string, into: string): Promise<void> {
@@ -60,8 +60,8 @@ describe('data of an earlier version', () => {
     assert.equal(code, 0, err);
   }
 
-  for (const name of kept) {
-    test(`${name}: its tasks are there, what was cut off goes on, and it writes what is new`, async () => {
+  for (const name of fixtures) {
+    test(`${name}: after an upgrade, tasks survive, an interrupted run resumes, and new entries are written`, async () => {
       const dataDirectory = join(directory, name);
       await unpack(name, dataDirectory);
       assert.equal((await runCliInProcess(['store', 'check', '--data-dir', dataDirectory])).code, 0);
@@ -71,8 +71,8 @@ describe('data of an earlier version', () => {
       const { inject } = createTestServer({ node });
       const read = async <T>(url: string): Promise<T> => (await inject('GET', url)).json as T;
       try {
-        // Finished tasks are removed after seven days. So only the test that makes the directory looks for them.
-        const { items } = await read<{ readonly items: readonly SeenTask[] }>('/v1/tasks');
+        // Finished tasks are purged after seven days, so only the test that creates the fixture checks for them.
+        const { items } = await read<{ readonly items: readonly TaskResponse[] }>('/v1/tasks');
         const stateOf = new Map(items.map((task) => [task.name, task.state]));
         assert.equal(stateOf.get('every new year'), 'scheduled');
         assert.equal(stateOf.get('paused'), 'paused');
@@ -90,15 +90,15 @@ describe('data of an earlier version', () => {
           const targets = await read<TargetList>('/v1/targets');
           assert.equal(targets.items.find(({ target }) => target === 'https://api.example')?.concurrency, 400);
         }
-        const cutOff = items.find((task) => task.name === 'claimed and cut off');
+        const interrupted = items.find((task) => task.name === 'claimed and cut off');
         await until(
           async () => {
             const { items: runs } = await read<{ readonly items: readonly { readonly attempts: readonly object[] }[] }>(
-              `/v1/tasks/${cutOff?.id}/executions`,
+              `/v1/tasks/${interrupted?.id}/executions`,
             );
             return (runs[0]?.attempts.length ?? 0) >= 2;
           },
-          () => 'the run that was cut off does not go on',
+          () => 'the interrupted run does not resume',
         );
         const yearly = items.find((task) => task.name === 'every new year');
         const { text } = await inject('GET', `/v1/tasks/${yearly?.id}`);
@@ -106,7 +106,7 @@ describe('data of an earlier version', () => {
         // Earlier versions could not read the entry of this operation.
         await until(
           async () => (await inject('POST', '/v1/cluster/pause', { json: {} })).status === 200,
-          () => 'what is new is not written',
+          () => 'the new entry type is not written',
         );
         await until(
           () => readIdentity(dataDirectory)?.format === STORE_FORMAT,
@@ -121,7 +121,7 @@ describe('data of an earlier version', () => {
     });
   }
 
-  test('entries-9.tgz: its stored outage continues, and its 12 waiting runs arrive when the target is back', async (t) => {
+  test('entries-9.tgz: a stored outage continues, and its 12 waiting runs are delivered after recovery', async (t) => {
     const port = 35_867;
     const stored = { target: `http://127.0.0.1:${port}/down`, sinceMs: 1_798_250_449_307 };
     let status = 502;
@@ -131,21 +131,21 @@ describe('data of an earlier version', () => {
       response.writeHead(status, { connection: 'close' }).end();
     });
     t.after(() => server.close());
-    // The fixture fixes the port, which a connection of another test may hold for a moment.
+    // The fixture determines the port, which a connection of another test may hold briefly.
     await until(
       () => once(server.listen(port, '127.0.0.1'), 'listening').then(Boolean, () => false),
       () => `port ${port} is in use`,
     );
     const dataDirectory = join(directory, 'outage');
     await unpack('entries-9.tgz', dataDirectory);
-    // The runs wait for a day at most.
+    // Waiting runs expire after a day, so the clock is set to shortly after the outage began.
     const clock = createShiftableClock();
     clock.shift(stored.sinceMs + 600_000 - Date.now());
     const failures: Error[] = [];
-    const returned: string[] = [];
+    const recoveries: string[] = [];
     const events: NodeEvents = {
       ...collectFailures(failures),
-      targetsChanged: ({ back }) => returned.push(...back.map(({ target, sinceMs }) => `${target} ${sinceMs}`)),
+      targetsChanged: ({ back }) => recoveries.push(...back.map(({ target, sinceMs }) => `${target} ${sinceMs}`)),
     };
     const node = await startReadyNode(dataDirectory, failures, clock, { events });
     try {
@@ -161,32 +161,32 @@ describe('data of an earlier version', () => {
         () => `the runs do not wait: ${JSON.stringify(outage)}`,
       );
       assert.deepEqual([outage?.state, outage?.since], ['down', new Date(stored.sinceMs).toISOString()]);
-      const { items } = (await inject('GET', '/v1/tasks')).json as { readonly items: readonly SeenTask[] };
+      const { items } = (await inject('GET', '/v1/tasks')).json as { readonly items: readonly TaskResponse[] };
       const waiting = items.filter(({ name }) => name.startsWith('waiting ')).map(({ id }) => id);
       status = 204;
       await until(
         async () => {
           await node.retryTarget(stored.target);
-          return delivered.length >= 12 && returned.length > 0;
+          return delivered.length >= 12 && recoveries.length > 0;
         },
-        () => `${delivered.length} runs have arrived, and ${returned.length} recoveries were reported`,
+        () => `${delivered.length} runs have arrived, and ${recoveries.length} recoveries were reported`,
       );
       assert.deepEqual(delivered.toSorted(), waiting.toSorted());
-      assert.deepEqual([returned, failures], [[`${stored.target} ${stored.sinceMs}`], []]);
+      assert.deepEqual([recoveries, failures], [[`${stored.target} ${stored.sinceMs}`], []]);
     } finally {
       await node.stop();
     }
   });
 });
 
-describe('a cluster that is upgraded node by node', () => {
-  /** The level of the first released version, which had no limits. */
+describe('rolling upgrade of a cluster', () => {
+  /** The feature level of the first released version, which had no named limits. */
   const EARLIER = { feature_level: FIRST_RELEASED_ENTRY_VERSION };
-  let cluster: Awaited<ReturnType<typeof openClusterHere>>;
+  let cluster: Awaited<ReturnType<typeof openInProcessCluster>>;
   let sink: Sink;
   before(async () => {
     sink = await openSink();
-    cluster = await openClusterHere(['n1', 'n2', 'n3'], EARLIER);
+    cluster = await openInProcessCluster(['n1', 'n2', 'n3'], EARLIER);
   });
   after(async () => {
     await cluster.close();
@@ -201,10 +201,10 @@ describe('a cluster that is upgraded node by node', () => {
     return code === 0 ? 'done' : err;
   };
 
-  test('it fires all the while, and writes what is new once every node can read it', async () => {
+  test('a rolling upgrade misses no due time, and enables new features once every node is upgraded', async () => {
     const [n1] = cluster.nodes.values();
-    // On a busy machine the leader may change. Then the request is refused, and has to be repeated.
-    const created = async (url: string, task: Parameters<typeof createTask>[1]): Promise<string> => {
+    // On a busy machine, the leader may change. The request then fails and must be retried.
+    const createWithRetry = async (url: string, task: Parameters<typeof createTask>[1]): Promise<string> => {
       let taskId = '';
       await until(
         async () => {
@@ -215,16 +215,16 @@ describe('a cluster that is upgraded node by node', () => {
       );
       return taskId;
     };
-    await created(n1?.url ?? '', { schedule: '* * * * * *', callback: { url: sink.url } });
+    await createWithRetry(n1?.url ?? '', { schedule: '* * * * * *', callback: { url: sink.url } });
     for (const nodeId of ['n1', 'n2', 'n3']) {
       assert.match(await setLimit(), /feature level/);
-      assert.deepEqual(formats(), [1, 1, 1], 'each node can still go back');
+      assert.deepEqual(formats(), [1, 1, 1], 'each node can still be downgraded');
       await cluster.kill(nodeId, 'SIGTERM');
       await cluster.start(nodeId);
       await cluster.leader();
       // Old and new nodes must be able to read each other's entries.
       for (const { url } of cluster.nodes.values()) {
-        const taskId = await created(url, YEARLY);
+        const taskId = await createWithRetry(url, YEARLY_TASK);
         for (const other of cluster.nodes.values())
           await until(
             async () => (await readJson(`${other.url}/v1/tasks/${taskId}`)).status === 200,
@@ -239,7 +239,7 @@ describe('a cluster that is upgraded node by node', () => {
     }
     await until(
       async () => (await setLimit()) === 'done',
-      async () => `what is new is not written: ${await setLimit()}`,
+      async () => `the new feature is not enabled: ${await setLimit()}`,
     );
     await until(
       () => formats().every((format) => format === STORE_FORMAT),

@@ -1,6 +1,6 @@
 /**
- * Makes a process meet what Windows answers: directories, and files that are open for reading, cannot be flushed, and
- * no process can replace itself. Load it with --import.
+ * Emulates Windows in a process: fsync fails on directories and on files opened read-only, and `execve` is unavailable.
+ * Load this module with --import.
  */
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
@@ -8,7 +8,7 @@ import Database from 'better-sqlite3';
 
 const ACCESS_MODE = 3;
 
-// The binary is chosen by the platform, so it is loaded first.
+// The SQLite binary is selected by platform, so it must be loaded before the platform is changed.
 new Database(':memory:').close();
 Object.defineProperty(process, 'platform', { value: 'win32' });
 for (const name of ['fsyncSync', 'fdatasyncSync'] as const) {

@@ -1,15 +1,15 @@
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { isReady, openCluster, statusOf } from '../../faults/cluster.ts';
+import { fetchNodeStatus, isReady, openCluster } from '../../faults/cluster.ts';
 import { freePorts } from '../../faults/free-ports.ts';
 import { createNodeProcess } from '../../faults/node-process.ts';
 import { until } from '../../faults/waiting.ts';
-import { ensureSystemTools, NATS_SERVER, thisMachine } from '../../scripts/system-tools.ts';
-import { folderUntil, serverUntil } from '../own-servers.ts';
+import { ensureSystemTools, localMachine, NATS_SERVER } from '../../scripts/system-tools.ts';
+import { createTempDir, spawnServer } from '../own-servers.ts';
 import type { Report } from './targets-process.ts';
 
-/** Starts the processes of one measurement. They stop when `end` is disposed. */
+/** Starts the processes of one measurement. They stop when `cleanup` is disposed. */
 
 export interface Targets {
   readonly origins: readonly string[];
@@ -28,9 +28,9 @@ export interface Deployment {
 const READY_TIMEOUT_MS = 120_000;
 const REPORT_TIMEOUT_MS = 30_000;
 
-export async function startTargets(end: AsyncDisposableStack, count: number): Promise<Targets> {
+export async function startTargets(cleanup: AsyncDisposableStack, count: number): Promise<Targets> {
   const file = fileURLToPath(new URL('targets-process.ts', import.meta.url));
-  const child = serverUntil(end, process.execPath, [file, String(count)], {
+  const child = spawnServer(cleanup, process.execPath, [file, String(count)], {
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
   });
   const receive = async <Message>(): Promise<Message> =>
@@ -44,8 +44,8 @@ export async function startTargets(end: AsyncDisposableStack, count: number): Pr
   };
 }
 
-export async function startSingleNode(end: AsyncDisposableStack, program: string): Promise<Deployment> {
-  const folder = folderUntil(end, 'backlog');
+export async function startSingleNode(cleanup: AsyncDisposableStack, program: string): Promise<Deployment> {
+  const folder = createTempDir(cleanup, 'backlog');
   const [port = 0] = await freePorts(1);
   const node = createNodeProcess({
     nodeId: 'n1',
@@ -54,38 +54,38 @@ export async function startSingleNode(end: AsyncDisposableStack, program: string
     logFile: join(folder, 'n1.log'),
     flags: [],
     environment: {},
-    said: () => {},
+    onLogLine: () => {},
   });
   node.program = program;
-  end.defer(async () => void (await node.end('SIGKILL')));
+  cleanup.defer(async () => void (await node.stop('SIGKILL')));
   const start = (): Promise<void> => {
     node.start();
     const isUp = (): Promise<boolean> => {
-      const exit = node.takeUnasked();
-      if (exit !== null) throw new Error(`the node exited with ${exit.how}:\n${exit.words}`);
+      const exit = node.takeUnexpectedExit();
+      if (exit !== null) throw new Error(`the node exited with ${exit.status}:\n${exit.logTail}`);
       return isReady({ node });
     };
     return until(isUp, () => 'the node is not ready', READY_TIMEOUT_MS);
   };
   await start();
-  return { url: node.url, urls: [node.url], killLeader: () => node.end('SIGKILL').then(start) };
+  return { url: node.url, urls: [node.url], killLeader: () => node.stop('SIGKILL').then(start) };
 }
 
-export async function startThreeNodes(end: AsyncDisposableStack, program: string): Promise<Deployment> {
-  if (!(await ensureSystemTools([NATS_SERVER], thisMachine, 'the bench needs'))) throw new Error('no nats-server');
+export async function startThreeNodes(cleanup: AsyncDisposableStack, program: string): Promise<Deployment> {
+  if (!(await ensureSystemTools([NATS_SERVER], localMachine, 'the bench needs'))) throw new Error('no nats-server');
   const cluster = await openCluster({
-    directory: folderUntil(end, 'backlog'),
+    directory: createTempDir(cleanup, 'backlog'),
     voters: 3,
     workers: 0,
     brokers: 'one',
-    movableClocks: false,
-    cuttableWires: false,
+    shiftableClocks: false,
+    partitionableLinks: false,
     program,
-    said: () => {},
+    onLogLine: () => {},
   });
-  end.defer(() => cluster.close());
+  cleanup.defer(() => cluster.close());
   const findLeader = async () => {
-    const statuses = await Promise.all(cluster.voters.map(statusOf));
+    const statuses = await Promise.all(cluster.voters.map(fetchNodeStatus));
     return cluster.voters[statuses.findIndex((status) => status?.role === 'leader' && status.ready)]?.node;
   };
   const waitForLeader = async () => {
@@ -101,7 +101,7 @@ export async function startThreeNodes(end: AsyncDisposableStack, program: string
     url: (await waitForLeader()).url,
     urls: cluster.voters.map(({ node }) => node.url),
     async killLeader() {
-      await (await waitForLeader()).end('SIGKILL');
+      await (await waitForLeader()).stop('SIGKILL');
       await waitForLeader();
     },
   };

@@ -15,7 +15,7 @@ function usedBytes(): number {
   return heapUsed + arrayBuffers;
 }
 
-/** Returns the bytes per run of queues that hold a scanned backlog of so many runs, spread over so many origins. */
+/** Returns the queue memory per run, in bytes, for a scanned backlog of `runs` runs across `origins` origins. */
 export function measureQueueMemory(runs: number, origins: number): number {
   const before = usedBytes();
   const gates = {

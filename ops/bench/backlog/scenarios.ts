@@ -45,19 +45,19 @@ function recoveryMs({ callbacks, observedMs }: Observation): number {
   return afterMs <= observedMs - STABLE_MS ? afterMs : Infinity;
 }
 
-async function observeBoth(setup: Setup, what: string, full: Workload, stopsStarvedBaseline: boolean) {
+async function observeBoth(setup: Setup, description: string, full: Workload, stopsStarvedBaseline: boolean) {
   const workload = { ...full, tasks: setup.scale(full.tasks), origins: setup.scale(full.origins ?? 1) };
   return {
-    work: `${formatCount(workload.tasks)} ${what.replace('ORIGINS', formatCount(workload.origins))}`,
+    work: `${formatCount(workload.tasks)} ${description.replace('ORIGINS', formatCount(workload.origins))}`,
     current: await observeBacklog(setup.current, workload, false),
     baseline: setup.baseline === null ? null : await observeBacklog(setup.baseline, workload, stopsStarvedBaseline),
   };
 }
 
-const isolation =
-  (what: string, workload: Workload): Scenario =>
+const isolationScenario =
+  (description: string, workload: Workload): Scenario =>
   async (setup) => {
-    const { work, current, baseline } = await observeBoth(setup, what, workload, true);
+    const { work, current, baseline } = await observeBoth(setup, description, workload, true);
     const format = (observation: Observation): string =>
       `${formatCallbacks(observation)}${workload.paths.includes('/down') ? `, waiting: ${observation.waiting ?? 'no response'}` : ''}`;
     return {
@@ -69,10 +69,10 @@ const isolation =
     };
   };
 
-const throughput =
-  (what: string, workload: Workload, ratioMin: number): Scenario =>
+const throughputScenario =
+  (description: string, workload: Workload, ratioMin: number): Scenario =>
   async (setup) => {
-    const { work, current, baseline } = await observeBoth(setup, what, workload, false);
+    const { work, current, baseline } = await observeBoth(setup, description, workload, false);
     const isFastEnough = baseline && current.runsPerSecond >= ratioMin * baseline.runsPerSecond;
     return {
       work,
@@ -83,10 +83,10 @@ const throughput =
     };
   };
 
-const recovery =
-  (what: string, workload: Workload): Scenario =>
+const recoveryScenario =
+  (description: string, workload: Workload): Scenario =>
   async (setup) => {
-    const { work, current, baseline } = await observeBoth(setup, what, workload, false);
+    const { work, current, baseline } = await observeBoth(setup, description, workload, false);
     const format = (observation: Observation): string => {
       const afterMs = recoveryMs(observation);
       const summary = Number.isFinite(afterMs)
@@ -103,7 +103,7 @@ const recovery =
     };
   };
 
-const burst =
+const burstScenario =
   (count: number, rounds: number, ratioMin: number): Scenario =>
   async (setup) => {
     const tasks = setup.scale(count);
@@ -144,24 +144,24 @@ const DOWN: Workload = { tasks: 11_000, paths: ['/down'], sharesOrigin: true };
 const SLOW: Workload = { tasks: 30_000, paths: ['/six-seconds'], sharesOrigin: true, observeMs: 30_000 };
 
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
-  'one-target': isolation('for one 1 s target', MIDNIGHT),
-  'rate-limit': isolation('under a limit of 10/s', { ...MIDNIGHT, rateLimit: '10/s' }),
-  'many-targets': throughput('over ORIGINS 1 s targets', { ...MIDNIGHT, origins: 1_000 }, 5),
-  namespaces: isolation('for hanging origins in another namespace', HANGING),
-  'down-path': isolation('for a down path, healthy path in use', DOWN),
+  'one-target': isolationScenario('for one 1 s target', MIDNIGHT),
+  'rate-limit': isolationScenario('under a limit of 10/s', { ...MIDNIGHT, rateLimit: '10/s' }),
+  'many-targets': throughputScenario('over ORIGINS 1 s targets', { ...MIDNIGHT, origins: 1_000 }, 5),
+  namespaces: isolationScenario('for hanging origins in another namespace', HANGING),
+  'down-path': isolationScenario('for a down path, healthy path in use', DOWN),
   // Two failing paths open the circuit breaker of the whole origin, so only a probe can discover the healthy path.
-  'down-origin': isolation('for two down paths, healthy path new', {
+  'down-origin': isolationScenario('for two down paths, healthy path new', {
     ...DOWN,
     paths: ['/down', '/also-down'],
     othersAfterMs: 10_000,
   }),
-  million: isolation('for one 1 s target', MILLION),
-  'million-restart': isolation('after a kill and restart', { ...MILLION, fault: 'restart' }),
-  'million-failover': isolation('on three nodes, after a failover', { ...MILLION, fault: 'failover' }),
+  million: isolationScenario('for one 1 s target', MILLION),
+  'million-restart': isolationScenario('after a kill and restart', { ...MILLION, fault: 'restart' }),
+  'million-failover': isolationScenario('on three nodes, after a failover', { ...MILLION, fault: 'failover' }),
   memory: queueMemory,
-  'burst-small': burst(5_000, 3, 0.9),
-  'burst-large': burst(50_000, 1, 1),
-  'quick-path': recovery('for a 6 s path, quick path in use', SLOW),
+  'burst-small': burstScenario(5_000, 3, 0.9),
+  'burst-large': burstScenario(50_000, 1, 1),
+  'quick-path': recoveryScenario('for a 6 s path, quick path in use', SLOW),
   // The quick task is created before the first slow response, so the node does not know yet which path is slow.
-  'quick-path-new': recovery('for a 6 s path, quick path new', { ...SLOW, othersAfterMs: 2_000 }),
+  'quick-path-new': recoveryScenario('for a 6 s path, quick path new', { ...SLOW, othersAfterMs: 2_000 }),
 };

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { portOf } from '../../faults/free-ports.ts';
-import { headerOf, onRequests, pathOf } from '../../faults/plain-request.ts';
+import { headerOf, pathOf, readRequests } from '../../faults/plain-request.ts';
 
 /**
  * Mock targets in a separate process: `targets-process.ts ORIGINS`. Each origin is a loopback port, and the path
@@ -48,7 +48,7 @@ function handle(socket: Socket, head: string): void {
 }
 
 async function listen(): Promise<string> {
-  const server = createServer({ noDelay: true }, (socket) => onRequests(socket, (head) => handle(socket, head)));
+  const server = createServer({ noDelay: true }, (socket) => readRequests(socket, (head) => handle(socket, head)));
   await once(server.listen(0, '127.0.0.1'), 'listening');
   return `http://127.0.0.1:${portOf(server)}`;
 }

@@ -1,11 +1,11 @@
 import { call } from '../../faults/call.ts';
-import { rest } from '../../faults/waiting.ts';
+import { sleep } from '../../faults/waiting.ts';
 import { BODY } from '../falling-due.ts';
-import { MANY_AT_ONCE } from '../queue-process.ts';
+import { BULK_BATCH_SIZE } from '../queue-process.ts';
 import { startSingleNode, startTargets, startThreeNodes, type Targets } from './fixture.ts';
 import type { Path } from './targets-process.ts';
 
-/** Creates a backlog over HTTP, and observes the callbacks of other tasks beside it. */
+/** Creates a backlog over HTTP, and observes the callbacks of other tasks while it drains. */
 export interface Workload {
   readonly tasks: number;
   /** The tasks alternate between these paths. */
@@ -49,7 +49,7 @@ const CALIBRATION_TASKS = 20_000;
 /** The backlog is due after this multiple of its estimated creation time. The second value is for one retry. */
 const LEAD_FACTORS = [1.3, 3];
 /** This is the longest look-ahead, so the tasks exist before a node may claim them. */
-const SETTLE_MS = 3_000;
+const CREATION_MARGIN_MS = 3_000;
 const REQUEST_TIMEOUT_MS = 60_000;
 const BURST_TIMEOUT_MS = 120_000;
 const LIMIT = 'backlog';
@@ -57,10 +57,10 @@ const LIMIT = 'backlog';
 class CreationOverrun extends Error {}
 
 const roundUpToSecond = (atMs: number): number => Math.ceil(atMs / SECOND_MS) * SECOND_MS;
-export const restUntil = (atMs: number): Promise<void> => rest(Math.max(0, atMs - Date.now()));
-export const once = (atMs: number): string => new Date(atMs).toISOString();
+export const sleepUntil = (atMs: number): Promise<void> => sleep(Math.max(0, atMs - Date.now()));
+export const toOneShotSchedule = (atMs: number): string => new Date(atMs).toISOString();
 
-function daily(atMs: number): string {
+function toDailySchedule(atMs: number): string {
   const at = new Date(atMs);
   return `${at.getUTCSeconds()} ${at.getUTCMinutes()} ${at.getUTCHours()} * * *`;
 }
@@ -82,16 +82,17 @@ export async function createTasks(api: string, tasks: readonly object[]): Promis
 async function createBacklog(api: string, workload: Workload, origins: readonly string[], dueAtMs: number) {
   const { tasks, paths, isDaily, rateLimit } = workload;
   const shared = {
-    ...(isDaily ? { schedule: daily(dueAtMs), timezone: 'UTC' } : { schedule: once(dueAtMs) }),
+    ...(isDaily ? { schedule: toDailySchedule(dueAtMs), timezone: 'UTC' } : { schedule: toOneShotSchedule(dueAtMs) }),
     ...(rateLimit === undefined ? {} : { limit: LIMIT }),
   };
-  for (let from = 0; from < tasks; from += MANY_AT_ONCE) {
-    const batch = Array.from({ length: Math.min(MANY_AT_ONCE, tasks - from) }, (_, at) => ({
+  for (let from = 0; from < tasks; from += BULK_BATCH_SIZE) {
+    const batch = Array.from({ length: Math.min(BULK_BATCH_SIZE, tasks - from) }, (_, at) => ({
       ...shared,
       callback: { url: `${origins[(from + at) % origins.length]}${paths[(from + at) % paths.length]}`, body: BODY },
     }));
     await createTasks(api, batch);
-    if (Date.now() > dueAtMs - SETTLE_MS) throw new CreationOverrun('the backlog was not created before it was due');
+    if (Date.now() > dueAtMs - CREATION_MARGIN_MS)
+      throw new CreationOverrun('the backlog was not created before it was due');
   }
 }
 
@@ -104,7 +105,7 @@ async function chooseDueTime(api: string, workload: Workload, origins: readonly 
   const startedAtMs = Date.now();
   await createSample();
   const estimateMs = ((Date.now() - startedAtMs) * workload.tasks) / tasks;
-  return roundUpToSecond(Date.now() + leadFactor * estimateMs + SETTLE_MS + SECOND_MS);
+  return roundUpToSecond(Date.now() + leadFactor * estimateMs + CREATION_MARGIN_MS + SECOND_MS);
 }
 
 async function retryOverrun<Result>(attempt: (leadFactor: number) => Promise<Result>): Promise<Result> {
@@ -121,7 +122,10 @@ async function retryOverrun<Result>(attempt: (leadFactor: number) => Promise<Res
 /** Creates the every-second task and the reminders. */
 async function createOthers(api: string, url: string, firstReminderAtMs: number) {
   const dueTimes = Array.from({ length: REMINDERS }, (_, at) => firstReminderAtMs + at * REMINDER_INTERVAL_MS);
-  const tasks = ['* * * * * *', ...dueTimes.map(once)].map((schedule) => ({ schedule, callback: { url } }));
+  const tasks = ['* * * * * *', ...dueTimes.map(toOneShotSchedule)].map((schedule) => ({
+    schedule,
+    callback: { url },
+  }));
   const [everySecondId = '', ...ids] = await createTasks(api, tasks);
   return { everySecondId, reminders: dueTimes.map((dueAtMs, at) => ({ id: ids[at] ?? '', dueAtMs })) };
 }
@@ -151,11 +155,11 @@ async function readWaiting(url: string): Promise<number | null> {
 export const observeBacklog = (program: string, workload: Workload, stopsIfStarved: boolean): Promise<Observation> =>
   retryOverrun(async (leadFactor) => {
     const { hasNamespaces, rateLimit, othersAfterMs, fault, observeMs = OBSERVE_MS } = workload;
-    await using end = new AsyncDisposableStack();
-    const targets = await startTargets(end, 1 + (workload.origins ?? 1));
+    await using cleanup = new AsyncDisposableStack();
+    const targets = await startTargets(cleanup, 1 + (workload.origins ?? 1));
     const [separateOrigin, ...origins] = targets.origins;
     const healthyUrl = `${workload.sharesOrigin ? origins[0] : separateOrigin}/healthy`;
-    const { url, killLeader } = await (fault === 'failover' ? startThreeNodes : startSingleNode)(end, program);
+    const { url, killLeader } = await (fault === 'failover' ? startThreeNodes : startSingleNode)(cleanup, program);
     const backlogApi = `${url}/v1${hasNamespaces ? '/namespaces/backlog' : ''}`;
     const othersApi = `${url}/v1${hasNamespaces ? '/namespaces/others' : ''}`;
     if (rateLimit !== undefined) await post(`${url}/v1/cluster/set-limit`, { name: LIMIT, rate: rateLimit });
@@ -166,16 +170,18 @@ export const observeBacklog = (program: string, workload: Workload, stopsIfStarv
     await createBacklog(backlogApi, workload, origins, dueAtMs);
     let fromMs = dueAtMs;
     if (others === null) {
-      await restUntil(dueAtMs + (othersAfterMs ?? 0));
+      await sleepUntil(dueAtMs + (othersAfterMs ?? 0));
       others = await createOthers(othersApi, healthyUrl, Date.now() + REMINDER_INTERVAL_MS);
       fromMs = roundUpToSecond(Date.now());
     } else {
       // This reminder has the backlog's due time and the highest id, so it sorts after the whole backlog.
-      const [id = ''] = await createTasks(othersApi, [{ schedule: once(dueAtMs), callback: { url: healthyUrl } }]);
+      const [id = ''] = await createTasks(othersApi, [
+        { schedule: toOneShotSchedule(dueAtMs), callback: { url: healthyUrl } },
+      ]);
       others.reminders.push({ id, dueAtMs });
     }
     if (fault !== undefined) {
-      await restUntil(dueAtMs + KILL_AFTER_MS);
+      await sleepUntil(dueAtMs + KILL_AFTER_MS);
       await killLeader();
       fromMs = roundUpToSecond(Date.now());
     }
@@ -188,7 +194,7 @@ export const observeBacklog = (program: string, workload: Workload, stopsIfStarv
       );
     while (observedMs < observeMs && !(stopsIfStarved && isStarved())) {
       observedMs += SECOND_MS;
-      await restUntil(fromMs + observedMs + GRACE_MS);
+      await sleepUntil(fromMs + observedMs + GRACE_MS);
       callbacks = await readCallbacks(targets, others, fromMs, fromMs + observedMs);
     }
     const { completed, lastCompletedAtMs } = await targets.report();
@@ -204,14 +210,14 @@ export const observeBacklog = (program: string, workload: Workload, stopsIfStarv
 /** Resolves to the runs per second on a new node, from the due time to the last response. */
 export const measureBurst = (program: string, tasks: number): Promise<number> =>
   retryOverrun(async (leadFactor) => {
-    await using end = new AsyncDisposableStack();
+    await using cleanup = new AsyncDisposableStack();
     const workload: Workload = { tasks, paths: ['/instant'] };
-    const targets = await startTargets(end, 1);
-    const api = `${(await startSingleNode(end, program)).url}/v1`;
+    const targets = await startTargets(cleanup, 1);
+    const api = `${(await startSingleNode(cleanup, program)).url}/v1`;
     const dueAtMs = await chooseDueTime(api, workload, targets.origins, leadFactor);
     await createBacklog(api, workload, targets.origins, dueAtMs);
     while (Date.now() < dueAtMs + BURST_TIMEOUT_MS) {
-      await rest(SECOND_MS);
+      await sleep(SECOND_MS);
       const { completed, lastCompletedAtMs } = await targets.report();
       if (completed === tasks) return (tasks * SECOND_MS) / (lastCompletedAtMs - dueAtMs);
     }

@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { freePorts, portOf } from '../../faults/free-ports.ts';
 import { until } from '../../faults/waiting.ts';
-import { folderUntil, serverUntil } from '../own-servers.ts';
+import { createTempDir, spawnServer } from '../own-servers.ts';
 
 /** `fail` closes the connection without a response, which nginx reports as 502. */
 export type Behavior = (path: string) => 'succeed' | 'fail' | 'hang';
@@ -41,7 +41,7 @@ http {
 
 /** Starts a mock application behind its own nginx. With `handlesOptions`, nginx responds to OPTIONS, as for CORS. */
 export async function startProxiedApp(
-  end: AsyncDisposableStack,
+  cleanup: AsyncDisposableStack,
   nginx: string,
   behavior: Behavior,
   handlesOptions = false,
@@ -56,12 +56,12 @@ export async function startProxiedApp(
     else if (action === 'fail') socket.destroy();
   });
   await once(app.listen(0, '127.0.0.1'), 'listening');
-  end.defer(() => app.close().closeAllConnections());
+  cleanup.defer(() => app.close().closeAllConnections());
 
-  const folder = folderUntil(end, 'nginx');
+  const folder = createTempDir(cleanup, 'nginx');
   const [port = 0] = await freePorts(1);
   writeFileSync(join(folder, 'nginx.conf'), formatConfig(port, portOf(app), handlesOptions));
-  serverUntil(end, nginx, ['-p', folder, '-c', 'nginx.conf', '-e', 'stderr'], {
+  spawnServer(cleanup, nginx, ['-p', folder, '-c', 'nginx.conf', '-e', 'stderr'], {
     stdio: ['ignore', 'ignore', 'inherit'],
   });
   const origin = `http://127.0.0.1:${port}`;

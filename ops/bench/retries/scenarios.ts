@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { freePorts } from '../../faults/free-ports.ts';
-import { rest } from '../../faults/waiting.ts';
-import { serverUntil } from '../own-servers.ts';
+import { sleep } from '../../faults/waiting.ts';
+import { spawnServer } from '../own-servers.ts';
 import type { Behavior } from './proxied-app.ts';
 import { END_SECOND, range, SECOND_MS, type Tally, type Testbed } from './testbed.ts';
 
@@ -96,10 +96,10 @@ const crashingJob: Scenario = {
     const args = [worker, testbed.nodeUrls.join(','), namespace, String(CRASH_EXIT_CODE)];
     let starts = 0;
     async function supervise(): Promise<void> {
-      while (!testbed.end.disposed) {
-        const [exitCode] = await once(serverUntil(testbed.end, process.execPath, args), 'exit');
+      while (!testbed.cleanup.disposed) {
+        const [exitCode] = await once(spawnServer(testbed.cleanup, process.execPath, args), 'exit');
         if (exitCode === CRASH_EXIT_CODE) starts += 1;
-        await rest(RESTART_DELAY_MS);
+        await sleep(RESTART_DELAY_MS);
       }
     }
     void supervise();

@@ -1,5 +1,5 @@
-import { type Call, call } from '../../faults/call.ts';
-import { createTasks, once, restUntil } from '../backlog/workload.ts';
+import { type CallOptions, call } from '../../faults/call.ts';
+import { createTasks, sleepUntil, toOneShotSchedule } from '../backlog/workload.ts';
 import { type Behavior, type ProxiedApp, startProxiedApp } from './proxied-app.ts';
 
 export interface Run {
@@ -27,14 +27,14 @@ const RECURRING_END_SECOND = 110;
 
 /** The nodes and the timeline that all scenarios share. Scenarios give times in seconds after `startAtMs`. */
 export class Testbed {
-  readonly end: AsyncDisposableStack;
+  readonly cleanup: AsyncDisposableStack;
   readonly nodeUrls: readonly string[];
   readonly startAtMs: number;
   readonly #nginx: string;
   failover: { readonly fromMs: number; readonly throughMs: number } | null = null;
 
-  constructor(end: AsyncDisposableStack, nginx: string, nodeUrls: readonly string[], startAtMs: number) {
-    this.end = end;
+  constructor(cleanup: AsyncDisposableStack, nginx: string, nodeUrls: readonly string[], startAtMs: number) {
+    this.cleanup = cleanup;
     this.#nginx = nginx;
     this.nodeUrls = nodeUrls;
     this.startAtMs = startAtMs;
@@ -45,15 +45,15 @@ export class Testbed {
   }
 
   waitUntil(second: number): Promise<void> {
-    return restUntil(this.toMs(second));
+    return sleepUntil(this.toMs(second));
   }
 
   startApp(behavior: Behavior, handlesOptions = false): Promise<ProxiedApp> {
-    return startProxiedApp(this.end, this.#nginx, behavior, handlesOptions);
+    return startProxiedApp(this.cleanup, this.#nginx, behavior, handlesOptions);
   }
 
   /** Sends an API request to the first node that accepts it, and throws unless the response is 200. */
-  async request(method: Call['method'], path: string, body?: object) {
+  async request(method: CallOptions['method'], path: string, body?: object) {
     for (const url of this.nodeUrls) {
       const response = await call({ method, url: `${url}/v1${path}`, ...(body && { body }) });
       if (response.kind === 'refused') continue;
@@ -66,7 +66,11 @@ export class Testbed {
   /** Creates a one-shot for each combination of URL and due time. `fields` are further task fields. */
   async createOneShots(namespace: string, urls: readonly string[], seconds: readonly number[], fields = {}) {
     const runs = urls.flatMap((url) => seconds.map((second) => ({ url, dueAtMs: this.toMs(second) })));
-    const tasks = runs.map(({ url, dueAtMs }) => ({ schedule: once(dueAtMs), callback: { url }, ...fields }));
+    const tasks = runs.map(({ url, dueAtMs }) => ({
+      schedule: toOneShotSchedule(dueAtMs),
+      callback: { url },
+      ...fields,
+    }));
     const ids = await createTasks(`${this.nodeUrls[0]}/v1/namespaces/${namespace}`, tasks);
     return runs.map(({ dueAtMs }, at): Run => ({ taskId: ids[at] ?? '', dueAtMs }));
   }
@@ -76,8 +80,8 @@ export class Testbed {
     const dueTimes = range(Math.ceil(RECURRING_END_SECOND / periodSeconds)).map((at) => this.toMs(at * periodSeconds));
     const fields = {
       schedule: `${new Date(this.startAtMs).getUTCSeconds() % periodSeconds}-59/${periodSeconds} * * * * *`,
-      starts_at: once(this.startAtMs),
-      ends_at: once(this.toMs(RECURRING_END_SECOND) - 1),
+      starts_at: toOneShotSchedule(this.startAtMs),
+      ends_at: toOneShotSchedule(this.toMs(RECURRING_END_SECOND) - 1),
     };
     const tasks = urls.map((url) => ({ ...fields, callback: { url } }));
     const ids = await createTasks(`${this.nodeUrls[0]}/v1/namespaces/${namespace}`, tasks);

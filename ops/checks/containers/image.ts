@@ -3,22 +3,22 @@ import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { strangersEnvironment } from '../stranger.ts';
+import { cleanEnvironment } from '../stranger.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
-const STEP_MS_MAX = 600_000;
+const STEP_TIMEOUT_MS = 600_000;
 
-/** What a container of the image runs. */
+/** The command and environment of a container of the image. */
 export interface Image {
   readonly command: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
 }
 
 /**
- * Carries out the steps of ops/Dockerfile, with a folder as the root of the image. The last stage is only read, because
- * it does nothing but copy files, make links and set values.
+ * Emulates the build of ops/Dockerfile, with a folder as the image root. The last stage is only parsed, because it just
+ * copies files, creates links and sets values.
  */
-export function buildByHand(folder: string): Image {
+export function emulateDockerBuild(folder: string): Image {
   const instructions = readFileSync(join(ROOT, 'ops', 'Dockerfile'), 'utf8')
     .replace(/\\\n/g, ' ')
     .split('\n')
@@ -26,34 +26,34 @@ export function buildByHand(folder: string): Image {
       const [, name, rest] = /^([A-Z]+) (.*)$/.exec(line) ?? [];
       return name === undefined || rest === undefined ? [] : [{ name, rest }];
     });
-  const here = (text: string): string => text.replace(/(?<![\w.])\/(?=(?:opt|source|var)\b)/g, `${folder}/`);
+  const relocate = (text: string): string => text.replace(/(?<![\w.])\/(?=(?:opt|source|var)\b)/g, `${folder}/`);
   mkdirSync(join(folder, 'opt'));
   let directory = folder;
   const lastStage = instructions.findLastIndex(({ name }) => name === 'FROM');
   for (const { name, rest } of instructions.slice(0, lastStage)) {
     if (name === 'WORKDIR') {
-      directory = here(rest);
+      directory = relocate(rest);
       mkdirSync(directory);
     } else if (name === 'COPY') {
       for (const path of rest.split(' ').slice(0, -1)) copy(path, directory);
     } else if (name === 'RUN') {
-      run(here(rest), directory);
+      run(relocate(rest), directory);
     } else assert.equal(name, 'FROM', `this check does not know ${name}`);
   }
-  const said = (name: string): string => instructions.findLast((one) => one.name === name)?.rest ?? '';
-  const [node, ...args]: readonly string[] = JSON.parse(said('ENTRYPOINT'));
+  const argumentOf = (name: string): string => instructions.findLast((one) => one.name === name)?.rest ?? '';
+  const [node, ...args]: readonly string[] = JSON.parse(argumentOf('ENTRYPOINT'));
   assert.equal(node, 'node');
   return {
-    command: [process.execPath, ...args.map(here), ...JSON.parse(said('CMD'))],
+    command: [process.execPath, ...args.map(relocate), ...JSON.parse(argumentOf('CMD'))],
     environment: Object.fromEntries(
-      said('ENV')
+      argumentOf('ENV')
         .split(' ')
-        .map((one) => here(one).split('=') as [string, string]),
+        .map((one) => relocate(one).split('=') as [string, string]),
     ),
   };
 }
 
-/** Copies what Docker would copy, without the files in .dockerignore. */
+/** Copies a path as Docker would, skipping the files in .dockerignore. */
 function copy(path: string, to: string): void {
   const ignored = readFileSync(join(ROOT, '.dockerignore'), 'utf8')
     .split('\n')
@@ -74,12 +74,12 @@ function copy(path: string, to: string): void {
 }
 
 function run(command: string, cwd: string): void {
-  const env = { ...strangersEnvironment(), npm_config_prefer_offline: 'true' };
+  const env = { ...cleanEnvironment(), npm_config_prefer_offline: 'true' };
   const { status, stdout, stderr } = spawnSync('sh', ['-c', command], {
     cwd,
     env,
     encoding: 'utf8',
-    timeout: STEP_MS_MAX,
+    timeout: STEP_TIMEOUT_MS,
   });
   assert.equal(status, 0, `${command}\n${stdout}${stderr}`);
 }

@@ -6,10 +6,10 @@ import { parse, parseAllDocuments } from 'yaml';
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
 
-/** A container that a file describes, with its environment as the container would see it. */
+/** A container from a Compose or Kubernetes file, with its resolved environment. */
 export interface Service {
   readonly isNode: boolean;
-  /** The address at which other containers reach it. */
+  /** The host name at which other containers reach this one. */
   readonly host: string;
   readonly environment: Readonly<Record<string, string>>;
 }
@@ -76,11 +76,11 @@ export function servicesOfKubernetes({ apiToken, clusterSecret, natsPassword }: 
           if (valueFrom?.secretKeyRef !== undefined) environment[name] = secret[valueFrom.secretKeyRef.key] ?? '';
           else if (valueFrom?.fieldRef !== undefined)
             environment[name] = valueFrom.fieldRef.fieldPath === 'metadata.namespace' ? NAMESPACE : pod;
-          // Kubernetes does not change variables that it does not know.
+          // Kubernetes leaves references to unknown variables unchanged.
           else environment[name] = value.replace(/\$\((\w+)\)/g, (text, from: string) => environment[from] ?? text);
         }
         const isNode = metadata.name === 'xcron';
-        // Only the nodes are reached from other namespaces.
+        // Only the xcron nodes are reached from other namespaces.
         const host = `${pod}.${spec.serviceName}${isNode ? `.${NAMESPACE}.svc` : ''}`;
         return { isNode, host, environment };
       }),

@@ -6,82 +6,87 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { childWithOutput, until } from '../../../test/whole/serving.ts';
-import { freePort } from '../../scripts/free-port.ts';
+import { captureChildOutput, until } from '../../../test/whole/serving.ts';
+import { findFreePort } from '../../scripts/free-port.ts';
 import { removeOwn } from '../../scripts/remove-own.mjs';
-import { strangersEnvironment } from '../stranger.ts';
+import { cleanEnvironment } from '../stranger.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
-/** A reader who copies programs and commands from the manual into an empty folder. Only ports and paths are changed. */
-export interface Reader {
+/**
+ * Simulates a reader who copies programs and commands from the docs into an empty folder. Only ports and paths are
+ * changed.
+ */
+export interface DocsReader {
   readonly folder: string;
-  /** Saves a program of the page under its name. `ports` replaces those of other servers that it names. */
+  /** Saves a program from the docs under its name. `ports` replaces the ports of other servers that it uses. */
   save(name: string, ports?: Ports): void;
   /** Saves a program, starts it, and waits until it listens. */
-  start(t: TestContext, name: string, environment?: Readonly<Record<string, string>>): Promise<Started>;
-  /** The same, for a program that does not listen. */
-  startWithoutPort(t: TestContext, name: string): Omit<Started, 'url'>;
-  /** Runs the block of commands that begins like this, and returns what it printed. */
+  start(t: TestContext, name: string, environment?: Readonly<Record<string, string>>): Promise<StartedProgram>;
+  /** Saves and starts a program that does not listen on a port. */
+  startWithoutPort(t: TestContext, name: string): Omit<StartedProgram, 'url'>;
+  /** Runs the command block that starts with `firstWords`, and returns its output. */
   run(firstWords: string): Promise<string>;
-  /** Saves a program, and runs it to its end. */
+  /** Saves a program and runs it to completion. */
   runProgram(name: string, ports?: Ports): Promise<string>;
-  /** The same, for commands that go on until they are stopped. */
-  follow(t: TestContext, firstWords: string, environment?: Readonly<Record<string, string>>): Promise<Started>;
+  /** Starts a long-running command block, and waits until it listens. */
+  follow(t: TestContext, firstWords: string, environment?: Readonly<Record<string, string>>): Promise<StartedProgram>;
   remove(): void;
 }
 
-/** A port on the page, and the one that replaces it. */
+/** Maps a port in the docs to its replacement. */
 type Ports = Readonly<Record<number, number>>;
 
-export interface Started {
+export interface StartedProgram {
   readonly url: string;
   readonly output: () => string;
   stop(): Promise<void>;
 }
 
-export interface ReaderOptions {
+export interface DocsReaderOptions {
   readonly nodeUrl: string;
   readonly tarball: string;
-  /** Programs that a reader would have. Each is a shell script here. */
-  readonly standIns?: Readonly<Record<string, string>>;
+  /** Stubs for programs that a reader would have installed, as shell scripts by name. */
+  readonly stubs?: Readonly<Record<string, string>>;
 }
 
 const PAGES = ['recipes', 'moving'].map((name) => readFileSync(join(ROOT, 'docs', `${name}.md`), 'utf8')).join('\n');
 
-/** The line above a program ends with its name. */
+/** In the docs, the line above a program ends with the program's file name. */
 const PROGRAM = /`([\w.-]+)`:\n\n```\w+\n([\s\S]*?)```/g;
 const PROGRAMS = new Map([...PAGES.matchAll(PROGRAM)].map(([, name = '', text = '']) => [name, text]));
 export const PROGRAM_NAMES: readonly string[] = [...PROGRAMS.keys()];
 
 const OWN_BLOCK = /<!-- run by ops\/checks\/recipes\.test\.ts -->\n```sh\n([\s\S]*?)```/g;
 const BLOCKS = [...PAGES.matchAll(OWN_BLOCK)].map(([, commands = '']) => commands);
-export const BLOCK_BEGINNINGS: readonly string[] = BLOCKS.map((block) => block.split('\n', 1)[0] ?? '');
+export const BLOCK_FIRST_LINES: readonly string[] = BLOCKS.map((block) => block.split('\n', 1)[0] ?? '');
 
-const COMMANDS_MS_MAX = 300_000;
+const COMMAND_TIMEOUT_MS = 300_000;
 
-export async function createReader({ nodeUrl, tarball, standIns = {} }: ReaderOptions): Promise<Reader> {
+export async function createDocsReader({ nodeUrl, tarball, stubs = {} }: DocsReaderOptions): Promise<DocsReader> {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-recipes-'));
-  // These are not in the reader's folder, which must be empty at first.
+  // The stubs are kept outside the reader's folder, which must start empty.
   const bin = mkdtempSync(join(tmpdir(), 'xcron-programs-'));
   mkdirSync(bin, { recursive: true });
-  for (const [name, script] of Object.entries(standIns)) {
+  for (const [name, script] of Object.entries(stubs)) {
     writeFileSync(join(bin, name), `#!/usr/bin/env bash\n${script}\n`);
     chmodSync(join(bin, name), 0o755);
   }
-  const port = await freePort();
+  const port = await findFreePort();
   const url = `http://127.0.0.1:${port}`;
-  const here = (text: string): string =>
+  const localize = (text: string): string =>
     text
       .replaceAll('http://127.0.0.1:8000', nodeUrl)
       .replaceAll('/path/to/xcron.tgz', tarball)
       .replace(/\b9000\b/g, String(port));
   const blockOf = (firstWords: string): string =>
-    here(BLOCKS.find((block) => block.startsWith(firstWords)) ?? assert.fail(`no commands begin with ${firstWords}`));
-  const environment = { ...strangersEnvironment([bin]), XCRON_SERVER: nodeUrl };
+    localize(
+      BLOCKS.find((block) => block.startsWith(firstWords)) ?? assert.fail(`no commands begin with ${firstWords}`),
+    );
+  const environment = { ...cleanEnvironment([bin]), XCRON_SERVER: nodeUrl };
 
   const save = (name: string, ports: Ports = {}): void => {
-    let text = here(PROGRAMS.get(name) ?? assert.fail(`no page has ${name}`));
+    let text = localize(PROGRAMS.get(name) ?? assert.fail(`no page has ${name}`));
     for (const [from, to] of Object.entries(ports)) text = text.replaceAll(from, String(to));
     writeFileSync(join(folder, name), text);
   };
@@ -90,32 +95,32 @@ export async function createReader({ nodeUrl, tarball, standIns = {} }: ReaderOp
       cwd: folder,
       env: { ...environment, ...more },
       stdio: ['ignore', 'pipe', 'pipe'],
-      // Runs in a process group, so that everything it started ends with it.
+      // Runs in its own process group, so that its children are killed with it.
       detached: true,
     });
   const shell = (commands: string): readonly string[] => ['--norc', '-euo', 'pipefail', '-c', commands];
 
-  async function finished(child: ChildProcess, what: string): Promise<string> {
-    const { output, ended } = childWithOutput(child);
-    const tooLong = setTimeout(() => end(child), COMMANDS_MS_MAX);
+  async function waitForExit(child: ChildProcess, what: string): Promise<string> {
+    const { output, ended } = captureChildOutput(child);
+    const timeout = setTimeout(() => killGroup(child), COMMAND_TIMEOUT_MS);
     assert.equal(await ended, 0, `${what}\n${output()}`);
-    clearTimeout(tooLong);
+    clearTimeout(timeout);
     return output();
   }
 
-  function running(t: TestContext, child: ChildProcess) {
-    const { output, ended } = childWithOutput(child);
+  function manage(t: TestContext, child: ChildProcess) {
+    const { output, ended } = captureChildOutput(child);
     const stop = async (): Promise<void> => {
-      end(child);
+      killGroup(child);
       await ended;
     };
     t.after(stop);
     return { output, stop };
   }
 
-  async function started(t: TestContext, child: ChildProcess): Promise<Started> {
-    const { output, stop } = running(t, child);
-    await until(() => child.exitCode !== null || isListening(port), output, COMMANDS_MS_MAX);
+  async function waitForListening(t: TestContext, child: ChildProcess): Promise<StartedProgram> {
+    const { output, stop } = manage(t, child);
+    await until(() => child.exitCode !== null || isListening(port), output, COMMAND_TIMEOUT_MS);
     assert.equal(child.exitCode, null, output());
     return { url, output, stop };
   }
@@ -125,21 +130,21 @@ export async function createReader({ nodeUrl, tarball, standIns = {} }: ReaderOp
     save,
     start(t, name, more) {
       save(name);
-      return started(t, launch(process.execPath, [name], more));
+      return waitForListening(t, launch(process.execPath, [name], more));
     },
     startWithoutPort(t, name) {
       save(name);
-      return running(t, launch(process.execPath, [name]));
+      return manage(t, launch(process.execPath, [name]));
     },
     run(firstWords) {
       const commands = blockOf(firstWords);
-      return finished(launch('bash', shell(commands)), commands);
+      return waitForExit(launch('bash', shell(commands)), commands);
     },
     runProgram(name, ports) {
       save(name, ports);
-      return finished(launch(process.execPath, [name]), name);
+      return waitForExit(launch(process.execPath, [name]), name);
     },
-    follow: (t, firstWords, more) => started(t, launch('bash', shell(blockOf(firstWords)), more)),
+    follow: (t, firstWords, more) => waitForListening(t, launch('bash', shell(blockOf(firstWords)), more)),
     remove() {
       removeOwn(folder);
       removeOwn(bin);
@@ -147,13 +152,13 @@ export async function createReader({ nodeUrl, tarball, standIns = {} }: ReaderOp
   };
 }
 
-function end({ pid, exitCode, signalCode }: ChildProcess): void {
+function killGroup({ pid, exitCode, signalCode }: ChildProcess): void {
   if (pid !== undefined && exitCode === null && signalCode === null) process.kill(-pid, 'SIGKILL');
 }
 
 const isListening = (port: number): Promise<boolean> =>
-  new Promise((told) => {
+  new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1');
-    socket.once('connect', () => told(true)).once('error', () => told(false));
+    socket.once('connect', () => resolve(true)).once('error', () => resolve(false));
     socket.once('connect', () => socket.destroy());
   });

@@ -3,95 +3,106 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { NAMESPACES_LEVEL, NOTIFICATION_OPTIONS_LEVEL, OUTAGES_LEVEL } from '../../../src/tasks/entry-version.ts';
 import { TASK_FIELD_ENTRIES } from '../../../src/tasks/fields/task-fields.ts';
-import { YEARLY } from '../../../test/whole/client.ts';
-import { EVERY_FIELD } from '../../../test/whole/every-field.ts';
+import { YEARLY_TASK } from '../../../test/whole/client.ts';
+import { TASK_WITH_ALL_FIELDS } from '../../../test/whole/every-field.ts';
 import { call } from '../../faults/call.ts';
-import { onScene } from '../../faults/scenarios/scenario.ts';
+import { withScenarioFixture } from '../../faults/scenarios/scenario.ts';
 import { checkStates } from '../../faults/state-check.ts';
 import { until } from '../../faults/waiting.ts';
-import { replace, type Upgrade, untilDone } from './upgrading.ts';
+import { restartWithVersion, retryOperation, type UpgradeOptions } from './upgrading.ts';
 
-const FAILED_MS_MAX = 60_000;
+const DEAD_LETTER_TIMEOUT_MS = 60_000;
 
-/** A task with every field that this version of entries supports. Newer fields are refused in a mixed cluster. */
+/** Returns a task with every field that this entry version supports. A mixed-version cluster rejects newer fields. */
 function createFullTask(entryVersion: number): object {
   const later = new Set<string>(
     TASK_FIELD_ENTRIES.filter(([, { since }]) => since > entryVersion).map(([name]) => name),
   );
-  const { key: _, ...known } = Object.fromEntries(Object.entries(EVERY_FIELD).filter(([name]) => !later.has(name)));
+  const { key: _, ...known } = Object.fromEntries(
+    Object.entries(TASK_WITH_ALL_FIELDS).filter(([name]) => !later.has(name)),
+  );
   if (entryVersion >= NOTIFICATION_OPTIONS_LEVEL) return known;
-  const { on_failure, on_success } = EVERY_FIELD;
+  const { on_failure, on_success } = TASK_WITH_ALL_FIELDS;
   return { ...known, on_failure: { url: on_failure.url }, on_success: { url: on_success.url } };
 }
 
-/** From version 9 on, a run waits for a target that refuses connections, so it needs a deadline to fail. */
+/** From version 9 on, a run waits for a target that refuses connections, so it needs a deadline in order to fail. */
 function createFailingTask(entryVersion: number): object {
   const retry = { attempts: 2, backoff: '100ms' };
-  if (entryVersion < OUTAGES_LEVEL) return { ...YEARLY, schedule: '* * * * * *', max_runs: 1, retry };
-  return { ...YEARLY, schedule: new Date(Date.now() + 1_000).toISOString(), retry, give_up_after: '5s' };
+  if (entryVersion < OUTAGES_LEVEL) return { ...YEARLY_TASK, schedule: '* * * * * *', max_runs: 1, retry };
+  return { ...YEARLY_TASK, schedule: new Date(Date.now() + 1_000).toISOString(), retry, give_up_after: '5s' };
 }
 
 /**
- * Two members of a released version and a present one keep tasks with every field, first with a released leader and
- * then with the present one. Resolves to where the state of a member is not what the present version makes of the log.
+ * Runs a cluster of two released members and one current member with tasks that use every field, first under a released
+ * leader and then under the current one. Resolves to the violations: members whose state differs from what the current
+ * version computes from the log.
  */
-export function shareState({ directory, released, present, entryVersion }: Upgrade): Promise<readonly string[]> {
+export function checkMixedClusterState({
+  directory,
+  released,
+  current,
+  entryVersion,
+}: UpgradeOptions): Promise<readonly string[]> {
   const full = createFullTask(entryVersion);
   const secrets = join(directory, 'secrets');
   mkdirSync(secrets);
-  writeFileSync(join(secrets, EVERY_FIELD.signature), Buffer.alloc(32, 7).toString('base64'));
-  return onScene({ directory }, { program: released, flags: ['--secrets-dir', secrets] }, async (scene) => {
+  writeFileSync(join(secrets, TASK_WITH_ALL_FIELDS.signature), Buffer.alloc(32, 7).toString('base64'));
+  return withScenarioFixture({ directory }, { program: released, flags: ['--secrets-dir', secrets] }, async (scene) => {
     const { cluster } = scene;
     const [old, upgraded] = cluster.voters;
     assert.ok(old !== undefined && upgraded !== undefined);
-    await replace(upgraded, present);
-    await untilDone(cluster, 'set-limit', { name: EVERY_FIELD.limit, rate: '10/s' });
+    await restartWithVersion(upgraded, current);
+    await retryOperation(cluster, 'set-limit', { name: TASK_WITH_ALL_FIELDS.limit, rate: '10/s' });
     await scene.fireEverySecond(2);
     for (const [at, { node }] of [old, upgraded].entries()) {
-      await untilDone(cluster, 'transfer', { node_id: node.nodeId });
+      await retryOperation(cluster, 'transfer', { node_id: node.nodeId });
       const [filled, emptied] = [`filled-${at}`, `emptied-${at}`];
       await put(node.url, [
         full,
         createFailingTask(entryVersion),
-        { ...YEARLY, key: filled },
+        { ...YEARLY_TASK, key: filled },
         { ...full, key: emptied },
       ]);
       await put(node.url, [
         { ...full, key: filled },
-        { ...YEARLY, key: emptied },
+        { ...YEARLY_TASK, key: emptied },
       ]);
       if (entryVersion >= NAMESPACES_LEVEL) await useVersion9(upgraded.node.url, at);
       await until(
         async () => {
-          const answer = await call({ method: 'GET', url: `${node.url}/v1/dead-letters` });
-          return answer.kind === 'answered' && (answer.value.items as readonly object[]).length > at;
+          const response = await call({ method: 'GET', url: `${node.url}/v1/dead-letters` });
+          return response.kind === 'answered' && (response.value.items as readonly object[]).length > at;
         },
-        () => `no run has failed for good with ${node.nodeId} as the leader`,
-        FAILED_MS_MAX,
+        () => `no run has failed permanently with ${node.nodeId} as the leader`,
+        DEAD_LETTER_TIMEOUT_MS,
       );
     }
-    const found: string[] = [];
-    await checkStates(cluster, (what) => found.push(what));
-    return found;
+    const violations: string[] = [];
+    await checkStates(cluster, (what) => violations.push(what));
+    return violations;
   });
 }
 
-/** An upgraded member must accept the features of version 9 while a member of that version is left. */
+/** An upgraded member must accept the features of version 9 while a member of that version remains. */
 async function useVersion9(url: string, round: number): Promise<void> {
   for (const [path, body] of [
     ['/v1/targets', { url: 'https://api.example', concurrency: 400 + round }],
     [`/v1/calendars/holidays-${round}`, ['2099-12-24']],
-    [`/v1/namespaces/shop/tasks/key:report-${round}`, { ...YEARLY, except: [`holidays-${round}`] }],
+    [`/v1/namespaces/shop/tasks/key:report-${round}`, { ...YEARLY_TASK, except: [`holidays-${round}`] }],
   ] as const) {
     const response = await call({ method: 'PUT', url: url + path, body });
     assert.ok(response.kind === 'answered' && response.status < 300, `${path}: ${JSON.stringify(response)}`);
   }
 }
 
-/** Creates tasks, or changes those whose key exists. */
+/** Creates tasks, or updates those whose key already exists. */
 async function put(url: string, tasks: readonly object[]): Promise<void> {
-  const answer = await call({ method: 'POST', url: `${url}/v1/tasks/bulk`, body: { tasks } });
-  assert.ok(answer.kind === 'answered' && answer.status === 200, JSON.stringify(answer));
-  for (const { result, error } of answer.value.items as readonly { readonly result: string; readonly error?: object }[])
+  const response = await call({ method: 'POST', url: `${url}/v1/tasks/bulk`, body: { tasks } });
+  assert.ok(response.kind === 'answered' && response.status === 200, JSON.stringify(response));
+  for (const { result, error } of response.value.items as readonly {
+    readonly result: string;
+    readonly error?: object;
+  }[])
     assert.match(result, /created|changed/, JSON.stringify(error));
 }

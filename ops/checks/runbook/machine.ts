@@ -2,34 +2,36 @@ import { spawnSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePort } from '../../scripts/free-port.ts';
+import { findFreePort } from '../../scripts/free-port.ts';
 import { removeOwn } from '../../scripts/remove-own.mjs';
-import { strangersEnvironment } from '../stranger.ts';
-import type { Block } from './sections.ts';
+import { cleanEnvironment } from '../stranger.ts';
+import type { CommandBlock } from './sections.ts';
 
 const ROOT = join(import.meta.dirname, '..', '..', '..');
 
-/** A machine in a folder. What the runbook does in `/opt`, `/etc` and `/var` happens there, and does not need root. */
-export interface Machine {
+/**
+ * A fake machine in a folder. The runbook's changes to `/opt`, `/etc` and `/var` go there, so they need no root access.
+ */
+export interface FakeMachine {
   readonly url: string;
   path(absolute: string): string;
-  /** Runs a block as it is printed, with other paths and a free port. */
-  run(block: Block): { readonly code: number | null; readonly output: string };
+  /** Runs a command block verbatim, except for relocated paths and a free port. */
+  run(block: CommandBlock): { readonly code: number | null; readonly output: string };
   remove(): void;
 }
 
-/** Stand-ins for commands that need root or systemd. */
-const STAND_INS: Readonly<Record<string, string>> = {
+/** Stubs for the commands that need root or systemd. */
+const STUBS: Readonly<Record<string, string>> = {
   useradd: ':',
   chown: ':',
   runuser: 'while [ "$1" != -- ]; do shift; done; shift; exec "$@"',
   systemctl: `exec "${process.execPath}" "${join(import.meta.dirname, 'systemctl.ts')}" "$@"`,
   journalctl: 'tail -n "$4" "$XCRON_MACHINE/var/log/xcron.journal"',
 };
-/** In seconds, for a machine without other work. A block that takes this long hangs. */
-const BLOCK_MS_MAX = 300_000;
+/** A block takes seconds on an idle machine. One that reaches this timeout is hung. */
+const BLOCK_TIMEOUT_MS = 300_000;
 
-export async function makeMachine(natsUrl: string): Promise<Machine> {
+export async function createFakeMachine(natsUrl: string): Promise<FakeMachine> {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-runbook-'));
   const path = (absolute: string): string => join(folder, absolute);
   for (const made of [
@@ -44,32 +46,32 @@ export async function makeMachine(natsUrl: string): Promise<Machine> {
     mkdirSync(path(made), { recursive: true });
   }
   writeFileSync(path('/var/log/xcron.journal'), '');
-  for (const [name, script] of Object.entries(STAND_INS)) {
+  for (const [name, script] of Object.entries(STUBS)) {
     writeFileSync(path(`/stand-ins/${name}`), `#!/usr/bin/env bash\n${script}\n`);
     chmodSync(path(`/stand-ins/${name}`), 0o755);
   }
-  const port = await freePort();
+  const port = await findFreePort();
   const url = `http://127.0.0.1:${port}`;
-  const here = (commands: string): string =>
+  const relocate = (commands: string): string =>
     commands
       .replace(/(?<![\w/.$])\/(?=(?:opt|etc|var|usr\/local)\/)/g, `${folder}/`)
       .replaceAll('http://127.0.0.1:8000', url)
       .replaceAll('nats://127.0.0.1:4222', natsUrl);
-  const environment = strangersEnvironment([path('/stand-ins'), path('/usr/local/bin')]);
+  const environment = cleanEnvironment([path('/stand-ins'), path('/usr/local/bin')]);
   return {
     url,
     path,
     run({ commands }) {
-      const script = here(commands);
+      const script = relocate(commands);
       const { status, stdout, stderr } = spawnSync('bash', ['--norc', '-euo', 'pipefail', '-c', script], {
         cwd: ROOT,
         encoding: 'utf8',
-        timeout: BLOCK_MS_MAX,
+        timeout: BLOCK_TIMEOUT_MS,
         env: { ...environment, XCRON_MACHINE: folder, XCRON_SERVER: url, XCRON_HTTP_PORT: String(port) },
       });
       const journal = path('/var/log/xcron.journal');
-      const said = existsSync(journal) ? readFileSync(journal, 'utf8').split('\n').slice(-20).join('\n') : '';
-      return { code: status, output: `${script}\n${stdout}${stderr}\nits journal:\n${said}` };
+      const journalTail = existsSync(journal) ? readFileSync(journal, 'utf8').split('\n').slice(-20).join('\n') : '';
+      return { code: status, output: `${script}\n${stdout}${stderr}\nits journal:\n${journalTail}` };
     },
     remove: () => removeOwn(folder),
   };

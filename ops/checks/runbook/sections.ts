@@ -1,10 +1,10 @@
-/** The sections of a runbook, each with the blocks of commands that are marked to be run. */
-export interface Section {
+/** One section of a runbook, with its command blocks that are marked as runnable. */
+export interface RunbookSection {
   readonly title: string;
-  readonly blocks: readonly Block[];
+  readonly blocks: readonly CommandBlock[];
 }
 
-export interface Block {
+export interface CommandBlock {
   readonly commands: string;
   readonly exit: number;
 }
@@ -12,7 +12,7 @@ export interface Block {
 const MARKED = /<!-- run(?:: exit (\d+))? -->\n```sh\n([\s\S]*?)```/g;
 
 /** The text before the first `##` counts as a section without a title. */
-export function sectionsOf(markdown: string): readonly Section[] {
+export function parseRunbookSections(markdown: string): readonly RunbookSection[] {
   return markdown.split(/^## /m).map((text, at) => ({
     title: at === 0 ? '' : text.slice(0, text.indexOf('\n')),
     blocks: [...text.matchAll(MARKED)].map(([, exit = '0', commands = '']) => ({ commands, exit: Number(exit) })),

@@ -1,17 +1,17 @@
-/** The ways in which a clock is wrong for a while. */
+/** One test case of a temporarily wrong clock. */
 export interface ClockCase {
   readonly name: string;
-  /** How far the clock is ahead. Negative if it is behind. */
+  /** The clock offset: positive if the clock is ahead, negative if it is behind. */
   readonly byMs: number;
-  /** When it becomes wrong, and when it is set right: before a start of the node, or while the node runs. */
-  readonly wrong: Moment;
-  readonly right: Moment;
+  /** When the clock becomes wrong, and when it is corrected: before the node starts, or while it runs. */
+  readonly wrong: ClockChangeTiming;
+  readonly right: ClockChangeTiming;
 }
 
-export type Moment = 'at a start' | 'while it runs';
+export type ClockChangeTiming = 'at a start' | 'while it runs';
 
 const HOUR_MS = 3_600_000;
-/** No whole number of ten minutes, so that intervals cannot be right by chance. */
+/** Not a multiple of ten minutes, so that intervals cannot be correct by chance. */
 const TEN_YEARS_MS = 3_652 * 24 * HOUR_MS + 247_000;
 
 const OFFSETS = [
@@ -22,17 +22,17 @@ const OFFSETS = [
 ] as const;
 
 /**
- * Eight cases that are set right while the node runs, as network time does it. Then the same ones, which are set right
- * before the next start.
+ * Eight cases in which the clock is corrected while the node runs, as NTP does, followed by the same eight with the
+ * correction before the next start.
  */
 const CASES: readonly ClockCase[] = (['while it runs', 'at a start'] as const).flatMap((right) =>
   (['at a start', 'while it runs'] as const).flatMap((wrong) =>
-    OFFSETS.map(([words, byMs]) => ({ name: `${words}, wrong ${wrong}, right ${right}`, byMs, wrong, right })),
+    OFFSETS.map(([label, byMs]) => ({ name: `${label}, wrong ${wrong}, right ${right}`, byMs, wrong, right })),
   ),
 );
 
-/** Rounds are counted from 1. */
-export function caseOfRound(round: number): ClockCase {
+/** Returns the case for a round. Rounds are numbered from 1. */
+export function clockCaseOfRound(round: number): ClockCase {
   const found = CASES[(round - 1) % CASES.length];
   if (found === undefined) throw new Error(`there is no round ${round}`);
   return found;

@@ -1,39 +1,44 @@
-import type { Callback } from '../sink.ts';
+import type { ReceivedCallback } from '../sink.ts';
 
-/** What a node with a wrong clock did with one task, compared with what its schedule says. All times are true ones. */
-export interface WatchedTask {
+/** Checks what a node with a wrong clock did with one task against the task's schedule. All times are true times. */
+
+/** A task of the wrong-clock scenario, with its final state as the node reports it. */
+export interface ObservedTask {
   readonly id: string;
   readonly kind: string;
-  /** A true due time, and the time between two of them. Null if there is only one. */
+  /** One true due time. `intervalMs` is the time between due times, or null for a one-off task. */
   readonly dueMs: number;
-  readonly everyMs: number | null;
-  readonly madeAtMs: number;
-  readonly isMadeWhileWrong: boolean;
-  /** How long its creation took. An interval begins in this time. */
-  readonly madeForMs: number;
-  /** At the end, by the node. */
+  readonly intervalMs: number | null;
+  readonly createdAtMs: number;
+  readonly isCreatedWhileWrong: boolean;
+  /** How long the creation took. An interval schedule starts somewhere within this time. */
+  readonly creationMs: number;
+  /** The next due time that the node reported at the end. */
   readonly nextAtMs: number | null;
-  readonly missed: readonly Span[];
+  readonly missed: readonly MissedRange[];
 }
 
-export interface Span {
+export interface MissedRange {
   readonly fromMs: number;
   readonly throughMs: number;
 }
 
-export interface WrongTime {
+export interface ClockFaultTimeline {
   readonly byMs: number;
   readonly wrongMs: number;
   readonly rightMs: number;
-  /** How long the node was off around the changes of the clock. It cannot tell how much time passed then. */
-  readonly offMs: number;
-  /** When the tasks were read at the end. */
+  /** How long the node was down around the clock changes. It cannot know how much time passed then. */
+  readonly downtimeMs: number;
+  /** When the tasks were read at the end of the round. */
   readonly untilMs: number;
 }
 
-export interface ClockJudgement {
-  /** How long after the clock was right the task was late for the last time. Null if no due time can tell. */
-  readonly backMs: number | null;
+export interface ClockCheckResult {
+  /**
+   * The time from the clock correction until the task was on time again, or null if it had no due time after the
+   * correction.
+   */
+  readonly recoveryMs: number | null;
   readonly sentWhileWrong: number;
   readonly sentAfter: number;
   readonly listed: number;
@@ -41,20 +46,24 @@ export interface ClockJudgement {
   readonly broken: readonly string[];
 }
 
-const BACK_MS_MAX = 60_000;
-/** The machine may be busy. */
+const RECOVERY_MS_MAX = 60_000;
+/** The tolerated lateness, because the machine may be busy. */
 const LATE_MS_MAX = 5_000;
-const OFTEN_MS = 120_000;
+const FREQUENT_MS = 120_000;
 
-/** The next due time of such a task has changed before somebody has read it. */
-const isOften = ({ everyMs }: WatchedTask): boolean => everyMs !== null && everyMs < OFTEN_MS;
+/** The next due time of a frequent task changes before it can be read, so it is not checked. */
+const isFrequent = ({ intervalMs }: ObservedTask): boolean => intervalMs !== null && intervalMs < FREQUENT_MS;
 
 const iso = (ms: number | null): string => (ms === null ? 'never' : new Date(ms).toISOString());
 
-export function judgeClock(task: WatchedTask, all: readonly Callback[], time: WrongTime): ClockJudgement {
-  const { kind, dueMs, madeAtMs, isMadeWhileWrong, madeForMs, missed } = task;
-  const { wrongMs, rightMs, offMs, untilMs } = time;
-  const beganMs = madeAtMs - madeForMs - (isMadeWhileWrong ? offMs : 0);
+export function checkClockTask(
+  task: ObservedTask,
+  all: readonly ReceivedCallback[],
+  time: ClockFaultTimeline,
+): ClockCheckResult {
+  const { kind, dueMs, createdAtMs, isCreatedWhileWrong, creationMs, missed } = task;
+  const { wrongMs, rightMs, downtimeMs, untilMs } = time;
+  const beganMs = createdAtMs - creationMs - (isCreatedWhileWrong ? downtimeMs : 0);
   const callbacks = all.filter(({ taskId }) => taskId === task.id);
   const receivedAtMs = new Map(callbacks.map((one) => [one.scheduledAtMs, one.receivedAtMs]));
   const after = callbacks.filter((one) => one.receivedAtMs >= rightMs);
@@ -63,14 +72,14 @@ export function judgeClock(task: WatchedTask, all: readonly Callback[], time: Wr
   if (twice > 0) broken.push(`${twice} times were sent twice`);
   const isListed = (ms: number): boolean => missed.some(({ fromMs, throughMs }) => fromMs <= ms && ms <= throughMs);
 
-  const sinceMs = madeAtMs + (isMadeWhileWrong ? offMs : 0);
+  const sinceMs = createdAtMs + (isCreatedWhileWrong ? downtimeMs : 0);
   const due = dueTimes(task, Math.max(sinceMs, dueMs - 1), untilMs - LATE_MS_MAX);
   const lost = due.filter((ms) => !receivedAtMs.has(ms) && !isListed(ms));
   if (lost.length > 0) broken.push(`${lost.length} due times were neither sent nor listed, from ${iso(lost[0] ?? 0)}`);
   const both = [...receivedAtMs.keys()].filter(isListed);
   if (both.length > 0)
     broken.push(`${both.length} times were sent and are listed as skipped, from ${iso(both[0] ?? 0)}`);
-  const early = missed.find(({ fromMs, throughMs }) => fromMs < beganMs || throughMs > untilMs + BACK_MS_MAX);
+  const early = missed.find(({ fromMs, throughMs }) => fromMs < beganMs || throughMs > untilMs + RECOVERY_MS_MAX);
   if (early !== undefined)
     broken.push(`${iso(early.fromMs)} to ${iso(early.throughMs)} are listed, and were never due`);
   const old = after.filter(({ scheduledAtMs }) => scheduledAtMs < beganMs);
@@ -79,12 +88,13 @@ export function judgeClock(task: WatchedTask, all: readonly Callback[], time: Wr
   const since = due.filter((ms) => ms >= rightMs);
   const late = since.filter((ms) => (receivedAtMs.get(ms) ?? Number.POSITIVE_INFINITY) > ms + LATE_MS_MAX);
   const onTime = since.find((ms) => ms > (late.at(-1) ?? 0));
-  const backMs = since.length === 0 ? null : (receivedAtMs.get(onTime ?? 0) ?? Number.POSITIVE_INFINITY) - rightMs;
-  if (backMs !== null && backMs > BACK_MS_MAX) broken.push(`it was back on time only after ${backMs} ms`);
+  const recoveryMs = since.length === 0 ? null : (receivedAtMs.get(onTime ?? 0) ?? Number.POSITIVE_INFINITY) - rightMs;
+  if (recoveryMs !== null && recoveryMs > RECOVERY_MS_MAX)
+    broken.push(`it was back on time only after ${recoveryMs} ms`);
 
-  if (!isOften(task)) broken.push(...wrongNext(task, callbacks, time));
+  if (!isFrequent(task)) broken.push(...checkNextDueTime(task, callbacks, time));
   return {
-    backMs,
+    recoveryMs,
     sentWhileWrong: callbacks.filter((one) => one.receivedAtMs >= wrongMs).length - after.length,
     sentAfter: after.length,
     listed: due.filter((ms) => isListed(ms) && !receivedAtMs.has(ms)).length,
@@ -93,33 +103,37 @@ export function judgeClock(task: WatchedTask, all: readonly Callback[], time: Wr
   };
 }
 
-/** Looks at a task that is not due in the time of the test, unless the wrong clock brings it forward. */
-function wrongNext(task: WatchedTask, callbacks: readonly Callback[], time: WrongTime): readonly string[] {
-  const { dueMs, everyMs, nextAtMs, isMadeWhileWrong, madeForMs } = task;
+/** Checks a task that is not due during the test unless the wrong clock makes it due early. */
+function checkNextDueTime(
+  task: ObservedTask,
+  callbacks: readonly ReceivedCallback[],
+  time: ClockFaultTimeline,
+): readonly string[] {
+  const { dueMs, intervalMs, nextAtMs, isCreatedWhileWrong, creationMs } = task;
   const { byMs, rightMs, untilMs } = time;
   const next = `it is due next at ${iso(nextAtMs)}`;
   const sent = `it was sent ${callbacks.length} times`;
-  if (isMadeWhileWrong) {
-    // An interval keeps the beat of the wrong clock, so its first run may come early.
-    const isSoon = nextAtMs !== null && nextAtMs <= untilMs + (everyMs ?? 0);
+  if (isCreatedWhileWrong) {
+    // An interval keeps the phase of the wrong clock, so its first run may come early.
+    const isSoon = nextAtMs !== null && nextAtMs <= untilMs + (intervalMs ?? 0);
     return [...(callbacks.length > 1 ? [sent] : []), ...(isSoon ? [] : [next])];
   }
-  // Of an interval, the latest due time that was missed is sent, and each one that is hardly late.
+  // For an interval, the latest missed due time is sent, as is each one that is only slightly late.
   const isSent = byMs > 0 && dueMs <= rightMs + byMs;
-  const times = dueTimes(task, untilMs, untilMs + 3 * (everyMs ?? dueMs));
+  const times = dueTimes(task, untilMs, untilMs + 3 * (intervalMs ?? dueMs));
   const rightNextMs = times.find((ms) => callbacks.every(({ scheduledAtMs }) => scheduledAtMs !== ms)) ?? null;
-  const isNext = rightNextMs === null ? nextAtMs === null : Math.abs((nextAtMs ?? 0) - rightNextMs) <= madeForMs;
+  const isNext = rightNextMs === null ? nextAtMs === null : Math.abs((nextAtMs ?? 0) - rightNextMs) <= creationMs;
   return [
     ...(callbacks.length > 0 === isSent ? [] : [sent]),
     ...(isNext ? [] : [`${next} instead of ${iso(rightNextMs)}`]),
   ];
 }
 
-/** The due times after `afterMs`, up to and including `throughMs`. */
-function dueTimes({ dueMs, everyMs }: WatchedTask, afterMs: number, throughMs: number): readonly number[] {
-  if (everyMs === null) return dueMs > afterMs && dueMs <= throughMs ? [dueMs] : [];
+/** Returns the due times after `afterMs`, up to and including `throughMs`. */
+function dueTimes({ dueMs, intervalMs }: ObservedTask, afterMs: number, throughMs: number): readonly number[] {
+  if (intervalMs === null) return dueMs > afterMs && dueMs <= throughMs ? [dueMs] : [];
   const times: number[] = [];
-  const firstMs = dueMs + Math.max(0, Math.floor((afterMs - dueMs) / everyMs) + 1) * everyMs;
-  for (let ms = firstMs; ms <= throughMs; ms += everyMs) times.push(ms);
+  const firstMs = dueMs + Math.max(0, Math.floor((afterMs - dueMs) / intervalMs) + 1) * intervalMs;
+  for (let ms = firstMs; ms <= throughMs; ms += intervalMs) times.push(ms);
   return times;
 }

@@ -3,19 +3,19 @@ import { checkStore } from '../../../src/store/repair/store-check.ts';
 import { verifyStateFile } from '../../../src/store/state/projection-verify.ts';
 import { groupPaths, identityPaths } from '../../../src/store/store-layout.ts';
 
-/** What is still damaged in the directory of a stopped node. */
-export function stillDamaged(directory: string): readonly string[] {
+/** Lists the corruption that remains in the data directory of a stopped node. */
+export function findRemainingCorruption(directory: string): readonly string[] {
   const report = checkStore(directory);
   const { snapshot } = groupPaths(directory);
   const [identity, copy] = identityPaths(directory).map((path) => readFileSync(path, 'utf8'));
   return [
     ...(report.kind === 'whole' ? [] : [`xcron store check: ${JSON.stringify(report)}`]),
-    ...(isWholeCopy(snapshot) ? [] : ['the last copy of the state is damaged']),
+    ...(isSnapshotIntact(snapshot) ? [] : ['the last copy of the state is damaged']),
     ...(identity === copy ? [] : ['the identity differs from its copy']),
   ];
 }
 
-function isWholeCopy(snapshot: string): boolean {
+function isSnapshotIntact(snapshot: string): boolean {
   try {
     return !existsSync(snapshot) || verifyStateFile(snapshot).isIntact;
   } catch {

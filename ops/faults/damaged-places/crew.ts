@@ -1,29 +1,31 @@
 import { mkdirSync } from 'node:fs';
 import { isReady, openCluster } from '../cluster.ts';
 import type { NodeProcess } from '../node-process.ts';
-import { aloneIn } from '../scenarios/alone.ts';
+import { createSingleNode } from '../scenarios/alone.ts';
 import { until } from '../waiting.ts';
 
-/** A lone node or three members, on whatever their directories hold. A node that refuses to start has ended. */
-export interface Crew {
+/**
+ * A single node or a three-node cluster, started on existing data directories. A node that refuses to start has exited.
+ */
+export interface NodeGroup {
   readonly nodes: readonly NodeProcess[];
-  /** Resolves when every node is ready or has ended. */
-  untilReady(): Promise<void>;
+  /** Resolves when every node is ready or has exited. */
+  waitUntilReady(): Promise<void>;
   close(): Promise<void>;
 }
 
-export const SIZES = ['alone', 'three'] as const;
-export type Size = (typeof SIZES)[number];
+export const GROUP_SIZES = ['alone', 'three'] as const;
+export type GroupSize = (typeof GROUP_SIZES)[number];
 
-const READY_MS_MAX = 180_000;
+const READY_TIMEOUT_MS = 180_000;
 
-/** The data of each node is in a folder of `directory` with its name. The clocks are ahead by `aheadMs`. */
-export async function openCrew(
-  size: Size,
+/** Starts the nodes, each on the subfolder of `directory` that has its name. Their clocks are ahead by `aheadMs`. */
+export async function openNodeGroup(
+  size: GroupSize,
   directory: string,
   aheadMs: number,
-  said: (nodeId: string, line: string) => void = () => undefined,
-): Promise<Crew> {
+  onLogLine: (nodeId: string, line: string) => void = () => undefined,
+): Promise<NodeGroup> {
   mkdirSync(directory, { recursive: true });
   if (size === 'three') {
     const cluster = await openCluster({
@@ -31,30 +33,34 @@ export async function openCrew(
       voters: 3,
       workers: 0,
       brokers: 'one',
-      movableClocks: true,
+      shiftableClocks: true,
       aheadMs,
-      cuttableWires: false,
-      said,
+      partitionableLinks: false,
+      onLogLine,
     });
-    return { nodes: cluster.voters.map(({ node }) => node), untilReady: cluster.untilReady, close: cluster.close };
+    return {
+      nodes: cluster.voters.map(({ node }) => node),
+      waitUntilReady: cluster.waitUntilReady,
+      close: cluster.close,
+    };
   }
-  const { node, shiftClock } = await aloneIn({ directory }, 'n1', { said }, 'movable');
-  const untilReady = (): Promise<void> =>
+  const { node, shiftClock } = await createSingleNode({ directory }, 'n1', { onLogLine }, 'movable');
+  const waitUntilReady = (): Promise<void> =>
     until(
       async () => !node.isRunning || (await isReady({ node })),
       () => 'the node is not ready',
-      READY_MS_MAX,
+      READY_TIMEOUT_MS,
     );
   const close = async (): Promise<void> => {
-    await node.end('SIGKILL');
+    await node.stop('SIGKILL');
   };
   shiftClock(aheadMs);
   node.start();
   try {
-    await untilReady();
+    await waitUntilReady();
   } catch (error) {
     await close();
     throw error;
   }
-  return { nodes: [node], untilReady, close };
+  return { nodes: [node], waitUntilReady, close };
 }

@@ -2,23 +2,23 @@ import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 import { groupPaths, identityPaths } from '../../../src/store/store-layout.ts';
-import { usedPlace } from '../disk-damage.ts';
-import { SIZES, type Size } from './crew.ts';
-import { MOMENTS, type Moment } from './starting-point.ts';
+import { pickUsedOffset } from '../disk-damage.ts';
+import { GROUP_SIZES, type GroupSize } from './crew.ts';
+import { COMPACTION_PHASES, type CompactionPhase } from './starting-point.ts';
 
-/** Where a round changes one byte. The number of the round decides everything, so any round can be repeated. */
-export interface Place {
-  readonly size: Size;
-  readonly moment: Moment;
+/** Where a round corrupts one byte. The round number determines the site, so any round can be reproduced. */
+export interface CorruptionSite {
+  readonly size: GroupSize;
+  readonly moment: CompactionPhase;
   readonly file: DataFile;
-  /** Only nodes that were killed leave a WAL. */
+  /** How the nodes ended. Only killed nodes leave a WAL. */
   readonly nodesWere: 'stopped' | 'killed';
   readonly random: Random;
 }
 
 export type DataFile = keyof typeof FILES;
 
-/** All files that hold data, by the words of the table. */
+/** All files that hold data, keyed by their label in the result table. */
 const FILES = {
   state: (directory: string) => [groupPaths(directory).state],
   log: (directory: string) => [groupPaths(directory).log],
@@ -34,24 +34,26 @@ const FILES = {
 
 const DATA_FILES = Object.keys(FILES) as readonly DataFile[];
 
-/** After so many rounds, each file had its turn in each situation. */
-export const PLACES = DATA_FILES.length * SIZES.length * MOMENTS.length;
+/** The number of rounds that covers every file in every configuration. */
+export const CORRUPTION_SITE_COUNT = DATA_FILES.length * GROUP_SIZES.length * COMPACTION_PHASES.length;
 
-/** Each file has its turn alone and in a cluster, before and after a compaction. */
-export function placeOf(round: number): Place {
-  const turn = round - 1;
-  const size = SIZES[turn % 2] ?? 'alone';
-  const moment = MOMENTS[Math.floor(turn / 2) % 2] ?? 'before';
-  const file = DATA_FILES[Math.floor(turn / 4) % DATA_FILES.length] ?? 'state';
+/**
+ * Returns a round's site. Each file is corrupted on a single node and in a cluster, before and after a log compaction.
+ */
+export function corruptionSiteOf(round: number): CorruptionSite {
+  const index = round - 1;
+  const size = GROUP_SIZES[index % 2] ?? 'alone';
+  const moment = COMPACTION_PHASES[Math.floor(index / 2) % 2] ?? 'before';
+  const file = DATA_FILES[Math.floor(index / 4) % DATA_FILES.length] ?? 'state';
   const nodesWere = file === 'WAL of the log' || file === 'state of a killed node' ? 'killed' : 'stopped';
   return { size, moment, file, nodesWere, random: createRandom(round, 'damaged-places') };
 }
 
-/** Changes the byte in this data directory, and says which. */
-export function damage(directory: string, { file, random }: Place): string {
+/** Corrupts one byte in a data directory, and returns a description of the change. */
+export function corruptSite(directory: string, { file, random }: CorruptionSite): string {
   const path = random.pick(FILES[file](directory).filter((one) => statSync(one).size > 0));
   const bytes = readFileSync(path);
-  const at = usedPlace(bytes, random);
+  const at = pickUsedOffset(bytes, random);
   const was = bytes[at] ?? 0;
   const is = was ^ (1 + random.below(255));
   bytes[at] = is;

@@ -1,29 +1,29 @@
-import type { Place } from './place.ts';
+import type { CorruptionSite } from './place.ts';
 
-/** What became of one damaged byte. */
-export interface Fate {
+/** The outcome of corrupting one byte. */
+export interface CorruptionOutcome {
   readonly allSent: boolean;
-  /** Afterwards the directory is whole, and nobody did anything for it. */
+  /** Whether the directory is intact afterwards without any operator action. */
   readonly mendedItself: boolean;
   readonly oneLostAndNamed: boolean;
-  /** The node refused to start, and did after its advice was followed. */
+  /** Whether the node refused to start, and then started after its suggested commands were run. */
   readonly adviceWorked: boolean;
 }
 
-const FATES: readonly (readonly [title: string, fate: keyof Fate])[] = [
+const OUTCOME_COLUMNS: readonly (readonly [title: string, fate: keyof CorruptionOutcome])[] = [
   ['all sent', 'allSent'],
   ['mended by itself', 'mendedItself'],
   ['one task lost and named', 'oneLostAndNamed'],
   ['refused, advice worked', 'adviceWorked'],
 ];
 
-export type PlacedFate = Pick<Place, 'file' | 'moment' | 'size'> & Fate;
+export type SiteOutcome = Pick<CorruptionSite, 'file' | 'moment' | 'size'> & CorruptionOutcome;
 
-export function tableOf(fates: readonly PlacedFate[]): readonly string[] {
-  const groups = Map.groupBy(fates, ({ file, moment, size }) => [file, `${moment} compaction`, size].join('|'));
-  const rows = [...groups].map(([group, those]) => rowOf(group.split('|'), those));
-  const head = ['file', 'moment', 'nodes', 'places', ...FATES.map(([title]) => title)];
-  const table = [head, ...rows, rowOf(['all', '', ''], fates)];
+export function formatCorruptionTable(outcomes: readonly SiteOutcome[]): readonly string[] {
+  const groups = Map.groupBy(outcomes, ({ file, moment, size }) => [file, `${moment} compaction`, size].join('|'));
+  const rows = [...groups].map(([group, members]) => rowOf(group.split('|'), members));
+  const head = ['file', 'moment', 'nodes', 'places', ...OUTCOME_COLUMNS.map(([title]) => title)];
+  const table = [head, ...rows, rowOf(['all', '', ''], outcomes)];
   const widths = head.map((_, column) => Math.max(...table.map((row) => row[column]?.length ?? 0)));
   return table.map((row) =>
     row
@@ -33,8 +33,8 @@ export function tableOf(fates: readonly PlacedFate[]): readonly string[] {
   );
 }
 
-const rowOf = (names: readonly string[], fates: readonly Fate[]): readonly string[] => [
+const rowOf = (names: readonly string[], outcomes: readonly CorruptionOutcome[]): readonly string[] => [
   ...names,
-  String(fates.length),
-  ...FATES.map(([, fate]) => String(fates.filter((one) => one[fate]).length)),
+  String(outcomes.length),
+  ...OUTCOME_COLUMNS.map(([, outcome]) => String(outcomes.filter((one) => one[outcome]).length)),
 ];

@@ -1,23 +1,23 @@
-import { atRest } from './at-rest.ts';
-import { damagedPlaces } from './damaged-places.ts';
-import { damagedTask } from './damaged-task.ts';
-import { farBehind } from './far-behind.ts';
-import { leaderKill, lookAhead } from './leader-kill.ts';
-import { lostMajority } from './lost-majority.ts';
-import { lostWal } from './lost-wal.ts';
+import { idleCpuScenario } from './at-rest.ts';
+import { corruptByteScenario } from './damaged-places.ts';
+import { corruptTaskScenario } from './damaged-task.ts';
+import { snapshotCatchUpScenario } from './far-behind.ts';
+import { leaderKillScenario, lookAheadScenario } from './leader-kill.ts';
+import { lostQuorumScenario } from './lost-majority.ts';
+import { lostWalScenario } from './lost-wal.ts';
 import type { Scenario } from './scenario.ts';
-import { senderKill } from './sender-kill.ts';
-import { wrongClock } from './wrong-clock.ts';
+import { senderKillScenario } from './sender-kill.ts';
+import { wrongClockScenario } from './wrong-clock.ts';
 
 export const SCENARIOS: readonly Scenario[] = [
-  leaderKill,
-  lookAhead,
-  senderKill,
-  lostMajority,
-  atRest,
-  farBehind,
-  lostWal,
-  damagedTask,
-  damagedPlaces,
-  wrongClock,
+  leaderKillScenario,
+  lookAheadScenario,
+  senderKillScenario,
+  lostQuorumScenario,
+  idleCpuScenario,
+  snapshotCatchUpScenario,
+  lostWalScenario,
+  corruptTaskScenario,
+  corruptByteScenario,
+  wrongClockScenario,
 ];

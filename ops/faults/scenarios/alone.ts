@@ -4,41 +4,41 @@ import { call } from '../call.ts';
 import { faketimeEnvironment } from '../clock-shift.ts';
 import { freePorts } from '../free-ports.ts';
 import { createNodeProcess, type NodeProcess } from '../node-process.ts';
-import type { LoudLines } from '../showing.ts';
+import type { WarningCollector } from '../showing.ts';
 import { until } from '../waiting.ts';
-import type { Stage } from './scenario.ts';
+import type { ScenarioContext } from './scenario.ts';
 
-/** A node without a cluster. */
-export interface Alone {
+/** A node that runs without a cluster. */
+export interface SingleNode {
   readonly node: NodeProcess;
-  /** Empty if its clock cannot be moved. */
+  /** The libfaketime environment, or an empty object if the node's clock cannot be shifted. */
   readonly environment: Readonly<Record<string, string>>;
-  /** Starts it again, and resolves when it is ready. */
+  /** Starts the node, and resolves when it is ready. */
   start(): Promise<void>;
-  /** Sets its clock this far away from the true time. It may run meanwhile. */
+  /** Offsets the node's clock from the true time. The node may be running. */
   shiftClock(byMs: number): void;
 }
 
-const READY_MS_MAX = 120_000;
+const READY_TIMEOUT_MS = 120_000;
 
-export async function startedAlone(
-  stage: Pick<Stage, 'directory'>,
+export async function launchSingleNode(
+  context: Pick<ScenarioContext, 'directory'>,
   nodeId: string,
-  loud: Pick<LoudLines, 'said'>,
+  warnings: Pick<WarningCollector, 'onLogLine'>,
   clock: 'true' | 'movable' = 'true',
-): Promise<Alone> {
-  const alone = await aloneIn(stage, nodeId, loud, clock);
-  await alone.start();
-  return alone;
+): Promise<SingleNode> {
+  const single = await createSingleNode(context, nodeId, warnings, clock);
+  await single.start();
+  return single;
 }
 
-/** The node is not started yet. */
-export async function aloneIn(
-  { directory }: Pick<Stage, 'directory'>,
+/** Creates a single node without starting it. */
+export async function createSingleNode(
+  { directory }: Pick<ScenarioContext, 'directory'>,
   nodeId: string,
-  { said }: Pick<LoudLines, 'said'>,
+  { onLogLine }: Pick<WarningCollector, 'onLogLine'>,
   clock: 'true' | 'movable',
-): Promise<Alone> {
+): Promise<SingleNode> {
   const [port = 0] = await freePorts(1);
   const clockFile = join(directory, `${nodeId}.clock`);
   const shiftClock = (byMs: number): void => writeFileSync(clockFile, `${byMs < 0 ? '' : '+'}${byMs / 1_000}\n`);
@@ -51,16 +51,16 @@ export async function aloneIn(
     logFile: join(directory, `${nodeId}.log`),
     flags: [],
     environment,
-    said,
+    onLogLine,
   });
   const isReady = async (): Promise<boolean> => {
-    if (!node.isRunning) throw new Error(`${nodeId} ended: ${node.takeUnasked()?.words}`);
-    const answer = await call({ method: 'GET', url: `${node.url}/readyz` });
-    return answer.kind === 'answered' && answer.status === 200;
+    if (!node.isRunning) throw new Error(`${nodeId} ended: ${node.takeUnexpectedExit()?.logTail}`);
+    const response = await call({ method: 'GET', url: `${node.url}/readyz` });
+    return response.kind === 'answered' && response.status === 200;
   };
   const start = async (): Promise<void> => {
     node.start();
-    await until(isReady, () => `${nodeId} is not ready`, READY_MS_MAX);
+    await until(isReady, () => `${nodeId} is not ready`, READY_TIMEOUT_MS);
   };
   return { node, environment, start, shiftClock };
 }

@@ -1,36 +1,34 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import type { Machine } from '../cluster.ts';
-import { rest } from '../waiting.ts';
-import { onScene, type Scenario } from './scenario.ts';
+import { sleep } from '../waiting.ts';
+import { type Scenario, withScenarioFixture } from './scenario.ts';
 
 /**
- * For more than a minute after a start, V8 compiles code that is used often, and frees the memory that the start
- * needed. A follower took 1.9 % of a core in the first half of that minute, and 1.3 % from 80 s on.
+ * For more than a minute after startup, V8 compiles hot code and frees startup memory. A follower used 1.9 % of a core
+ * in the first half of that minute, and 1.3 % from 80 s on.
  */
 const SETTLE_MS = 80_000;
 const MEASURED_MS = 30_000;
 const SHARE_MAX = 0.02;
 
-export const atRest: Scenario = {
+export const idleCpuScenario: Scenario = {
   name: 'at-rest',
   goal: `a cluster at rest costs < ${SHARE_MAX * 100} % of a core per node`,
-  run: (stage) =>
-    onScene(stage, {}, async ({ cluster }) => {
-      await rest(SETTLE_MS);
+  run: (context) =>
+    withScenarioFixture(context, {}, async ({ cluster }) => {
+      await sleep(SETTLE_MS);
       const before = cluster.machines.map(cpuMsOf);
-      await rest(MEASURED_MS);
+      await sleep(MEASURED_MS);
       const shares = cluster.machines.map((machine, at) => (cpuMsOf(machine) - (before[at] ?? 0)) / MEASURED_MS);
-      const inWords = cluster.machines.map(
-        ({ node }, at) => `${node.nodeId} ${((shares[at] ?? 0) * 100).toFixed(2)} %`,
-      );
-      return { figure: inWords.join(', '), met: shares.every((share) => share < SHARE_MAX), broken: [] };
+      const labels = cluster.machines.map(({ node }, at) => `${node.nodeId} ${((shares[at] ?? 0) * 100).toFixed(2)} %`);
+      return { figure: labels.join(', '), met: shares.every((share) => share < SHARE_MAX), broken: [] };
     }),
 };
 
 /**
- * Processor time of all threads of the process, in user and kernel mode (proc(5): utime and stime, which follow the
- * name in brackets).
+ * Returns the user and kernel CPU time of all threads of the process (proc(5): utime and stime, which follow the
+ * parenthesized name).
  */
 function cpuMsOf({ node }: Machine): number {
   const fields = readFileSync(`/proc/${node.pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? [];

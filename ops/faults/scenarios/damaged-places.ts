@@ -1,39 +1,39 @@
 import { join } from 'node:path';
-import { PLACES, placeOf } from '../damaged-places/place.ts';
-import { playRound } from '../damaged-places/playing.ts';
-import { makeStartingPoint, type StartingPoint } from '../damaged-places/starting-point.ts';
-import { type PlacedFate, tableOf } from '../damaged-places/table.ts';
+import { CORRUPTION_SITE_COUNT, corruptionSiteOf } from '../damaged-places/place.ts';
+import { runCorruptionRound } from '../damaged-places/playing.ts';
+import { type BaselineData, createBaselineData } from '../damaged-places/starting-point.ts';
+import { formatCorruptionTable, type SiteOutcome } from '../damaged-places/table.ts';
 import { openSink } from '../sink.ts';
-import { inRounds } from './rounds.ts';
+import { runRounds } from './rounds.ts';
 import type { Scenario } from './scenario.ts';
 
 /**
- * Any file of a data directory may be hit, on a lone node and on one of three, before and after a compaction of the
- * log. The number of a round decides where, so `--from-round` repeats it.
+ * Corrupts any file of a data directory, on a single node and on one of three, before and after a log compaction. The
+ * round number determines the site, so `--from-round` reproduces it.
  */
-export const damagedPlaces: Scenario = {
+export const corruptByteScenario: Scenario = {
   name: 'damaged-places',
   goal: 'one byte of a stopped node is damaged, in any file: every task is called once, but for at most one that the node names',
-  roundsDefault: PLACES,
-  async run(stage) {
+  roundsDefault: CORRUPTION_SITE_COUNT,
+  async run(context) {
     const sink = await openSink(null);
-    const startingPoints = new Map<string, StartingPoint>();
-    const fates: PlacedFate[] = [];
+    const baselines = new Map<string, BaselineData>();
+    const outcomes: SiteOutcome[] = [];
     try {
-      const outcome = await inRounds(stage, async (round) => {
-        const place = placeOf(round);
-        const { size, moment } = place;
+      const outcome = await runRounds(context, async (round) => {
+        const site = corruptionSiteOf(round);
+        const { size, moment } = site;
         const name = `${size}-${moment}`;
         const from =
-          startingPoints.get(name) ?? (await makeStartingPoint(size, moment, join(stage.directory, name), sink));
-        startingPoints.set(name, from);
-        const directory = join(stage.directory, `round-${round}`);
-        const say = (words: string): void => stage.say(`round ${round}: ${words}`);
-        const { broken, ...fate } = await playRound({ place, from, directory, sink, say });
-        fates.push({ ...place, ...fate });
-        return { shown: new Map(), broken };
+          baselines.get(name) ?? (await createBaselineData(size, moment, join(context.directory, name), sink));
+        baselines.set(name, from);
+        const directory = join(context.directory, `round-${round}`);
+        const log = (message: string): void => context.log(`round ${round}: ${message}`);
+        const { broken, ...result } = await runCorruptionRound({ site, from, directory, sink, log });
+        outcomes.push({ ...site, ...result });
+        return { diagnostics: new Map(), broken };
       });
-      for (const line of tableOf(fates)) stage.say(line);
+      for (const line of formatCorruptionTable(outcomes)) context.log(line);
       return outcome;
     } finally {
       await sink.close();

@@ -1,120 +1,129 @@
-import { bareBurst } from '../bare-burst.ts';
-import { inWords } from '../judging.ts';
+import { measureBaselineBurst } from '../bare-burst.ts';
+import { describeLateCallback } from '../judging.ts';
 import { quantile } from '../report.ts';
-import { rest } from '../waiting.ts';
-import { brokenIn, fires, latenessIn, onScene, type Scenario, type Scene, type Stage } from './scenario.ts';
+import { sleep } from '../waiting.ts';
+import {
+  formatFireCounts,
+  latenessIn,
+  type Scenario,
+  type ScenarioContext,
+  type ScenarioFixture,
+  violationsOf,
+  withScenarioFixture,
+} from './scenario.ts';
 
 const TASKS = 500;
 const KILLS = 10;
 /**
- * Longer than a failover and the backlog after it. All nodes run on one machine, and a process that starts takes a core
- * for up to a second. Having fewer nodes for longer only makes the scenario harder.
+ * How long a killed leader stays down: longer than a failover plus the resulting backlog. All nodes share one machine,
+ * and a starting process occupies a core for up to a second. Running with fewer nodes for longer only makes the
+ * scenario harder.
  */
 const DOWN_MS = 2_500;
-const THROUGH_MS = 1_000;
+const ELECTION_WINDOW_MS = 1_000;
 /**
- * The rest before each kill. A process that started seconds ago runs code that V8 has not compiled yet. With a rest of
- * 3 s, the survivors were as slow as the node that was restarted after the previous kill, so the scenario measured a
- * restart (look-ahead: p99 of 47 to 89 ms instead of 40 to 59).
+ * The pause before each kill. A process that started seconds ago runs code that V8 has not compiled yet. With a 3 s
+ * pause, the survivors were as slow as the node restarted after the previous kill, so the scenario measured a restart
+ * (look-ahead: p99 of 47 to 89 ms instead of 40 to 59).
  */
-const CALM_MS = 10_000;
+const SETTLE_MS = 10_000;
 /**
- * The same rest, where a few milliseconds matter. V8 fully compiles a function after 3,000 calls, and of 500 callbacks
- * per second a node sends about 200.
+ * The pause before each kill when a few milliseconds matter. V8 fully compiles a function after 3,000 calls, and each
+ * node sends about 200 of the 500 callbacks per second.
  */
 const WARM_MS = 25_000;
 const WORST_MS_MAX = 1_500;
 const FAILOVER_MS_MAX = 700;
 const HELD_P99_MS_MAX = 50;
 
-const shown = (ms: number | undefined): string => (ms ?? Number.NaN).toFixed(0);
+const formatMs = (ms: number | undefined): string => (ms ?? Number.NaN).toFixed(0);
 
-export const leaderKill: Scenario = {
+export const leaderKillScenario: Scenario = {
   name: 'leader-kill',
   goal: `${TASKS} fires a second, ${KILLS} leaders killed: none missing, no second id, worst lateness < ${WORST_MS_MAX} ms, median failover < ${FAILOVER_MS_MAX} ms`,
-  run: (stage) =>
-    onScene(stage, {}, async (scene) => {
-      const killsMs = await killLeaders(stage, scene, CALM_MS);
-      const judgement = await scene.judged();
+  run: (context) =>
+    withScenarioFixture(context, {}, async (fixture) => {
+      const killsMs = await killLeaders(context, fixture, SETTLE_MS);
+      const result = await fixture.check();
       for (const killMs of killsMs) {
         const worst = [0, 1, 2, 3, 4, 5].map((second) => {
           const fromMs = killMs + second * 1_000;
-          return shown(latenessIn(scene.sink, fromMs, fromMs + 1_000).at(-1));
+          return formatMs(latenessIn(fixture.sink, fromMs, fromMs + 1_000).at(-1));
         });
-        stage.say(
+        context.log(
           `killed ${1_000 - (killMs % 1_000)} ms before fires: these and the next five at worst ${worst.join(', ')} ms late`,
         );
       }
-      for (const late of judgement.latest) stage.say(`latest: ${inWords(late)}`);
-      const worstMs = judgement.latenessMs.at(-1) ?? Number.NaN;
-      const tookMs = [...scene.failovers.tookMs].sort((a, b) => a - b);
+      for (const late of result.latest) context.log(`latest: ${describeLateCallback(late)}`);
+      const worstMs = result.latenessMs.at(-1) ?? Number.NaN;
+      const tookMs = [...fixture.failovers.tookMs].sort((a, b) => a - b);
       const medianMs = quantile(tookMs, 0.5) ?? Number.NaN;
       return {
-        figure: `${fires(judgement)}; lateness p99 ${shown(quantile(judgement.latenessMs, 0.99))} ms, worst ${worstMs} ms; failover median ${shown(medianMs)} ms of ${tookMs.length}, worst ${shown(tookMs.at(-1))} ms`,
+        figure: `${formatFireCounts(result)}; lateness p99 ${formatMs(quantile(result.latenessMs, 0.99))} ms, worst ${worstMs} ms; failover median ${formatMs(medianMs)} ms of ${tookMs.length}, worst ${formatMs(tookMs.at(-1))} ms`,
         met: worstMs < WORST_MS_MAX && medianMs < FAILOVER_MS_MAX && tookMs.length >= KILLS,
-        broken: brokenIn(judgement),
+        broken: violationsOf(result),
       };
     }),
 };
 
 /**
- * The callbacks that a killed leader held go out with a second attempt. So the first attempts around a kill are those
- * that the other nodes held. This machine needs some time to send everything that is due at one instant. That time is
- * measured first, and printed beside the figure.
+ * Measures the lateness of preclaimed runs during elections. Callbacks that the killed leader had claimed go out as
+ * second attempts, so the first attempts around a kill are those that other nodes had claimed. The time that this
+ * machine needs to send one burst is measured first, and printed as a baseline.
  */
-export const lookAhead: Scenario = {
+export const lookAheadScenario: Scenario = {
   name: 'look-ahead',
   goal: `the same: of what others than the leader hold, lateness p99 < ${HELD_P99_MS_MAX} ms through the elections`,
-  async run(stage) {
-    const bareP99 = quantile(await bareBurst(TASKS), 0.99);
-    stage.say(`${TASKS} requests at one instant, sent by undici alone: p99 ${shown(bareP99)} ms`);
-    return onScene(stage, {}, async (scene) => {
-      const killsMs = await killLeaders(stage, scene, WARM_MS);
-      const judgement = await scene.judged();
-      const through = scene.sink.callbacks.filter(({ scheduledAtMs }) =>
-        killsMs.some((killMs) => killMs < scheduledAtMs && scheduledAtMs <= killMs + THROUGH_MS),
+  async run(context) {
+    const bareP99 = quantile(await measureBaselineBurst(TASKS), 0.99);
+    context.log(`${TASKS} requests at one instant, sent by undici alone: p99 ${formatMs(bareP99)} ms`);
+    return withScenarioFixture(context, {}, async (fixture) => {
+      const killsMs = await killLeaders(context, fixture, WARM_MS);
+      const result = await fixture.check();
+      const duringElections = fixture.sink.callbacks.filter(({ scheduledAtMs }) =>
+        killsMs.some((killMs) => killMs < scheduledAtMs && scheduledAtMs <= killMs + ELECTION_WINDOW_MS),
       );
       for (const killMs of killsMs) {
-        const after = latenessIn(scene.sink, killMs, killMs + THROUGH_MS);
+        const after = latenessIn(fixture.sink, killMs, killMs + ELECTION_WINDOW_MS);
         const before = 1_000 - (killMs % 1_000);
-        stage.say(
-          `killed ${before} ms before fires: p50 ${shown(quantile(after, 0.5))} ms, worst ${shown(after.at(-1))} ms`,
+        context.log(
+          `killed ${before} ms before fires: p50 ${formatMs(quantile(after, 0.5))} ms, worst ${formatMs(after.at(-1))} ms`,
         );
       }
-      const held = through
+      const preclaimed = duringElections
         .filter(({ attempt }) => attempt === 1)
         .map(({ receivedAtMs, scheduledAtMs }) => receivedAtMs - scheduledAtMs)
         .sort((a, b) => a - b);
-      const p99 = quantile(held, 0.99) ?? Number.NaN;
+      const p99 = quantile(preclaimed, 0.99) ?? Number.NaN;
       return {
-        figure: `${fires(judgement)}; held by others ${held.length} of ${through.length}, lateness p50 ${shown(quantile(held, 0.5))} ms, p99 ${p99} ms (undici alone, on this machine: ${shown(bareP99)}), worst ${shown(held.at(-1))} ms; of all, worst ${shown(judgement.latenessMs.at(-1))} ms`,
+        figure: `${formatFireCounts(result)}; held by others ${preclaimed.length} of ${duringElections.length}, lateness p50 ${formatMs(quantile(preclaimed, 0.5))} ms, p99 ${p99} ms (undici alone, on this machine: ${formatMs(bareP99)}), worst ${formatMs(preclaimed.at(-1))} ms; of all, worst ${formatMs(result.latenessMs.at(-1))} ms`,
         met: p99 < HELD_P99_MS_MAX,
-        broken: brokenIn(judgement),
+        broken: violationsOf(result),
       };
     });
   },
 };
 
-/** Resolves to the time of each kill. */
+/** Kills the leader repeatedly under load, and resolves to the time of each kill. */
 async function killLeaders(
-  stage: Stage,
-  { cluster, failovers, fireEverySecond }: Scene,
-  calmMs: number,
+  context: ScenarioContext,
+  { cluster, failovers, fireEverySecond }: ScenarioFixture,
+  settleMs: number,
 ): Promise<readonly number[]> {
   const killsMs: number[] = [];
   await fireEverySecond(TASKS);
-  await rest(calmMs);
+  await sleep(settleMs);
   for (let kill = 1; kill <= KILLS; kill += 1) {
     const leader = await cluster.leader();
     if (leader === null) throw new Error('nobody leads before the kill');
-    failovers.lost();
+    failovers.onLeaderLost();
     killsMs.push(Date.now());
-    await leader.node.end('SIGKILL');
-    stage.say(`kill ${kill}: ${leader.node.nodeId}`);
-    await rest(DOWN_MS);
+    await leader.node.stop('SIGKILL');
+    context.log(`kill ${kill}: ${leader.node.nodeId}`);
+    await sleep(DOWN_MS);
     leader.node.start();
-    await cluster.untilReady();
-    await rest(calmMs);
+    await cluster.waitUntilReady();
+    await sleep(settleMs);
   }
   return killsMs;
 }

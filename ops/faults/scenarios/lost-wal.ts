@@ -2,41 +2,45 @@ import { readFileSync } from 'node:fs';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import { call } from '../call.ts';
 import { openCluster } from '../cluster.ts';
-import { damageLog } from '../disk-damage.ts';
-import { createLoudLines, type Shown, shownBy } from '../showing.ts';
+import { corruptLog } from '../disk-damage.ts';
+import { collectDiagnostics, createWarningCollector, type NodeDiagnostics } from '../showing.ts';
 import { openSink } from '../sink.ts';
 import { until } from '../waiting.ts';
-import { calledOnce, createTask, dueIn, inRounds, type Made, wrongIn } from './rounds.ts';
+import { type CreatedTask, checkCalledOnce, checkNodeState, createTask, dueIn, runRounds } from './rounds.ts';
 import type { Scenario } from './scenario.ts';
 
-const LEADS_MS_MAX = 60_000;
-/** After the restarts. What a killed node has just sent may be sent again, which would say nothing about this fault. */
+const ELECTION_TIMEOUT_MS = 60_000;
+/**
+ * The tasks are due after the restarts, because a callback that a killed node has just sent may be resent, which is
+ * unrelated to this fault.
+ */
 const DUE_MS = 30_000;
 const NEVER = '0 0 1 1 *';
 
 /**
- * The log of a member goes back to an older one that has another entry where the cluster has agreed since. For that, a
- * leader is cut off while it takes a task, and restarted, which brings that entry from the WAL into the log itself. The
- * others replace it. Then the WAL is lost, which alone had the replacement.
+ * Rolls a member's log back to an older version that has a different entry at an index that the cluster has since
+ * committed. The leader is partitioned while it accepts a task, and then restarted, which checkpoints that entry from
+ * the WAL into the log file. The other nodes replace the entry. Then the WAL, which has the member's only copy of the
+ * replacement, is lost.
  */
-export const lostWal: Scenario = {
+export const lostWalScenario: Scenario = {
   name: 'lost-wal',
   goal: 'a member of three loses its WAL right after a restart: every node shows the tasks that were created, and no other',
-  async run(stage) {
-    const loud = createLoudLines();
+  async run(context) {
+    const warnings = createWarningCollector();
     const sink = await openSink(null);
     const cluster = await openCluster({
-      directory: stage.directory,
+      directory: context.directory,
       voters: 3,
       workers: 0,
       brokers: 'one',
-      movableClocks: false,
-      cuttableWires: true,
-      said: loud.said,
+      shiftableClocks: false,
+      partitionableLinks: true,
+      onLogLine: warnings.onLogLine,
     });
-    const made: Made[] = [];
+    const created: CreatedTask[] = [];
     try {
-      return await inRounds(stage, async (round) => {
+      return await runRounds(context, async (round) => {
         const victim = await cluster.leader();
         if (victim === null || victim.proxy === null) throw new Error('nobody leads before the fault');
         const { node, proxy } = victim;
@@ -47,50 +51,52 @@ export const lostWal: Scenario = {
         proxy.cut('both');
         const phantom = `phantom-${round}`;
         const body = { name: phantom, schedule: NEVER, callback: { url: sink.url } };
-        const answer = await call({ method: 'POST', url: `${node.url}/v1/tasks`, body });
-        if (answer.kind === 'answered') broken.push(`a node that was cut off answered ${answer.status} to a creation`);
-        await node.end('SIGKILL');
-        // Nothing that was held back may arrive later.
+        const response = await call({ method: 'POST', url: `${node.url}/v1/tasks`, body });
+        if (response.kind === 'answered')
+          broken.push(`a node that was cut off answered ${response.status} to a creation`);
+        await node.stop('SIGKILL');
+        // Resets the connections, so that no buffered data arrives later.
         proxy.reset();
         proxy.heal();
         await until(
           async () => (await cluster.leader()) !== null,
           () => 'the others have no leader',
-          LEADS_MS_MAX,
+          ELECTION_TIMEOUT_MS,
         );
         const meanwhile = [
           await createTask(() => other, sink, `meanwhile-${round}-a`, dueIn(DUE_MS)),
           await createTask(() => other, sink, `meanwhile-${round}-b`, dueIn(DUE_MS)),
         ];
         node.start();
-        await cluster.untilReady();
-        await node.end('SIGKILL');
-        const did = damageLog(node.dataDirectory, 'lose-the-wal', 0);
+        await cluster.waitUntilReady();
+        await node.stop('SIGKILL');
+        const corruption = corruptLog(node.dataDirectory, 'lose-the-wal', 0);
         if (!readFileSync(groupPaths(node.dataDirectory).log).includes(phantom)) {
-          throw new Error(`${did}, but the log of ${node.nodeId} did not go back to the replaced entry`);
+          throw new Error(`${corruption}, but the log of ${node.nodeId} did not go back to the replaced entry`);
         }
-        for (const machine of cluster.voters) loud.take(machine.node.nodeId);
+        for (const machine of cluster.voters) warnings.take(machine.node.nodeId);
         node.start();
-        await cluster.untilReady();
-        stage.say(`round ${round}: ${node.nodeId}: ${did}`);
+        await cluster.waitUntilReady();
+        context.log(`round ${round}: ${node.nodeId}: ${corruption}`);
 
         const due = [before, ...meanwhile];
-        made.push(...due);
-        broken.push(...(await calledOnce(sink, due)));
-        await cluster.untilReady();
-        const shown = new Map<string, Shown>();
-        // All at once, because an election between two answers would look like two leaders, or none.
-        const seen = await Promise.all(cluster.voters.map(({ node: each }) => shownBy(each, loud)));
-        for (const [at, each] of seen.entries()) {
+        created.push(...due);
+        broken.push(...(await checkCalledOnce(sink, due)));
+        await cluster.waitUntilReady();
+        const diagnostics = new Map<string, NodeDiagnostics>();
+        // Queries all nodes in parallel, because an election between two responses would look like two leaders, or
+        // none.
+        const collected = await Promise.all(cluster.voters.map(({ node: each }) => collectDiagnostics(each, warnings)));
+        for (const [at, each] of collected.entries()) {
           const machine = cluster.voters[at];
           const nodeId = machine?.node.nodeId ?? '';
-          shown.set(machine === victim ? `${nodeId} (lost its WAL)` : nodeId, each);
-          broken.push(...wrongIn(nodeId, each, made));
+          diagnostics.set(machine === victim ? `${nodeId} (lost its WAL)` : nodeId, each);
+          broken.push(...checkNodeState(nodeId, each, created));
           if (machine === victim && !each.log.some((line) => line.includes('entries are missing from the log'))) {
             broken.push(`the log of ${nodeId} does not say that it lost something`);
           }
         }
-        return { shown, broken };
+        return { diagnostics, broken };
       });
     } finally {
       await cluster.close();

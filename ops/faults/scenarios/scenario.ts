@@ -1,63 +1,66 @@
-import { createClient } from '../client.ts';
-import { type Cluster, type ClusterOptions, openCluster } from '../cluster.ts';
-import { judgeAtLast } from '../evidence.ts';
-import { createFailovers, type Failovers } from '../failovers.ts';
-import { type Judgement, NOTHING_SHOWN, showsNothing } from '../judging.ts';
+import { createChaosClient } from '../client.ts';
+import { type ChaosCluster, type ClusterOptions, openCluster } from '../cluster.ts';
+import { runFinalCheck } from '../evidence.ts';
+import { createFailoverTimer, type FailoverTimer } from '../failovers.ts';
+import { type CheckResult, INCONCLUSIVE_MESSAGE, isInconclusive } from '../judging.ts';
 import { createLedger, type Ledger } from '../ledger.ts';
 import { openSink, type Sink } from '../sink.ts';
-import { followSkips } from '../skips.ts';
-import { rest } from '../waiting.ts';
+import { trackSkips } from '../skips.ts';
+import { sleep } from '../waiting.ts';
 
-/** Does one thing to a cluster with default timing, and compares the resulting figure with a goal. */
+/**
+ * A chaos scenario: injects one kind of fault into a cluster with default timings, and compares the measured result
+ * with a goal.
+ */
 export interface Scenario {
   readonly name: string;
   readonly goal: string;
-  /** If nobody says how many rounds to play, and the usual number does not fit. */
+  /** The scenario's own default number of rounds, used if `--rounds` is not given. */
   readonly roundsDefault?: number;
-  run(stage: Stage): Promise<ScenarioOutcome>;
+  run(context: ScenarioContext): Promise<ScenarioOutcome>;
 }
 
 export interface ScenarioOutcome {
   readonly figure: string;
-  /** Whether the goal was met. For times, this only means something on a machine without other work. */
+  /** Whether the goal was met. For latency goals, this is meaningful only on an otherwise idle machine. */
   readonly met: boolean;
-  /** Broken promises. There must be none, however slow the machine is. */
+  /** The violated guarantees. There must be none, however slow the machine is. */
   readonly broken: readonly string[];
 }
 
-export interface Stage {
+export interface ScenarioContext {
   readonly directory: string;
-  readonly say: (line: string) => void;
+  readonly log: (line: string) => void;
   /** The number of tasks, for scenarios that need many. */
   readonly tasks: number;
-  /** How often a fault is tried, for scenarios that look at what all nodes show after it. */
+  /** The number of rounds, for scenarios that check all nodes' diagnostics after each fault. */
   readonly rounds: number;
-  /** The number of the first one. */
+  /** The number of the first round. */
   readonly fromRound: number;
 }
 
-/** The cluster of a scenario. Its clocks cannot be moved, because that would cost time. */
-export interface Scene {
-  readonly cluster: Cluster;
+/** The cluster and clients of a scenario. Its clocks cannot be shifted, because that would slow the nodes. */
+export interface ScenarioFixture {
+  readonly cluster: ChaosCluster;
   readonly sink: Sink;
   readonly ledger: Ledger;
-  readonly failovers: Failovers;
+  readonly failovers: FailoverTimer;
   /** Creates this many tasks that fire every second from now on. */
   fireEverySecond(tasks: number): Promise<void>;
-  /** Judges everything that is due up to now, after it had enough time to arrive. */
-  judged(): Promise<Judgement>;
+  /** Waits for in-flight callbacks, and then checks everything that was due up to the call. */
+  check(): Promise<CheckResult>;
 }
 
 const EVERY_SECOND = '* * * * * *';
-const CREATING_AT_ONCE = 16;
-const SENT_MS = 3_000;
+const CREATE_CONCURRENCY = 16;
+const DELIVERY_GRACE_MS = 3_000;
 
-export async function onScene<T>(
-  { directory }: Pick<Stage, 'directory'>,
-  shape: Partial<Pick<ClusterOptions, 'voters' | 'workers' | 'later' | 'flags' | 'program'>>,
-  play: (scene: Scene) => Promise<T>,
+export async function withScenarioFixture<T>(
+  { directory }: Pick<ScenarioContext, 'directory'>,
+  shape: Partial<Pick<ClusterOptions, 'voters' | 'workers' | 'joiners' | 'flags' | 'program'>>,
+  run: (fixture: ScenarioFixture) => Promise<T>,
 ): Promise<T> {
-  const failovers = createFailovers();
+  const failovers = createFailoverTimer();
   const ledger = createLedger(0);
   const sink = await openSink(null);
   const cluster = await openCluster({
@@ -65,47 +68,47 @@ export async function onScene<T>(
     voters: 3,
     workers: 0,
     brokers: 'one',
-    movableClocks: false,
-    cuttableWires: false,
-    said: failovers.said,
+    shiftableClocks: false,
+    partitionableLinks: false,
+    onLogLine: failovers.onLogLine,
     ...shape,
   });
-  const skips = followSkips(cluster, ledger, sink);
+  const skips = trackSkips(cluster, ledger, sink);
   const running = () => cluster.machines.filter(({ node }) => node.isRunning);
-  let turn = 0;
-  const client = createClient({
+  let nextNode = 0;
+  const client = createChaosClient({
     ledger,
     sinkUrl: sink.url,
-    isOver: () => false,
-    anyUrl() {
-      turn += 1;
-      return running()[turn % running().length]?.node.url ?? '';
+    isStopped: () => false,
+    randomNodeUrl() {
+      nextNode += 1;
+      return running()[nextNode % running().length]?.node.url ?? '';
     },
   });
-  const scene: Scene = {
+  const fixture: ScenarioFixture = {
     cluster,
     sink,
     ledger,
     failovers,
     async fireEverySecond(tasks) {
       const entries = Array.from({ length: tasks }, () => ledger.open('cron'));
-      const creating = Array.from({ length: CREATING_AT_ONCE }, async () => {
+      const creating = Array.from({ length: CREATE_CONCURRENCY }, async () => {
         for (let entry = entries.pop(); entry !== undefined; entry = entries.pop()) {
           await client.create(entry, EVERY_SECOND);
         }
       });
       await Promise.all(creating);
     },
-    async judged() {
-      await rest(SENT_MS);
-      const untilMs = Date.now() - SENT_MS;
-      const judgement = await judgeAtLast(cluster, ledger, sink, skips, untilMs);
+    async check() {
+      await sleep(DELIVERY_GRACE_MS);
+      const untilMs = Date.now() - DELIVERY_GRACE_MS;
+      const result = await runFinalCheck(cluster, ledger, sink, skips, untilMs);
       await skips.stop();
-      return judgement;
+      return result;
     },
   };
   try {
-    return await play(scene);
+    return await run(fixture);
   } finally {
     await skips.stop();
     await cluster.close();
@@ -113,7 +116,7 @@ export async function onScene<T>(
   }
 }
 
-/** For all callbacks that were due in a span: the time from the due time to the first receipt, sorted. */
+/** Returns the sorted delays from due time to first receipt, for all callbacks that were due in a time range. */
 export function latenessIn({ callbacks }: Sink, fromMs: number, untilMs: number): readonly number[] {
   const first = new Map<string, number>();
   for (const { taskId, scheduledAtMs, receivedAtMs } of callbacks) {
@@ -124,12 +127,12 @@ export function latenessIn({ callbacks }: Sink, fromMs: number, untilMs: number)
   return [...first.values()].sort((a, b) => a - b);
 }
 
-export const brokenIn = (judgement: Judgement): readonly string[] => [
-  ...judgement.findings.map(({ fault, what }) => `${fault}: ${what}`),
-  ...(showsNothing(judgement) ? [NOTHING_SHOWN] : []),
+export const violationsOf = (result: CheckResult): readonly string[] => [
+  ...result.findings.map(({ fault, what }) => `${fault}: ${what}`),
+  ...(isInconclusive(result) ? [INCONCLUSIVE_MESSAGE] : []),
 ];
 
-export const fires = ({ expected, findings, repeatedSameId }: Judgement): string => {
+export const formatFireCounts = ({ expected, findings, repeatedSameId }: CheckResult): string => {
   const count = (fault: string): number => findings.filter((finding) => finding.fault === fault).length;
   return `${expected} fires, missing ${count('missing')}, second id ${count('second id')}, repeated ${repeatedSameId}`;
 };

@@ -1,6 +1,6 @@
 import { stringify as tomlOf } from 'smol-toml';
 import { type ScalarTag, type Tags, stringify as yamlOf } from 'yaml';
-import { printDuration } from '../../duration.ts';
+import { serializeDuration } from '../../duration.ts';
 import { rawJsonAt } from '../../http/requests/json-body.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { DEFAULT_RETRY } from '../../tasks/limits.ts';
@@ -86,8 +86,8 @@ export const TASK_FIELD_DEFAULTS: JsonFields = {
   headers: {},
   retry: {
     attempts: DEFAULT_RETRY.attempts,
-    backoff: printDuration(DEFAULT_RETRY.backoffMs),
-    backoff_max: printDuration(DEFAULT_RETRY.backoffMaxMs),
+    backoff: serializeDuration(DEFAULT_RETRY.backoffMs),
+    backoff_max: serializeDuration(DEFAULT_RETRY.backoffMaxMs),
   },
 };
 

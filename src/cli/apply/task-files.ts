@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { parse as parseToml, TomlDate, TomlError } from 'smol-toml';
 import { isMap, isNode, isSeq } from 'yaml';
-import { plainLineEnds, UNDECODED } from '../../decoded-text.ts';
+import { normalizeLineEndings, UNDECODABLE_MARKER } from '../../decoded-text.ts';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../http/namespaces.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { tokenize } from '../../schedule/cron-line.ts';
@@ -50,7 +50,7 @@ export function parseTaskFile(
 ): Result<TaskFile, readonly string[]> {
   const text = stripCodeFences(source);
   const name = file === '-' ? 'standard input' : toPrintable(file);
-  const undecoded = text.indexOf(UNDECODED);
+  const undecoded = text.indexOf(UNDECODABLE_MARKER);
   if (undecoded >= 0) {
     const line = text.slice(0, undecoded).split('\n').length;
     return refused([`${name}:${line}: this is not UTF-8: save the file as UTF-8`]);
@@ -79,8 +79,8 @@ export function parseTaskFile(
 
 const PARSERS = {
   json: parseJsonFile,
-  toml: (name: string, text: string) => parseTomlFile(name, plainLineEnds(text)),
-  yaml: (name: string, text: string) => parseYamlFile(name, plainLineEnds(text)),
+  toml: (name: string, text: string) => parseTomlFile(name, normalizeLineEndings(text)),
+  yaml: (name: string, text: string) => parseYamlFile(name, normalizeLineEndings(text)),
 };
 
 /** Detects the format from the file extension, or from the first lines of the text if the extension is unknown. */

@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
 import { createNodePool, parseNodeUrls } from '../../client/nodes.ts';
 import { namespacedPath } from '../../http/namespaces.ts';
-import { parsedJson } from '../../parsed-json.ts';
+import { tryParseJson } from '../../parsed-json.ts';
 import { EXIT, type ExitCode } from '../action.ts';
 import { toPrintable } from '../terminal.ts';
 
@@ -209,7 +209,7 @@ function interpretResponse(
   expectedField?: string,
 ): ApiResponse {
   const status = response.statusCode;
-  const json = parsedJson(text);
+  const json = tryParseJson(text);
   if (status >= 200 && status < 300 && isNodeResponse(response, json, expectedField))
     return { ok: true, status, text, json, replayed: response.headers['idempotent-replayed'] === 'true' };
   const problem = readProblem(json);

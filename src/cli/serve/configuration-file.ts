@@ -1,6 +1,6 @@
 import { networkInterfaces } from 'node:os';
 import { parse, TomlDate, TomlError } from 'smol-toml';
-import { UNDECODED } from '../../decoded-text.ts';
+import { UNDECODABLE_MARKER } from '../../decoded-text.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { didYouMean, normalizeToml, tomlErrorHint } from '../spelling.ts';
 import { toPrintable, truncateText } from '../terminal.ts';
@@ -99,7 +99,7 @@ function toSettingText(value: unknown, name: SettingName, previous: RawSetting |
     ? Array.isArray(fallback) && value.every((item) => typeof item === 'string' && !item.includes(','))
     : typeof value === 'string' || (typeof value !== 'object' && typeof value === typeof fallback);
   if (!isRightType) return refused(`is ${describeType(value)}; allowed: ${allowed}`);
-  if (String(value).includes(UNDECODED)) return refused('is not UTF-8: save the file as UTF-8');
+  if (String(value).includes(UNDECODABLE_MARKER)) return refused('is not UTF-8: save the file as UTF-8');
   return previous === undefined ? ok(String(value)) : refused(`is already set at ${previous.from}; set it only once`);
 }
 

@@ -1,5 +1,5 @@
 import { readFileSync, statSync } from 'node:fs';
-import { decodeText, plainLineEnds } from '../../decoded-text.ts';
+import { decodeText, normalizeLineEndings } from '../../decoded-text.ts';
 import type { NatsAccess, NatsCredential } from '../../node/start-node.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { didYouMean, findStrayText } from '../spelling.ts';
@@ -91,7 +91,7 @@ export function readSmallTextFile(path: string): string | null {
   if (found === undefined) return null;
   // Only a regular file has a size to check. A secret may also be passed as a pipe.
   if (found.isFile() && found.size > FILE_BYTES_MAX) throw new Error(`larger than ${FILE_BYTES_MAX} bytes`);
-  return plainLineEnds(decodeText(readFileSync(path)));
+  return normalizeLineEndings(decodeText(readFileSync(path)));
 }
 
 export function loadConfiguration(input: ConfigurationInput): Configuration {

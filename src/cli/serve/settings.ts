@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
 import { LOG_LEVELS, type LogLevel } from '../../control/verb.ts';
-import { parseDuration, printDuration } from '../../duration.ts';
+import { parseDuration, serializeDuration } from '../../duration.ts';
 import {
   BASE_IN_FLIGHT,
   DEFAULT_IN_FLIGHT,
@@ -69,7 +69,7 @@ const oneOf = <const T extends string>(values: readonly T[]): SettingType<T> =>
 
 /** A duration in the same syntax as in the API. */
 const durationUpTo = (maxMs: number): SettingType<number> =>
-  defineType('DURATION', `0s to ${printDuration(maxMs)}, such as 500ms or 2s`, (input) => {
+  defineType('DURATION', `0s to ${serializeDuration(maxMs)}, such as 500ms or 2s`, (input) => {
     const ms = parseDuration(input);
     return ms !== null && ms <= maxMs ? ms : null;
   });
@@ -377,5 +377,5 @@ export const cliFlagOf = (name: SettingName): string => `--${toSnakeCase(name).r
 export function formatSettingValue(name: SettingName, value: unknown): string {
   if (value === null) return '(not set)';
   if (value === '' || (Array.isArray(value) && value.length === 0)) return '(none)';
-  return getSetting(name).placeholder === 'DURATION' ? printDuration(Number(value)) : String(value);
+  return getSetting(name).placeholder === 'DURATION' ? serializeDuration(Number(value)) : String(value);
 }

@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Logger } from 'pino';
 import type { StorageRefused } from '../../node/maintenance.ts';
-import { shellWord } from '../../shell-word.ts';
+import { shellQuote } from '../../shell-word.ts';
 import { EXIT, type ExitCode } from '../action.ts';
 import { type Terminal, toPrintable } from '../terminal.ts';
 
@@ -49,7 +49,7 @@ export function diagnoseStorageError(error: unknown, dataDir?: string): StorageD
 
 /** Returns the last-resort advice to run `xcron store rescue`. */
 export const formatRescueAdvice = (dataDir: string): string =>
-  `If nothing else helps: \`xcron store rescue FILE --data-dir ${shellWord(resolve(dataDir))}\` saves every undamaged task, and changes ` +
+  `If nothing else helps: \`xcron store rescue FILE --data-dir ${shellQuote(resolve(dataDir))}\` saves every undamaged task, and changes ` +
   'nothing in that directory.';
 
 /**
@@ -59,7 +59,7 @@ export const formatRescueAdvice = (dataDir: string): string =>
 export const addDataDirFlag = (remedy: string, dataDir: string): string =>
   remedy.replace(
     /([`'"])(xcron (?:store (?:check|truncate|rebuild)|verify-state)(?: --accept-loss)?)\1/g,
-    (_, quote: string, command: string) => `${quote}${command} --data-dir ${shellWord(resolve(dataDir))}${quote}`,
+    (_, quote: string, command: string) => `${quote}${command} --data-dir ${shellQuote(resolve(dataDir))}${quote}`,
   );
 
 const codeOf = (error: unknown): string =>

@@ -1,4 +1,4 @@
-import { plainLineEnds, UNDECODED } from '../../decoded-text.ts';
+import { normalizeLineEndings, UNDECODABLE_MARKER } from '../../decoded-text.ts';
 import type { SchedulerDialect } from '../../schedule/elsewhere.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import { normalizeScheduleText } from '../../schedule/plain-text.ts';
@@ -64,7 +64,7 @@ export function parseCrontabFile(text: string, { path = '', users }: CrontabPars
   const settings: LineMessage[] = [];
   let zone: Zone = { name: null, problem: null };
   let delayMinutes = 0;
-  const lines = plainLineEnds(text.replace(/^\uFEFF/, '')).split('\n');
+  const lines = normalizeLineEndings(text.replace(/^\uFEFF/, '')).split('\n');
   const hints = collectHints(lines, path);
   const system = detectCronImplementation(hints);
   const found = users === undefined ? detectUserColumn(hints) : ({ kind: users ? 'all' : 'none' } as const);
@@ -202,7 +202,7 @@ function parseLine(content: string, zone: Zone, line: number, hasUsers: boolean)
     return rejectLine(`the line has ${content.length} characters; at most ${CRONTAB_LINE_CHARS_MAX} are allowed`);
   }
   // A command with undecodable characters would differ from the one that the user wrote.
-  if (content.includes(UNDECODED)) return rejectLine('the line is not UTF-8: save the file as UTF-8');
+  if (content.includes(UNDECODABLE_MARKER)) return rejectLine('the line is not UTF-8: save the file as UTF-8');
   const [, name, value = ''] = VARIABLE_ASSIGNMENT.exec(content) ?? [];
   if (name !== undefined && unquote(name) === 'CRON_TZ') return { kind: 'zone', zone: readZone(unquote(value), line) };
   if (name === 'RANDOM_DELAY' && /^[0-9]{1,4}$/.test(unquote(value)))

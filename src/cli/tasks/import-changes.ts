@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { shellWord } from '../../shell-word.ts';
+import { shellQuote } from '../../shell-word.ts';
 import { type FieldValidators, formatFieldValue } from '../../tasks/fields/kinds.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { getField, getText } from '../client/task-answer.ts';
@@ -36,7 +36,7 @@ export function findTaskDrift({ body, job, isPaused }: ImportLine, task: Importe
   ): void => {
     if (isSame) return;
     const description = current === '' ? `no ${name}` : `${name} ${current}`;
-    changes.push({ current: description, desired, option: `--${option.replaceAll('_', '-')} ${shellWord(desired)}` });
+    changes.push({ current: description, desired, option: `--${option.replaceAll('_', '-')} ${shellQuote(desired)}` });
   };
 
   const isSameSchedule = normalizeSchedule(job.schedule) === normalizeSchedule(task.schedule);
@@ -65,7 +65,7 @@ export function findTaskDrift({ body, job, isPaused }: ImportLine, task: Importe
     );
     const hasDifferingKeys = typeof currentBody === 'object' && differingKeys.length > 0;
     const current = `another ${hasDifferingKeys ? formatNameList(differingKeys) : 'body'}`;
-    changes.push({ current, desired: '', option: `--body ${shellWord(JSON.stringify(desiredBody))}` });
+    changes.push({ current, desired: '', option: `--body ${shellQuote(JSON.stringify(desiredBody))}` });
   }
   if (isPaused !== null && isPaused !== (task.state === 'paused'))
     changes.push({ current: isPaused ? 'not paused' : 'paused', desired: '', option: null });

@@ -1,4 +1,4 @@
-import { printDuration } from '../../duration.ts';
+import { serializeDuration } from '../../duration.ts';
 import { translateDayFields } from '../../schedule/elsewhere.ts';
 import { RETRY_ATTEMPTS_MAX, TIMEOUT_MAX_MS } from '../../tasks/limits.ts';
 import { getField, getText } from '../client/task-answer.ts';
@@ -81,7 +81,7 @@ function toImportEntry({ value, lineOf }: KubernetesManifest, unused: UnusedSett
     unused.push({ line: lineOf('spec', 'startingDeadlineSeconds'), name: 'startingDeadlineSeconds', reason });
   }
   if (deadlineSec !== null && deadlineSec * 1_000 > TIMEOUT_MAX_MS) {
-    const reason = `an answer is awaited for ${printDuration(TIMEOUT_MAX_MS)} at most. Longer jobs report their end, with completion: report`;
+    const reason = `an answer is awaited for ${serializeDuration(TIMEOUT_MAX_MS)} at most. Longer jobs report their end, with completion: report`;
     const at = lineOf('spec', 'jobTemplate', 'spec', 'activeDeadlineSeconds');
     unused.push({ line: at, name: 'activeDeadlineSeconds', reason });
   }
@@ -92,7 +92,7 @@ function toImportEntry({ value, lineOf }: KubernetesManifest, unused: UnusedSett
     fields: {
       overlap: OVERLAP_BY_CONCURRENCY_POLICY[getText(spec, 'concurrencyPolicy')] ?? 'allow',
       retry: backoff >= 0 ? { attempts: Math.min(backoff + 1, RETRY_ATTEMPTS_MAX) } : undefined,
-      timeout: deadlineSec === null ? undefined : printDuration(Math.min(deadlineSec * 1_000, TIMEOUT_MAX_MS)),
+      timeout: deadlineSec === null ? undefined : serializeDuration(Math.min(deadlineSec * 1_000, TIMEOUT_MAX_MS)),
     },
     isPaused: getField(spec, 'suspend') === true,
   };

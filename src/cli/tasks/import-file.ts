@@ -1,4 +1,4 @@
-import { plainLineEnds } from '../../decoded-text.ts';
+import { normalizeLineEndings } from '../../decoded-text.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { type SchedulerDialect, translateDayFields } from '../../schedule/elsewhere.ts';
 import { type CrontabTask, parseCrontabFile } from './crontab-file.ts';
@@ -17,7 +17,7 @@ interface ImportFileOptions {
  * for the user, or says that this is another kind of file.
  */
 export function parseImportFile(source: string, { path, users }: ImportFileOptions): Result<ImportFile, string> {
-  const text = plainLineEnds(source.replace(/^\uFEFF/, ''));
+  const text = normalizeLineEndings(source.replace(/^\uFEFF/, ''));
   if (/^[ \t]*\[Timer\]/m.test(text)) return ok(parseSystemdTimers(text.split('\n'), path));
   if (/^[ \t]*(?:- +|\{ *)?["']?(?:apiVersion|kind)["']? *:/m.test(text)) return ok(parseCronJobs(text));
   if (/^(?:tasks *:|[ \t]*- +key *:|\[\[tasks\]\])/m.test(text))

@@ -1,7 +1,7 @@
 import { basename } from 'node:path';
-import { printDuration } from '../../duration.ts';
+import { serializeDuration } from '../../duration.ts';
 import { JITTER_MAX_MS } from '../../schedule/bounds.ts';
-import { shellWord } from '../../shell-word.ts';
+import { shellQuote } from '../../shell-word.ts';
 import { convertCalendarEvent } from './import-calendar.ts';
 import type { ImportEntry, ImportFile, RejectedEntry, UnusedSetting } from './import-entry.ts';
 
@@ -44,7 +44,7 @@ export function parseSystemdTimers(lines: readonly string[], path: string): Impo
           // systemd does not start a unit that is still active.
           overlap: 'skip',
           misfire: persistent === null ? undefined : persistent ? 'latest' : 'skip',
-          jitter: jitterMs === null ? undefined : printDuration(Math.min(jitterMs, JITTER_MAX_MS)),
+          jitter: jitterMs === null ? undefined : serializeDuration(Math.min(jitterMs, JITTER_MAX_MS)),
         },
       });
     }
@@ -124,7 +124,7 @@ function startCommandOf({ file, settings }: TimerUnit): { readonly unit: string;
   const [, instance = '%i'] = /@(.+)\.timer$/.exec(file) ?? [];
   const named = settings.findLast(({ name }) => name === 'Unit')?.value ?? file.replace(/\.timer$/, '.service');
   const unit = named.replace(/%[iI]/g, instance);
-  return UNIT_NAME.test(unit) ? { unit, text: `systemctl start ${shellWord(unit)}` } : null;
+  return UNIT_NAME.test(unit) ? { unit, text: `systemctl start ${shellQuote(unit)}` } : null;
 }
 
 const RECURRING_TRIGGER = /^On(?:Calendar|UnitActiveSec|UnitInactiveSec)$/;
@@ -153,7 +153,7 @@ function convertInterval(name: string, value: string): Interval {
   if (name !== 'OnUnitActiveSec') return reject('this is no time: it counts from the start of one machine');
   return ms === null
     ? reject('this is no time span: see systemd.time(7)')
-    : { ok: true, value: { schedule: `@every ${printDuration(ms)}`, timezone: null } };
+    : { ok: true, value: { schedule: `@every ${serializeDuration(ms)}`, timezone: null } };
 }
 
 const TIME_UNITS_MS: readonly (readonly [RegExp, number])[] = [

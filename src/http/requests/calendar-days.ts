@@ -1,5 +1,5 @@
-import { decodeText, plainLineEnds, UNDECODED } from '../../decoded-text.ts';
-import { parsedJson } from '../../parsed-json.ts';
+import { decodeText, normalizeLineEndings, UNDECODABLE_MARKER } from '../../decoded-text.ts';
+import { tryParseJson } from '../../parsed-json.ts';
 import { ok } from '../../result.ts';
 import { formatEpochDay } from '../../schedule/calendars.ts';
 import { mergeDaySpans } from '../../schedule/days-off.ts';
@@ -28,7 +28,7 @@ const YEARS_AHEAD = 10;
  */
 export function parseCalendar(bytes: Uint8Array, nowMs: number): CalendarResult<readonly DaySpan[]> {
   if (bytes.length > BYTES_MAX) return calendarError('the calendar is larger than 1 MiB: leave out what is over');
-  const text = plainLineEnds(decodeText(bytes));
+  const text = normalizeLineEndings(decodeText(bytes));
   if (JOINED_LINES.test(text))
     return calendarError('the line breaks are missing: curl keeps them with --data-binary @FILE');
   const now = new Date(nowMs);
@@ -69,7 +69,7 @@ function parseSpans(text: string, window: DaySpan): CalendarResult<readonly DayS
 }
 
 function parseJsonDays(sent: string): CalendarResult<readonly DaySpan[]> {
-  const value = parsedJson(sent);
+  const value = tryParseJson(sent);
   if (value === undefined) return calendarError(describeJsonError(sent));
   const text = Array.isArray(value) ? `{"days":${sent}}` : sent;
   let at = findJsonSpan(text, ['days'])?.start;
@@ -83,7 +83,7 @@ function parseJsonDays(sent: string): CalendarResult<readonly DaySpan[]> {
     const start = text.indexOf(item, at);
     line += text.slice(at, start).split('\n').length - 1;
     at = start + item.length;
-    const day = parsedJson(item);
+    const day = tryParseJson(item);
     const span = typeof day === 'string' ? parseLine(day, `line ${line}`) : ok(null);
     if (!span.ok) return span;
     if (span.value === null)
@@ -105,7 +105,7 @@ function parseDayList(text: string): CalendarResult<readonly DaySpan[]> {
     if (!span.ok) return span;
     if (span.value !== null) spans.push(span.value);
     else if (spans.length > 0 || !isHeading(line)) {
-      if (line.includes(UNDECODED)) return calendarError(`${location} is not UTF-8: save the file as UTF-8`);
+      if (line.includes(UNDECODABLE_MARKER)) return calendarError(`${location} is not UTF-8: save the file as UTF-8`);
       return calendarError(`${location} has no day: write it as 2027-12-24, and begin a comment with #`);
     }
   }

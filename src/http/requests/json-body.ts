@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { decodeText, encodingOf, UNDECODED } from '../../decoded-text.ts';
+import { decodeText, detectEncoding, UNDECODABLE_MARKER } from '../../decoded-text.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { type ApiError, apiError, fieldError } from '../answers/api-error.ts';
 import { JSON_MEMBERS_MAX, JSON_NESTING_MAX } from '../limits.ts';
@@ -23,9 +23,9 @@ const GZIP_MESSAGE = 'the body is packed with gzip: send it unpacked';
  */
 export function parseJsonBody(bytes: Buffer, isBulk = false): Result<JsonBody, ApiError> {
   if (bytes.length === 0) return refused(apiError('body_missing', 'Send a JSON object as the body.'));
-  const isValidUtf8 = encodingOf(bytes) === 'utf-8' && isUtf8(bytes);
+  const isValidUtf8 = detectEncoding(bytes) === 'utf-8' && isUtf8(bytes);
   const decoded = isValidUtf8 ? bytes.toString('utf8') : decodeText(bytes);
-  if (!isValidUtf8 && decoded.includes(UNDECODED)) {
+  if (!isValidUtf8 && decoded.includes(UNDECODABLE_MARKER)) {
     const isGzip = bytes.subarray(0, GZIP.length).equals(GZIP);
     return refused(apiError('json_not_utf8', isGzip ? GZIP_MESSAGE : describeInvalidUtf8(decoded)));
   }
@@ -59,7 +59,7 @@ export function describeJsonError(text: string): string {
 }
 
 function describeInvalidUtf8(text: string): string {
-  const location = formatLineAndColumn(text, text.indexOf(UNDECODED));
+  const location = formatLineAndColumn(text, text.indexOf(UNDECODABLE_MARKER));
   return `the body contains bytes that are not UTF-8, the first one at ${location}: save or send it as UTF-8`;
 }
 

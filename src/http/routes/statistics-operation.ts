@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { printDuration } from '../../duration.ts';
+import { serializeDuration } from '../../duration.ts';
 import { STATISTICS_WINDOWS, type StatisticsCounts, type StatisticsWindow } from '../../node/watching/statistics.ts';
 import type { ApiRoute } from '../operation.ts';
 import { enumSchema } from '../requests/task-schema.ts';
@@ -84,7 +84,7 @@ export const statisticsRoute: ApiRoute = {
     const { bucketMs, sinceMs, total, buckets, slowTargets } = node.statistics(window);
     const body = {
       window,
-      bucket: printDuration(bucketMs),
+      bucket: serializeDuration(bucketMs),
       since: new Date(sinceMs).toISOString(),
       total: countsJson(total),
       buckets: buckets.map((bucket) => ({ at: new Date(bucket.atMs).toISOString(), ...countsJson(bucket) })),

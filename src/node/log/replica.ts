@@ -1,4 +1,4 @@
-import { type Clock, nextTurnOf, type Timer } from '../../clock.ts';
+import { type Clock, type Timer, waitForNextTurn } from '../../clock.ts';
 import { unreachable } from '../../invariant.ts';
 import type { RaftCore } from '../../raft/core.ts';
 import { canDeferInput } from '../../raft/deferrable-input.ts';
@@ -220,7 +220,7 @@ export class Replica {
   /** Call after `stop`. Resolves when the disk is idle and every pending request has been resolved. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    while (this.#endReason !== 'storage_failed' && this.#disk.isWriting) await nextTurnOf(this.#options.clock);
+    while (this.#endReason !== 'storage_failed' && this.#disk.isWriting) await waitForNextTurn(this.#options.clock);
     this.#proposals.resolveAllUnknown();
     this.#reads.resolveAll(false);
     this.#changes.resolveAll({ kind: 'unknown' });
@@ -229,7 +229,7 @@ export class Replica {
 
   /** Resolves when everything that is committed is applied. */
   async idle(): Promise<void> {
-    while (this.#endReason !== 'storage_failed' && this.#applier.isBehind) await nextTurnOf(this.#options.clock);
+    while (this.#endReason !== 'storage_failed' && this.#applier.isBehind) await waitForNextTurn(this.#options.clock);
   }
 
   /**

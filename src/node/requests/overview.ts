@@ -1,4 +1,4 @@
-import { type Clock, givingTurns } from '../../clock.ts';
+import { type Clock, createPeriodicYield } from '../../clock.ts';
 import { countFiresByMinute } from '../../schedule/fires-by-minute.ts';
 import type {
   DueMinute,
@@ -159,7 +159,7 @@ export async function computeForecast(
     const minute = Math.max(0, Math.floor((atMs - fromMs) / MINUTE_MS));
     if (minute < FORECAST_MINUTES) minutes[minute] = (minutes[minute] ?? 0) + runs;
   };
-  const yieldIfNeeded = givingTurns(TIME_SLICE_MS);
+  const yieldIfNeeded = createPeriodicYield(TIME_SLICE_MS);
   let after: DuePosition | null = null;
   let [expanded, steps] = [0, 0];
   /** The number of expanded tasks that are due at the last instant read. */

@@ -1,4 +1,4 @@
-import { givingTurns } from '../../clock.ts';
+import { createPeriodicYield } from '../../clock.ts';
 import type { Configuration, Entry, LogIndex, Term } from '../../raft/types.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import { NewerDataError } from '../../store/store-format.ts';
@@ -78,7 +78,7 @@ const RUNS_MAX = 100_000;
 
 export function createSalvageReplay(projection: Projection): SalvageReplay {
   const { entities } = projection;
-  const yieldIfNeeded = givingTurns(APPLY_SLICE_MS);
+  const yieldIfNeeded = createPeriodicYield(APPLY_SLICE_MS);
   let end: Pick<SalvageResult, 'index' | 'term' | 'configuration'> = { index: 0, term: 0, configuration: null };
   let isStarted = false;
   /** True while nothing is missing. A task that is not found then never existed. */

@@ -1,5 +1,5 @@
 import Database from 'better-sqlite3';
-import { givingTurns } from '../../clock.ts';
+import { createPeriodicYield } from '../../clock.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import { type LastIncluded, parseLastIncluded } from '../../store/log/log-store.ts';
 import { scanWal } from '../../store/log/wal-scan.ts';
@@ -146,7 +146,7 @@ async function collectRows(pages: SqlitePages, database: Database.Database): Pro
   const free = findFreePages(pages);
   const metaValues = new Map<string, string>();
   const put = createPut(database);
-  const yieldIfNeeded = givingTurns(FLUSH_TIME_BUDGET_MS);
+  const yieldIfNeeded = createPeriodicYield(FLUSH_TIME_BUDGET_MS);
   let sum = 0n;
   let corruptSum = 0n;
   for (const image of pages.current()) {
@@ -320,7 +320,7 @@ async function findIncompleteTasks(
     if (before !== undefined || !has(taskId))
       incomplete.set(id, { taskId, name: null, state: null, ...before, ...more });
   };
-  const yieldIfNeeded = givingTurns(FLUSH_TIME_BUDGET_MS);
+  const yieldIfNeeded = createPeriodicYield(FLUSH_TIME_BUDGET_MS);
   for (const image of pages.current()) {
     await yieldIfNeeded();
     // The first page contains the list of tables.

@@ -1,4 +1,4 @@
-import { type Clock, nextTurnOf, type Timer } from '../../clock.ts';
+import { type Clock, type Timer, waitForNextTurn } from '../../clock.ts';
 import { maxCompactableIndex } from '../../raft/compacting.ts';
 import { configurationAt, featureLevelOf } from '../../raft/membership.ts';
 import type { Configuration, LogIndex, Term } from '../../raft/types.ts';
@@ -204,7 +204,7 @@ export function createCompaction(options: CompactionOptions): LogCompactor {
     // The log's base advances with the first deleted batch. From now on, Raft must not request older entries.
     bounds.compacted(through, term);
     while (more && !isStopping()) {
-      await nextTurnOf(clock);
+      await waitForNextTurn(clock);
       more = log.compact(through, configuration, COMPACT_ROWS);
     }
     return null;

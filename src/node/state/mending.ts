@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type Clock, nextTurnOf } from '../../clock.ts';
+import { type Clock, waitForNextTurn } from '../../clock.ts';
 import type { RaftCore } from '../../raft/core.ts';
 import { allMemberIds, configurationAt } from '../../raft/membership.ts';
 import type { SnapshotMetadata } from '../../raft/messages.ts';
@@ -184,7 +184,7 @@ export function createStateRepairer({ dataDirectory, log, projection, clock }: S
       await catchUp();
       await replica.pauseApplyingWhile(async () => {
         // A leader can apply an entry that its followers have persisted shortly before it is in the leader's own log.
-        while (log.lastIndex < replica.appliedIndex) await nextTurnOf(clock);
+        while (log.lastIndex < replica.appliedIndex) await waitForNextTurn(clock);
         await catchUp();
         // Unlike `close`, `flush` reports an error if the state could not be written.
         await rebuilt.flush();

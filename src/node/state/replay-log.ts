@@ -1,4 +1,4 @@
-import { givingTurns } from '../../clock.ts';
+import { createPeriodicYield } from '../../clock.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import type { LogStore } from '../../store/log/log-store.ts';
 import type { Projection } from '../../store/state/projection.ts';
@@ -17,7 +17,7 @@ export async function replayLog(
   through: LogIndex,
   progress: (text: string) => void,
 ): Promise<void> {
-  const yieldIfNeeded = givingTurns(APPLY_SLICE_MS);
+  const yieldIfNeeded = createPeriodicYield(APPLY_SLICE_MS);
   while (projection.appliedIndex < through) {
     for (const entry of log.read(projection.appliedIndex + 1, REPLAY_READ_BYTES)) {
       if (entry.index > through) break;

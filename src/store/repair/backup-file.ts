@@ -2,7 +2,7 @@ import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import Database from 'better-sqlite3';
 import type { ClusterId, LogIndex, NodeId } from '../../raft/types.ts';
-import { shellWord } from '../../shell-word.ts';
+import { shellQuote } from '../../shell-word.ts';
 import { syncFile } from '../durable-file.ts';
 import { type LastIncluded, StorageRefused } from '../log/log-store.ts';
 import { isNonNegativeInteger, parseChecksummedJson, toChecksummedJson } from '../sealed-json.ts';
@@ -60,7 +60,7 @@ export async function verifyBackup(file: string): Promise<BackupRecord> {
     return await readAndVerify(file);
   } catch (error) {
     if (!(error instanceof StorageRefused) || error.code !== 'damaged') throw error;
-    const rescue = `xcron store rescue FILE --backup ${shellWord(resolve(file))}`;
+    const rescue = `xcron store rescue FILE --backup ${shellQuote(resolve(file))}`;
     const remedy = `Restore another backup. If there is none: \`${rescue}\` saves every undamaged task of this one.`;
     throw new StorageRefused('damaged', error.message, remedy, error);
   }
@@ -170,6 +170,6 @@ export function assertNotArchive(path: string): void {
   throw new StorageRefused(
     'format',
     `${path}: this is packed with ${name}`,
-    `Unpack it first: \`${program} ${shellWord(resolve(path))}\``,
+    `Unpack it first: \`${program} ${shellQuote(resolve(path))}\``,
   );
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { parseTaskFile } from '../../../src/cli/apply/task-files.ts';
-import { UNDECODED } from '../../../src/decoded-text.ts';
+import { UNDECODABLE_MARKER } from '../../../src/decoded-text.ts';
 
 function parseTasks(file: string, text: string, set: string | null = null) {
   const read = parseTaskFile(file, text, set);
@@ -182,7 +182,7 @@ describe('parseTaskFile reports each error with its line number', () => {
     ['- key: a\n\tschedule: "@daily"\n', /^a\.yaml:2: the line begins with a tab/],
     ['task: []\ntasks: []\n', /"task" is not known next to "tasks"; allowed: namespace, set, defaults, tasks/],
     ['tasks: 5\n', /^a\.yaml:1: "tasks" must be a list/],
-    [`- key: a\n  name: caf${UNDECODED}\n`, /^a\.yaml:2: this is not UTF-8/],
+    [`- key: a\n  name: caf${UNDECODABLE_MARKER}\n`, /^a\.yaml:2: this is not UTF-8/],
     ['- key:a\n  schedule: "@daily"\n', /^a\.yaml:1: .* lacks the blank behind the colon/],
     ['- &a [x, x, x]\n- *b\n', /^a\.yaml: .*b$/],
   ];

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { pino } from 'pino';
-import { freePort } from '../../../ops/scripts/free-port.ts';
+import { findFreePort } from '../../../ops/scripts/free-port.ts';
 import { composeNode, joinCommand } from '../../../src/cli/serve/assembling.ts';
 import { loadConfiguration, loadPeeringSettings } from '../../../src/cli/serve/configuration.ts';
 import { tryToListen } from '../../../src/cli/serve/listening.ts';
@@ -46,7 +46,7 @@ const FAILURE_POINTS: readonly (readonly [setting: SettingName, open: string])[]
 
 test('composeNode closes everything that it opened if startup fails at any stage', async (t) => {
   const dataDir = join(createTemporaryDirectory(t), 'data');
-  const port = await freePort();
+  const port = await findFreePort();
   for (const [setting, open] of FAILURE_POINTS) {
     const unreadable = (values: SettingValues): SettingValues =>
       new Proxy(values, {

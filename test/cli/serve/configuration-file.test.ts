@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { loadConfiguration } from '../../../src/cli/serve/configuration.ts';
 import { formatPeerMigrationConfig } from '../../../src/cli/serve/configuration-file.ts';
-import { UNDECODED } from '../../../src/decoded-text.ts';
+import { UNDECODABLE_MARKER } from '../../../src/decoded-text.ts';
 
 const hosts = ['192.0.2.2:8899', '192.0.2.1:8899', '192.0.2.3:8899'];
 const secret = 'cluster_secret = "" # the same on all nodes; "openssl rand -hex 32" prints a good one';
@@ -63,7 +63,10 @@ describe('hand-written and pasted configuration', () => {
     assert.deepEqual([values('log_level = "INFO"').logLevel, values('join = "False"').join], ['info', false]);
   });
   const invalidCases: readonly (readonly [string, RegExp])[] = [
-    [`data_dir = "/srv/donn${UNDECODED}es"`, /^\.\/xcron\.toml:1: data_dir is not UTF-8: save the file as UTF-8$/],
+    [
+      `data_dir = "/srv/donn${UNDECODABLE_MARKER}es"`,
+      /^\.\/xcron\.toml:1: data_dir is not UTF-8: save the file as UTF-8$/,
+    ],
     ['data_dir = "C:\\temp"', /^data_dir = "C:\\temp" .*control characters .*single quotation marks/],
     ['data_dir = "C:\\data"', /^\.\/xcron\.toml:1:\d+: .*single quotation marks: 'C:\\data'$/],
     ['node_id = n1', /^\.\/xcron\.toml:1:\d+: .*; write a text in quotation marks$/],

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { verifyCallback } from '../../../src/webhook/webhook.ts';
 import { startHttpTarget } from '../../dispatch/targets.ts';
 import { until } from '../../whole/serving.ts';
-import { serveHere } from '../../whole/serving-here.ts';
+import { serveInProcess } from '../../whole/serving-here.ts';
 import { createTemporaryDirectory, runCliInProcess, spawnCli } from '../running.ts';
 
 const KEY = Buffer.alloc(32, 3).toString('base64');
@@ -102,7 +102,7 @@ test('a notification task inherits the tags of its task, but listing and bulk ac
   const notificationTarget = await startHttpTarget(t, (_, response) =>
     response.writeHead(503, { 'retry-after': '3600' }).end(),
   );
-  const node = await serveHere(join(directory, 'd'), {});
+  const node = await serveInProcess(join(directory, 'd'), {});
   t.after(() => node.kill('SIGTERM'));
   const file = join(directory, 'tasks.yaml');
   const task = {
@@ -147,7 +147,7 @@ test('two concurrent successes after a failure send one recovery notification, w
     else if (pendingResponses.push(response) === 2) for (const one of pendingResponses) one.end();
   });
   const notificationTarget = await startHttpTarget(t);
-  const node = await serveHere(join(directory, 'd'), {});
+  const node = await serveInProcess(join(directory, 'd'), {});
   t.after(() => node.kill('SIGTERM'));
   const headers = { authorization: 'Bearer $' + '{secret:test}' };
   const call = JSON.stringify({ url: notificationTarget.url, headers, format: 'chat', recovered: true });

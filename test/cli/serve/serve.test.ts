@@ -12,7 +12,7 @@ import { Agent, request } from 'undici';
 import { diagnoseStorageError } from '../../../src/cli/serve/storage-failure.ts';
 import { createSelfSigned } from '../../dispatch/self-signed.ts';
 import { startReadyNode } from '../../node/running-node.ts';
-import { serveHere } from '../../whole/serving-here.ts';
+import { serveInProcess } from '../../whole/serving-here.ts';
 import {
   CLI_ENTRY,
   createTemporaryDirectory,
@@ -193,7 +193,7 @@ describe('xcron serve', () => {
   }
 
   test('behind a proxy, the node uses the base path, accepts the extra host names and advertises http_url', async (t) => {
-    const { url, kill } = await serveHere(createTemporaryDirectory(t), {
+    const { url, kill } = await serveInProcess(createTemporaryDirectory(t), {
       http_base_path: '/scheduler',
       http_host_names: 'xcron.example',
       http_url: 'https://n1.example/x',

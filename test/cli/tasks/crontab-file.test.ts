@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { CRONTAB_LINE_CHARS_MAX, parseCrontabFile } from '../../../src/cli/tasks/crontab-file.ts';
 import { parseImportFile } from '../../../src/cli/tasks/import-file.ts';
 import { buildImportLines, type ImportFields } from '../../../src/cli/tasks/import-requests.ts';
-import { UNDECODED } from '../../../src/decoded-text.ts';
+import { UNDECODABLE_MARKER } from '../../../src/decoded-text.ts';
 
 const parseTasks = (text: string) => parseCrontabFile(text).tasks;
 function buildLines(text: string, options: ImportFields, salt = '') {
@@ -278,7 +278,7 @@ describe('parseCrontabFile', () => {
     ['* * * * *', /^1: there is no command after the fields/],
     ['@daily', /^1: there is no command after @daily/],
     [`* * * * * ${'x'.repeat(CRONTAB_LINE_CHARS_MAX)}`, /^1: the line has \d+ characters; at most 8192/],
-    [`* * * * * caf${UNDECODED}`, /^1: the line is not UTF-8/],
+    [`* * * * * caf${UNDECODABLE_MARKER}`, /^1: the line is not UTF-8/],
   ];
   for (const [text, message] of invalidCases) {
     test(`the crontab parser rejects ${JSON.stringify(text.slice(0, 40))}`, () => {

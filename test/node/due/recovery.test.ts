@@ -37,7 +37,7 @@ test('a run that always gets 504 keeps its 10-minute backoff, and fails within a
 
 for (const response of [521, 522, 530])
   test(`all 20 one-shot runs are delivered after Cloudflare has responded with ${response} for three hours`, () => {
-    assert.equal(measureRecovery({ response, lastsMs: 3 * HOUR_MS }, 20, 1).lost, 0);
+    assert.equal(measureRecovery({ response, durationMs: 3 * HOUR_MS }, 20, 1).lost, 0);
   });
 
 for (const [hasHealthCheck, lostMax] of [
@@ -48,7 +48,7 @@ for (const [hasHealthCheck, lostMax] of [
     const runs = 150;
     // The deploy begins at different points between two health checks.
     for (const [seed, fromMs] of [0, 20_500, 23_900, 27_100].entries()) {
-      const world = createOutageSimulator({ response: 502, lastsMs: MINUTE_MS, hasHealthCheck }, seed, fromMs);
+      const world = createOutageSimulator({ response: 502, durationMs: MINUTE_MS, hasHealthCheck }, seed, fromMs);
       for (let run = 1; run <= runs; run += 1)
         world.create({ ...createOneShotDraft('/charge', run * SECOND_MS), delivery: 'at_most_once' });
       runUntilFinished(world, 15 * MINUTE_MS);
@@ -66,7 +66,7 @@ for (const row of RECOVERY_ROWS)
   test(`waiting runs are delivered promptly after an outage, and none is lost: ${row.name}`, () => {
     const isProbed = row.response === 'refused' || row.hasHealthCheck === true;
     for (const [column, runs] of RUN_COUNTS.entries()) {
-      if (runs > 20 && row.lastsMs > HOUR_MS && !isThorough) continue;
+      if (runs > 20 && row.durationMs > HOUR_MS && !isThorough) continue;
       const { medianMs, goalMs, lost } = measureCell(row, column, runs > 20 ? 1 : 3);
       assert.equal(lost, 0, `${lost} runs are lost where ${runs} wait`);
       assert.ok(

@@ -10,7 +10,7 @@ const ORIGIN = 'http://app.test';
 
 interface Outage {
   readonly response: SimulatedResponse;
-  readonly lastsMs: number;
+  readonly durationMs: number;
   readonly hasHealthCheck?: boolean;
 }
 
@@ -21,7 +21,7 @@ export const createOneShotDraft = (path: string, dueMs: number): Partial<TaskDra
 
 /** Creates a simulator in which the whole origin goes down at `fromMs`. */
 export function createOutageSimulator(
-  { response, lastsMs, hasHealthCheck }: Outage,
+  { response, durationMs, hasHealthCheck }: Outage,
   seed: number,
   fromMs = 0,
 ): SchedulerSimulator {
@@ -29,7 +29,7 @@ export function createOutageSimulator(
     seed,
     hasLocalQueues: true,
     tickMs: LONG_TICK_MS,
-    respond: ({ atMs }) => (atMs >= fromMs && atMs < fromMs + lastsMs ? response : 200),
+    respond: ({ atMs }) => (atMs >= fromMs && atMs < fromMs + durationMs ? response : 200),
     tookMs: () => 20,
   });
   if (hasHealthCheck) world.setHealthCheck(ORIGIN, `${ORIGIN}/health`);
@@ -53,14 +53,14 @@ interface Recovery {
  */
 export function measureRecovery(outage: Outage, runs: number, seed: number): Recovery {
   // Add jitter, so that the recovery does not coincide with a periodic probe.
-  const lastsMs = outage.lastsMs + createRandom(seed, 'recovery').between(0, 10 * SECOND_MS);
-  const world = createOutageSimulator({ ...outage, lastsMs }, seed);
+  const durationMs = outage.durationMs + createRandom(seed, 'recovery').between(0, 10 * SECOND_MS);
+  const world = createOutageSimulator({ ...outage, durationMs }, seed);
   for (let run = 0; run < runs; run += 1)
     world.create(createOneShotDraft(`/remind/${run}`, SECOND_MS + (run * 10 * SECOND_MS) / runs));
   runUntilFinished(world, DAY_MS + HOUR_MS);
   const delivered = world.sent.filter(({ response }) => response === 200);
   return {
-    tookMs: Math.max(lastsMs, ...delivered.map(({ endedAtMs }) => endedAtMs)) - lastsMs,
+    tookMs: Math.max(durationMs, ...delivered.map(({ endedAtMs }) => endedAtMs)) - durationMs,
     lost: runs - new Set(delivered.map(({ taskId }) => taskId)).size,
   };
 }
@@ -78,13 +78,13 @@ const REFUSED = { ...PROBED, response: 'refused' } as const;
 const CHECKED = { ...PROBED, response: 502, hasHealthCheck: true } as const;
 
 export const RECOVERY_ROWS: readonly RecoveryRow[] = [
-  { name: 'connection refused for 1 min', ...REFUSED, lastsMs: MINUTE_MS },
-  { name: 'connection refused for 3 h', ...REFUSED, lastsMs: 3 * HOUR_MS },
-  { name: '502 for 1 min, with a health check', ...CHECKED, lastsMs: MINUTE_MS },
-  { name: '502 for 3 h, with a health check', ...CHECKED, lastsMs: 3 * HOUR_MS },
-  { name: '502 for 1 min', response: 502, lastsMs: MINUTE_MS, goalSeconds: [10, 5, 5] },
-  { name: '502 for 8 min', response: 502, lastsMs: 8 * MINUTE_MS, goalSeconds: [60, 10, 5] },
-  { name: '502 for 3 h', response: 502, lastsMs: 3 * HOUR_MS, goalSeconds: [25 * 60, 90, 15] },
+  { name: 'connection refused for 1 min', ...REFUSED, durationMs: MINUTE_MS },
+  { name: 'connection refused for 3 h', ...REFUSED, durationMs: 3 * HOUR_MS },
+  { name: '502 for 1 min, with a health check', ...CHECKED, durationMs: MINUTE_MS },
+  { name: '502 for 3 h, with a health check', ...CHECKED, durationMs: 3 * HOUR_MS },
+  { name: '502 for 1 min', response: 502, durationMs: MINUTE_MS, goalSeconds: [10, 5, 5] },
+  { name: '502 for 8 min', response: 502, durationMs: 8 * MINUTE_MS, goalSeconds: [60, 10, 5] },
+  { name: '502 for 3 h', response: 502, durationMs: 3 * HOUR_MS, goalSeconds: [25 * 60, 90, 15] },
 ];
 
 interface RecoveryCell {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { cpSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { damageFile, FILE_DAMAGES } from '../../../ops/faults/disk-damage.ts';
+import { corruptFile, FILE_CORRUPTIONS } from '../../../ops/faults/disk-damage.ts';
 import { rescueStore } from '../../../src/node/rescue/rescue-store.ts';
 import { createRandom } from '../../../src/sim/random.ts';
 import { verifyBackup } from '../../../src/store/repair/backup-file.ts';
@@ -69,8 +69,14 @@ describe('xcron store rescue with randomly corrupted files', () => {
     // If the state and its snapshot are intact, no other corruption matters. Half of the cases therefore corrupt both.
     const copies = random.chance(0.5) ? files.filter(([name]) => STATE_FILES.includes(name)) : [];
     const others = Array.from({ length: random.chance(0.5) ? 2 : 1 }, () => random.pick(files));
-    const corruptions = [...copies, ...others].map(([name, file]) => ({ name, file, how: random.pick(FILE_DAMAGES) }));
-    const description = corruptions.map(({ name, file, how }) => `${name} ${damageFile(file, how, random)}`).join(', ');
+    const corruptions = [...copies, ...others].map(([name, file]) => ({
+      name,
+      file,
+      how: random.pick(FILE_CORRUPTIONS),
+    }));
+    const description = corruptions
+      .map(({ name, file, how }) => `${name} ${corruptFile(file, how, random)}`)
+      .join(', ');
     const file = join(root, `saved-${number}`);
     try {
       const rescue = await rescueStore(path, file, 0, () => undefined);
